@@ -5,7 +5,7 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/checker/register"
+	"ordeal/checker/internal/register"
 )
 
 // What one key is to the engines.

@@ -4,7 +4,7 @@ import (
 	"cmp"
 	"slices"
 
-	"ordeal/checker/register"
+	"ordeal/checker/internal/register"
 	"ordeal/world"
 )
 

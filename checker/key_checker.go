@@ -8,9 +8,9 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"ordeal/checker/frontier"
-	"ordeal/checker/linear"
-	"ordeal/checker/register"
+	"ordeal/checker/internal/frontier"
+	"ordeal/checker/internal/linear"
+	"ordeal/checker/internal/register"
 	"ordeal/world"
 )
 

@@ -7,8 +7,8 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
-	"ordeal/checker/reads"
-	"ordeal/checker/register"
+	"ordeal/checker/internal/reads"
+	"ordeal/checker/internal/register"
 )
 
 // Reads says how much is demanded of reads, that is, of gets and scans. Writes, conditional ones included, are

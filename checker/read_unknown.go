@@ -4,8 +4,8 @@ import (
 	"cmp"
 	"slices"
 
-	"ordeal/checker/linear"
-	"ordeal/checker/register"
+	"ordeal/checker/internal/linear"
+	"ordeal/checker/internal/register"
 	"ordeal/world"
 )
 

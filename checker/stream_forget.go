@@ -3,7 +3,7 @@ package checker
 import (
 	"slices"
 
-	"ordeal/checker/register"
+	"ordeal/checker/internal/register"
 )
 
 // forget drops the values that the key can't hold any more and that no operation speaks of that may still act. Before,

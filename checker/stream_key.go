@@ -1,8 +1,8 @@
 package checker
 
 import (
-	"ordeal/checker/frontier"
-	"ordeal/checker/register"
+	"ordeal/checker/internal/frontier"
+	"ordeal/checker/internal/register"
 )
 
 // streamKey is what a Stream knows of one key: the frontier, and the writes of unknown outcome that may still act. A

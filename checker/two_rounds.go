@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync/atomic" //tidy:sync Options.Parallel searches several keys at a time
 
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // narrow are limits that a search reaches in a fraction of a second.

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // TestFirstViolationEndsTheSearch: what takes long is searched only while no key has a violation, and a key is told the

@@ -5,14 +5,14 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/event"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/nemesis"
-	"ordeal/proto/kvrpcpb"
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
-	"ordeal/store/client"
-	"ordeal/store/mvcc"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
 	"ordeal/world"
 )
 
@@ -53,12 +53,12 @@ func (a admin) border(key []byte) []byte {
 	return key
 }
 
-func (a admin) client(p world.Proc) *client.Client {
-	return newClient(p, a.pdMembers(), client.Options{CallTimeout: a.timeout, OpTimeout: a.timeout})
+func (a admin) client(p world.Proc) *kvclient.Client {
+	return newClient(p, a.pdMembers(), kvclient.Options{CallTimeout: a.timeout, OpTimeout: a.timeout})
 }
 
-func newClient(p world.Proc, pdMembers []world.Addr, o client.Options) *client.Client {
-	return client.New(p, pdMembers, o)
+func newClient(p world.Proc, pdMembers []world.Addr, o kvclient.Options) *kvclient.Client {
+	return kvclient.New(p, pdMembers, o)
 }
 
 // hear tells of the region in an answer, if there is one.
@@ -235,7 +235,7 @@ const emptySplit = "~cut"
 func (a admin) look(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {
-		if t, err := cl.Begin(client.TxnOptions{}); err == nil {
+		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
 			pairs, _ = t.Scan(append(bytes.Clone(a.plain(start)), 0), a.plain(r.GetEndKey()), splitScan)
 		}
 		return pairs

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/store/client"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/real"
 )
@@ -34,9 +34,9 @@ func startOneOfTwo(t *testing.T, name string, idsBefore int) *oneOfTwo {
 		c.start(id, "")
 	}
 	c.connect(c)
-	c.call(func(c *client.Client) error { _, err := c.Put([]byte("of"), []byte(name)); return err })
+	c.call(func(c *kvclient.Client) error { _, err := c.Put([]byte("of"), []byte(name)); return err })
 	for range idsBefore {
-		c.call(func(c *client.Client) error { _, err := c.AllocID(); return err })
+		c.call(func(c *kvclient.Client) error { _, err := c.AllocID(); return err })
 	}
 	c.start(2, "")
 	c.connect(c)
@@ -91,7 +91,7 @@ func (c *oneOfTwo) connectNode(id world.NodeID, to *oneOfTwo) {
 }
 
 // call has a client do something, again and again until it works.
-func (c *oneOfTwo) call(f func(*client.Client) error) {
+func (c *oneOfTwo) call(f func(*kvclient.Client) error) {
 	c.t.Helper()
 	w := real.New(real.Config{})
 	defer func() { require.NoError(c.t, w.Shutdown()) }()
@@ -101,7 +101,7 @@ func (c *oneOfTwo) call(f func(*client.Client) error) {
 	done := make(chan error, 1)
 	w.Go(cluster.FirstClient, "client", func(p world.Proc) {
 		pd := []world.Addr{{Node: cluster.PDNode}, {Node: cluster.PDNode + 1}, {Node: cluster.PDNode + 2}}
-		cl := client.New(p, pd, client.Options{CallTimeout: time.Second, OpTimeout: 5 * time.Second})
+		cl := kvclient.New(p, pd, kvclient.Options{CallTimeout: time.Second, OpTimeout: 5 * time.Second})
 		err := f(cl)
 		for began := p.Now(); err != nil && p.Now().Sub(began) < mixMax; err = f(cl) {
 			p.Sleep(20 * time.Millisecond)
@@ -114,7 +114,7 @@ func (c *oneOfTwo) call(f func(*client.Client) error) {
 // check waits until the first region has both replicas, and reads what was written at first.
 func (c *oneOfTwo) check() (peers []uint64) {
 	c.t.Helper()
-	c.call(func(cl *client.Client) error {
+	c.call(func(cl *kvclient.Client) error {
 		regions, err := cl.Regions()
 		if err != nil || len(regions) != 1 || len(regions[0].GetRegion().GetPeers()) != 2 {
 			return errors.Join(err, errors.New("there are not two replicas"))

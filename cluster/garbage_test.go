@@ -7,10 +7,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/event"
-	"ordeal/proto/region"
-	"ordeal/store/client"
-	"ordeal/store/mvcc"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+	"ordeal/system/kvclient"
+	"ordeal/system/mvcc"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -40,7 +40,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 	done := false
 	w.Go(FirstClient, "c0", func(p world.Proc) {
 		defer func() { done = true }()
-		all := client.New(p, cfg.pdMembers(), client.Options{})
+		all := kvclient.New(p, cfg.pdMembers(), kvclient.Options{})
 		txn := all.Txn()
 		for i := range 200 {
 			key := fmt.Appendf(nil, "k%d", i%10)
@@ -53,7 +53,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 			}
 		}
 		p.Sleep(2 * time.Second)
-		_, err := client.New(p, cfg.pdMembers(), client.Options{}).Split(mvcc.Encode([]byte("k6")))
+		_, err := kvclient.New(p, cfg.pdMembers(), kvclient.Options{}).Split(mvcc.Encode([]byte("k6")))
 		require.NoError(t, err, "the other client does not know of it")
 		for range 3 { // to raise the safe point; to collect; to find nothing
 			require.NoError(t, all.CollectGarbage(time.Second))
@@ -62,7 +62,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, pairs, 9)
 		_, _, err = txn.At(1).Scan(nil, nil, 100)
-		require.ErrorIs(t, err, client.ErrNotExecuted, "such old versions are gone")
+		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "such old versions are gone")
 	})
 	require.True(t, w.RunWhile(func() bool { return !done }, w.Now().Add(300*time.Second)))
 	require.Empty(t, c.WaitQuiescent(10*time.Second))

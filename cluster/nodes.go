@@ -3,9 +3,9 @@ package cluster
 import (
 	"fmt"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 	"ordeal/pd"
-	"ordeal/store"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 

@@ -3,11 +3,11 @@ package cluster
 import (
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
-	"ordeal/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )

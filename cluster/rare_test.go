@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/event"
+	"ordeal/internal/event"
 	"ordeal/nemesis"
 	"ordeal/world"
 	"ordeal/world/sim"

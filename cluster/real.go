@@ -6,7 +6,7 @@ import (
 	"path/filepath"
 	"time"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 	"ordeal/world"
 	"ordeal/world/real"
 )

@@ -4,9 +4,9 @@ import (
 	"context"
 	"path/filepath"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 	"ordeal/pd"
-	"ordeal/store"
+	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/real"
 )

@@ -9,7 +9,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/pd"
-	"ordeal/store"
+	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/real"
 )

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"time"
 
-	"ordeal/proto/region"
-	"ordeal/store/client"
+	"ordeal/internal/proto/region"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -87,7 +87,7 @@ func (c *Sim) cutAll(lists [][][]byte) error {
 // cut splits one region at keys, as many at once as a split takes, within startMax.
 func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	end := p.Now().Add(startMax)
-	cl := newClient(p, pdMembers, client.Options{OpTimeout: startMax})
+	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startMax})
 	for len(keys) > 0 {
 		r, _, err := cl.LocateRegion(keys[0])
 		if err != nil {

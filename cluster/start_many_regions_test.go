@@ -8,8 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/metapb"
-	"ordeal/proto/region"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
 

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/event"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
 	"ordeal/nemesis"
-	"ordeal/proto/metapb"
 	"ordeal/world"
 )
 

@@ -4,20 +4,20 @@ import (
 	"errors"
 
 	"ordeal/checker"
-	"ordeal/proto/kvrpcpb"
-	"ordeal/proto/ordealpb"
-	"ordeal/store/client"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )
 
 // KV is a client.Client with the interface of workloads, including all optional parts: workloads talk to any system, and
 // the client must not depend on its tests.
 type KV struct {
-	c *client.Client
+	c *kvclient.Client
 	// places are the log positions of the last answer.
 	places []workloads.LogPosition
 	// tried, if not nil, hears of each operation.
-	tried func(client.OpStats)
+	tried func(kvclient.OpStats)
 	// pageBytes, if not 0, is the size at which a store ends its answer to a scan.
 	pageBytes int
 }
@@ -31,10 +31,12 @@ var _ interface {
 } = (*KV)(nil)
 
 // NewKV adapts a client.
-func NewKV(c *client.Client) *KV { return &KV{c: c} }
+func NewKV(c *kvclient.Client) *KV { return &KV{c: c} }
 
 // NewWatchedKV is NewKV, and tells how much each operation has tried.
-func NewWatchedKV(c *client.Client, tried func(client.OpStats)) *KV { return &KV{c: c, tried: tried} }
+func NewWatchedKV(c *kvclient.Client, tried func(kvclient.OpStats)) *KV {
+	return &KV{c: c, tried: tried}
+}
 
 // Places implements workloads.Places.
 func (k *KV) Places() []workloads.LogPosition { return k.places }
@@ -55,7 +57,7 @@ func (k *KV) answered(err error, positions ...*ordealpb.ServedAt) error {
 	if len(k.places) == 1 {
 		k.places[0].Store = k.c.AnsweredBy()
 	}
-	if errors.Is(err, client.ErrOutcomeUnknown) {
+	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
 		return err
 	}
 	return workloads.NoEffect(err)

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"ordeal/checker"
-	"ordeal/proto/kvrpcpb"
-	"ordeal/store/client"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/kvclient"
 	"ordeal/workloads"
 )
 
@@ -17,10 +17,10 @@ import (
 // transaction is drawn: it locks keys first or not, and reads them in one of several ways. A client that has died goes on as a
 // new one.
 type TxnKV struct {
-	c    *client.Client
+	c    *kvclient.Client
 	rand *rand.Rand
 	// tried, if not nil, hears of each transaction.
-	tried func(client.OpStats)
+	tried func(kvclient.OpStats)
 	// dies says that the client may die.
 	dies bool
 }
@@ -31,7 +31,7 @@ var _ interface {
 } = (*TxnKV)(nil)
 
 // NewTxnKV adapts a client. If it dies, it may do so at any moment in a transaction.
-func NewTxnKV(c *client.Client, rand *rand.Rand, dies bool, tried func(client.OpStats)) *TxnKV {
+func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclient.OpStats)) *TxnKV {
 	return &TxnKV{c: c, rand: rand, dies: dies, tried: tried}
 }
 
@@ -75,23 +75,23 @@ func (k *TxnKV) Transact(keys []string, change func([]workloads.Value) []checker
 	return seen, commit(t, writes)
 }
 
-func (k *TxnKV) begin() (*client.Txn, error) {
-	return k.c.Begin(client.TxnOptions{
+func (k *TxnKV) begin() (*kvclient.Txn, error) {
+	return k.c.Begin(kvclient.TxnOptions{
 		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))],
 		Dies:    func() bool { return k.dies && k.rand.IntN(diesEvery) == 0 },
 	})
 }
 
-func commit(t *client.Txn, writes []*kvrpcpb.Mutation) error {
+func commit(t *kvclient.Txn, writes []*kvrpcpb.Mutation) error {
 	err := t.Commit(writes)
-	if errors.Is(err, client.ErrOutcomeUnknown) {
+	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
 		return err
 	}
 	return workloads.NoEffect(err)
 }
 
 // read reads keys, some of them by a scan.
-func (k *TxnKV) read(t *client.Txn, keys [][]byte) ([]workloads.Value, error) {
+func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) {
 	found := map[string]string{}
 	if k.rand.IntN(scansEvery) == 0 {
 		end := append(bytes.Clone(slices.MaxFunc(keys, bytes.Compare)), 0)

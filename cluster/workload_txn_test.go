@@ -7,14 +7,14 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/kvrpcpb"
-	"ordeal/store/client"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
 
 // inTxnCluster runs f as a client of a cluster of two regions that takes transactions.
-func inTxnCluster(t *testing.T, f func(world.Proc, *client.Client)) {
+func inTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	t.Helper()
 	net := sim.DefaultNet()
 	net.Loss = 0
@@ -41,9 +41,9 @@ func puts(value string, keys ...string) (all []*kvrpcpb.Mutation) {
 	return all
 }
 
-func read(t *testing.T, c *client.Client, keys ...string) (values []string) {
+func read(t *testing.T, c *kvclient.Client, keys ...string) (values []string) {
 	t.Helper()
-	x, err := c.Begin(client.TxnOptions{})
+	x, err := c.Begin(kvclient.TxnOptions{})
 	require.NoError(t, err)
 	var raw [][]byte
 	for _, k := range keys {
@@ -59,9 +59,9 @@ func read(t *testing.T, c *client.Client, keys ...string) (values []string) {
 
 func TestTransactions(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(_ world.Proc, c *client.Client) {
-		begin := func() *client.Txn {
-			x, err := c.Begin(client.TxnOptions{})
+	inTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
+		begin := func() *kvclient.Txn {
+			x, err := c.Begin(kvclient.TxnOptions{})
 			require.NoError(t, err)
 			return x
 		}
@@ -70,7 +70,7 @@ func TestTransactions(t *testing.T) {
 		got, err := early.Get([]byte("a"))
 		require.NoError(t, err)
 		require.False(t, got[0].Found, "it was committed after the transaction began")
-		require.ErrorIs(t, early.Commit(puts("2", "z", "b")), client.ErrNotExecuted)
+		require.ErrorIs(t, early.Commit(puts("2", "z", "b")), kvclient.ErrNotExecuted)
 		require.Equal(t, []string{"1", "", "1"}, read(t, c, "a", "b", "z"))
 
 		locks := begin()
@@ -90,11 +90,11 @@ func TestTransactions(t *testing.T) {
 // TestLockOfASilentClient: reads pass it, and writes wait until it expires.
 func TestLockOfASilentClient(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(p world.Proc, c *client.Client) {
+	inTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
 		left := 2 // it begins, and locks the key
-		x, err := c.Begin(client.TxnOptions{Dies: func() bool { left--; return left < 0 }})
+		x, err := c.Begin(kvclient.TxnOptions{Dies: func() bool { left--; return left < 0 }})
 		require.NoError(t, err)
-		require.ErrorIs(t, x.Commit(puts("1", "a")), client.ErrClientDied)
+		require.ErrorIs(t, x.Commit(puts("1", "a")), kvclient.ErrClientDied)
 		began := p.Now()
 		pairs, _, last, err := c.Txn().ScanPart([]byte("a"), []byte("b"), 10)
 		require.NoError(t, err)
@@ -109,12 +109,12 @@ func TestLockOfASilentClient(t *testing.T) {
 // TestClientDies at each of its calls: readers then see all of its transaction or nothing.
 func TestClientDies(t *testing.T) {
 	t.Parallel()
-	inTxnCluster(t, func(_ world.Proc, c *client.Client) {
+	inTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {
 		for _, locks := range []bool{false, true} {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
 				left, a, z := calls, fmt.Sprint("a", locks, calls), fmt.Sprint("z", locks, calls)
-				x, err := c.Begin(client.TxnOptions{Dies: func() bool { left--; return left < 0 }})
+				x, err := c.Begin(kvclient.TxnOptions{Dies: func() bool { left--; return left < 0 }})
 				if err == nil && locks {
 					err = x.Lock([]byte(a), []byte(z))
 				}
@@ -127,7 +127,7 @@ func TestClientDies(t *testing.T) {
 				if alive = left >= 0; err == nil {
 					committed++
 				} else {
-					require.ErrorIs(t, err, client.ErrClientDied)
+					require.ErrorIs(t, err, kvclient.ErrClientDied)
 				}
 			}
 			require.Equal(t, 2, committed, "one has died after it had committed the primary")

@@ -7,10 +7,10 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/engine"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/wire"
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 )
 
 // The id of a cluster is a random number, so that no two clusters have the same one. The first leader of PD's group draws

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 )
 
 // TestClusterIDIsDrawnOnce: all members know the id that the first leader drew, and keep it whoever leads and whatever

@@ -1,8 +1,8 @@
 package pd
 
 import (
-	"ordeal/event"
 	"ordeal/internal/coverage"
+	"ordeal/internal/event"
 	"ordeal/pd/schedule"
 )
 

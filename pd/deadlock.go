@@ -4,8 +4,8 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/proto/kvrpcpb"
-	"ordeal/proto/ordealpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/world"
 )
 

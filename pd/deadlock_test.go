@@ -5,8 +5,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/kvrpcpb"
-	"ordeal/proto/ordealpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 )
 
 func TestDeadlocks(t *testing.T) {

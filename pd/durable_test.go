@@ -7,9 +7,9 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/world"
 )
 

@@ -3,11 +3,11 @@ package pd
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/event"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
 	"ordeal/raft"
 	"ordeal/world"
 )

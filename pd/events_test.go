@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/event"
+	"ordeal/internal/event"
 	"ordeal/world"
 )
 

@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd/schedule"
-	"ordeal/proto/ordealpb"
 	"ordeal/world"
 )
 

@@ -8,11 +8,11 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
 	"ordeal/world"
 )
 

@@ -1,6 +1,6 @@
 package pd
 
-import "ordeal/proto/region"
+import "ordeal/internal/proto/region"
 
 // Limits on single requests and on queues.
 const (

@@ -8,13 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
 	"ordeal/pd/schedule"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
 	"ordeal/world"
 )
 

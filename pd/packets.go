@@ -1,8 +1,8 @@
 package pd
 
 import (
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/wire"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/raft"
 	"ordeal/world"
 )

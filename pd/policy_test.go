@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 )
 
 func policy(req *ordealpb.PolicyRequest) *ordealpb.PDRequest {

@@ -3,7 +3,7 @@ package pd
 import (
 	"slices"
 
-	"ordeal/proto/ordealpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/raft"
 )
 

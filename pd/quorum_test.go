@@ -12,10 +12,10 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/checker/invariants"
-	"ordeal/event"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
+	"ordeal/cluster/invariants"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/world"
 	"ordeal/world/sim"
 )

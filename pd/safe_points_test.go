@@ -6,11 +6,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
 )
 
 func TestSafePointsOnlyRise(t *testing.T) {

@@ -6,9 +6,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
-	"ordeal/proto/ordealpb"
-	"ordeal/proto/pdpb"
 	"ordeal/world"
 )
 

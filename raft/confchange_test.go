@@ -7,7 +7,7 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 )
 
 // TestConfChangeKeepsCommitIndex: the commit index is not worth a write of its own, but goes to the disk with every

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 	"pgregory.net/rapid"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 )
 
 // logModel is a log with everything in memory, and the real one beside it.

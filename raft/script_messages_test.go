@@ -7,7 +7,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 )
 
 // fill puts on a peer's disk what its line says, from an earlier life: its term, vote and commit index, and the entries

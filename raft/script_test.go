@@ -12,7 +12,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 )
 
 // TestScripts runs the scripts in testdata: each is a story of one group, readable without the code. The commands are

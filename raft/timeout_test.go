@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"go.etcd.io/raft/v3/raftpb"
 
-	"ordeal/engine"
+	"ordeal/internal/engine"
 )
 
 // TestElectionTimeouts looks at what the library draws by itself and at what a seeded world draws: a peer that hears

@@ -9,16 +9,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 // TestBalance fills three stores with regions and lets three empty ones join while clients read and write, the
 // PD crashes again and again, and other faults come now and then. In the end all six must have as many
 // regions and leaders as each other, within 10 % of the mean or one; no region may have gone back to where it came from
-// without a cause, and not many more peers may have moved than was necessary, which runs/joining.go computes;
+// without a cause, and not many more peers may have moved than was necessary, which cluster/simtest/joining.go computes;
 // besides all that every run is judged by. There is one run a seed; they take the workloads in turn, and 60 to 150
 // regions.
 //
@@ -49,7 +49,7 @@ func TestBalance(t *testing.T) {
 const balanceRegionsMin, balanceRegionsMax, balanceRegionsStep = 60, 150, 37
 
 // newPool starts workers for the runs of a test, whose folders are below one of that name.
-func newPool(t *testing.T, opts *runs.Options, name string) (pool *runner.Pool, root string) {
+func newPool(t *testing.T, opts *simtest.Options, name string) (pool *runner.Pool, root string) {
 	root, err := failpoint.ModuleRoot(".")
 	require.NoError(t, err)
 	if !filepath.IsAbs(opts.Out) {

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/store/client/clienttest"
+	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
 )
 

@@ -2,8 +2,8 @@ package workloads_test
 
 import (
 	"ordeal/cluster"
-	"ordeal/store/client"
-	"ordeal/store/client/clienttest"
+	"ordeal/system/kvclient"
+	"ordeal/system/kvclient/clienttest"
 	"ordeal/workloads"
 	"ordeal/world"
 )
@@ -11,6 +11,6 @@ import (
 // The tests of package workloads can't import our own store's client as workloads see it, since that imports workloads.
 func init() {
 	workloads.NewStoreClient = func(p world.Proc) workloads.KV {
-		return cluster.NewKV(client.New(p, []world.Addr{clienttest.PDAddr}, client.Options{}))
+		return cluster.NewKV(kvclient.New(p, []world.Addr{clienttest.PDAddr}, kvclient.Options{}))
 	}
 }

@@ -11,13 +11,13 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 // flags are those of `ordeal run`, parsed by `go test ./workloads -nemesis=all -seeds=20`.
-var flags = runs.RegisterFlags(flag.CommandLine)
+var flags = simtest.RegisterFlags(flag.CommandLine)
 
 // What TestNemesis does when no flag asks for more: enough to see that everything works, in seconds.
 var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Join(harness.DefaultOut, "test")}
@@ -53,7 +53,7 @@ func TestMain(m *testing.M) {
 // ours says whether a flag is one of package workloads, not of package testing.
 func ours(name string) bool {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	runs.RegisterFlags(fs)
+	simtest.RegisterFlags(fs)
 	return fs.Lookup(name) != nil
 }
 
@@ -81,8 +81,8 @@ func TestNemesis(t *testing.T) {
 }
 
 // runOne makes a run. It must be judged and must have tried something: UNKNOWN and INCONCLUSIVE fail the test too.
-func runOne(t *testing.T, pool *runner.Pool, root string, cfg runs.Config) *runs.Summary {
-	s, err := pool.Run(context.WithoutCancel(t.Context()), cfg, func(runs.Progress) {})
+func runOne(t *testing.T, pool *runner.Pool, root string, cfg simtest.Config) *simtest.Summary {
+	s, err := pool.Run(context.WithoutCancel(t.Context()), cfg, func(simtest.Progress) {})
 	require.NoError(t, err)
 	t.Logf("%s: %d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, trace %s",
 		s.Verdict, s.Ops.OK, s.Ops.Failed, s.Ops.Unknown, len(s.Faults), s.VirtualS, s.WallS, s.TraceHash)

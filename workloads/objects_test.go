@@ -12,10 +12,10 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/formats"
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 // TestObjects: runs of the workloads on lists, sets and counters are fine, and find a planted bug, whether they are
@@ -31,7 +31,7 @@ func TestObjects(t *testing.T) {
 	opts, err := flags.Options()
 	require.NoError(t, err)
 	for _, load := range []string{"append", "set", "counter"} {
-		cfg := runs.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
+		cfg := simtest.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
 			cfg := cfg
@@ -55,10 +55,10 @@ const linearizability = "linearizability"
 // staleSeedsMax is how many runs may go by until one finds stale reads, of which about every second does.
 const staleSeedsMax = 40
 
-func findStaleRead(t *testing.T, pool *runner.Pool, cfg runs.Config) {
+func findStaleRead(t *testing.T, pool *runner.Pool, cfg simtest.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
-		s, err := pool.Run(t.Context(), cfg, func(runs.Progress) {})
+		s, err := pool.Run(t.Context(), cfg, func(simtest.Progress) {})
 		require.NoError(t, err)
 		if s.Verdict != checker.FAIL || s.Kind != linearizability {
 			continue // a streamed run may be stopped by another check before the model sees anything

@@ -14,7 +14,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/objects"
-	"ordeal/store/client/clienttest"
+	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
 )
 

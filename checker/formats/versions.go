@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 	"ordeal/world"
 )
 

@@ -4,7 +4,7 @@ import (
 	"fmt"
 
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // checkVersions judges registers that tell their versions.

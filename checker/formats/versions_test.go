@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 	"ordeal/world"
 )
 

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // Model is an object of one's own: what it is at the start, and what an operation makes of it. S is any type that ==

@@ -2,7 +2,7 @@ package objects
 
 import (
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // counting is a counter that is judged while operations on it go on. It has a search while any are open; at rest, a

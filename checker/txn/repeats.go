@@ -7,7 +7,7 @@ import (
 	"slices"
 
 	"ordeal/checker"
-	"ordeal/checker/frontier"
+	"ordeal/checker/internal/frontier"
 )
 
 // Where values repeat, a read does not say whose it saw. Then all that clients may have seen is played, one transaction

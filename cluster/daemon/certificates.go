@@ -4,8 +4,8 @@ import (
 	"errors"
 	"flag"
 
-	"ordeal/internal/secure"
 	"ordeal/world/real"
+	"ordeal/world/secure"
 )
 
 // Certificates are the files by which the nodes of a cluster, and those who ask them, know each other.

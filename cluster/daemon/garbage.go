@@ -6,12 +6,12 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
 	"ordeal/pd"
 	"ordeal/pd/core"
-	"ordeal/proto/metapb"
-	"ordeal/proto/region"
-	"ordeal/store"
-	"ordeal/store/client"
+	"ordeal/system/kvclient"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 
@@ -35,7 +35,7 @@ func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
 
 // collectGarbage removes old versions from a cluster for transactions, as long as this member leads PD.
 func (n *node) collectGarbage(p world.Proc) {
-	c, done := n.client(p, client.Options{CallTimeout: gcCallMax, OpTimeout: gcOpMax}), uint64(0)
+	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallMax, OpTimeout: gcOpMax}), uint64(0)
 	pause := min(max(n.GCLifeTime, gcPauseMin), gcPauseMax)
 	if n.GCLifeTime == 0 {
 		pause = gcPauseClients

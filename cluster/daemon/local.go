@@ -17,7 +17,7 @@ import (
 	"time"
 
 	"ordeal/cluster"
-	"ordeal/proto/region"
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
 

@@ -13,7 +13,7 @@ import (
 // TestDashboard: the dashboard shows all metrics that there are, and no others.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("../../deploy/grafana/ordeal.json")
+	text, err := os.ReadFile("../../examples/deploy/grafana/ordeal.json")
 	require.NoError(t, err)
 	var board struct {
 		Panels []struct {

@@ -12,9 +12,9 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/pd"
-	"ordeal/store"
-	"ordeal/store/client"
-	"ordeal/store/server"
+	"ordeal/system/kvclient"
+	"ordeal/system/server"
+	"ordeal/system/store"
 	"ordeal/world"
 	"ordeal/world/real"
 )
@@ -181,7 +181,7 @@ func (n *node) ready(ctx context.Context) error {
 func (n *node) pdLeads(ctx context.Context) error {
 	got := make(chan error, 1)
 	n.part.World.Go(cluster.ProbeNode, "ready", func(p world.Proc) {
-		c := n.client(p, client.Options{CallTimeout: lookMax / 2, OpTimeout: lookMax})
+		c := n.client(p, kvclient.Options{CallTimeout: lookMax / 2, OpTimeout: lookMax})
 		_, err := c.Stores()
 		got <- err
 	})

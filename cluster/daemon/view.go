@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/pd"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
-	"ordeal/proto/metapb"
 	"ordeal/world"
 )
 

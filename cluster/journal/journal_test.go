@@ -6,10 +6,10 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/event"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd"
-	"ordeal/proto/metapb"
-	"ordeal/proto/ordealpb"
 	"ordeal/world"
 )
 

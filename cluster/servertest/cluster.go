@@ -11,9 +11,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
-	"ordeal/proto/region"
-	"ordeal/store"
-	"ordeal/store/server"
+	"ordeal/internal/proto/region"
+	"ordeal/system/server"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 

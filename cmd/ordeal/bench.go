@@ -13,11 +13,11 @@ import (
 	"sync"
 	"time"
 
-	"ordeal/client"
 	"ordeal/cluster/daemon"
-	"ordeal/internal/secure"
-	"ordeal/proto/region"
-	"ordeal/runs"
+	"ordeal/cluster/simtest"
+	"ordeal/internal/proto/region"
+	"ordeal/system/client"
+	"ordeal/world/secure"
 )
 
 // benchPrefix begins the keys that a bench writes, and benchEnd is behind them.
@@ -41,15 +41,15 @@ func (o *benchOptions) register(fs *flag.FlagSet) {
 func (o benchOptions) validate() error {
 	switch {
 	case o.lasts <= 0:
-		return runs.Usagef("-for=%v: want some time", o.lasts)
+		return simtest.Usagef("-for=%v: want some time", o.lasts)
 	case o.clients < 1 || o.clients > client.CallsMaxDefault:
-		return runs.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
+		return simtest.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
 	case o.keys < 1:
-		return runs.Usagef("-keys=%d: want 1 at least", o.keys)
+		return simtest.Usagef("-keys=%d: want 1 at least", o.keys)
 	case o.bytes < 0 || o.bytes > region.MaxValueSize:
-		return runs.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
+		return simtest.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
 	case o.reads < 0 || o.reads > 1:
-		return runs.Usagef("-reads=%v: want 0 to 1", o.reads)
+		return simtest.Usagef("-reads=%v: want 0 to 1", o.reads)
 	}
 	return nil
 }

@@ -9,8 +9,8 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/checker/txn"
+	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/runs"
 )
 
 // transactional says whether a history is judged as transactions of several operations: where it has some, or where a
@@ -29,18 +29,18 @@ func (c *checking) levelOf(f *formats.File) txn.Level {
 
 func (c *checking) runTransactions(name string, f *formats.File) error {
 	if c.model != nil {
-		return runs.Usagef("-model=%s: a model is of single operations: want it without -consistency", c.model.Name)
+		return simtest.Usagef("-model=%s: a model is of single operations: want it without -consistency", c.model.Name)
 	}
 	if c.opts.Reads != "" {
-		return runs.Usagef("-reads=%s is about single operations on registers; want -consistency= for transactions", c.opts.Reads)
+		return simtest.Usagef("-reads=%s is about single operations on registers; want -consistency= for transactions", c.opts.Reads)
 	}
 	if c.out != "" {
 		h, err := f.Transactions()
 		if err != nil {
-			return runs.Usagef("%s: %v", name, err)
+			return simtest.Usagef("%s: %v", name, err)
 		}
 		if filepath.Ext(c.out) != ".edn" || h.Untimed {
-			return runs.Usagef("-out=%s: transactions are written as edn, with their times: want a name that ends in .edn, and a history with times", c.out)
+			return simtest.Usagef("-out=%s: transactions are written as edn, with their times: want a name that ends in .edn, and a history with times", c.out)
 		}
 		if err := toNewFile(c.out, func(w io.Writer) error { return formats.WriteTransactions(w, h) }); err != nil {
 			return err
@@ -49,12 +49,12 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 	level := c.levelOf(f)
 	r, err := formats.CheckTransactions(f, txn.Options{Level: level})
 	if err != nil {
-		return runs.Usagef("%s: %v", name, err)
+		return simtest.Usagef("%s: %v", name, err)
 	}
 	if c.report != "" {
 		h, err := f.Transactions()
 		if err != nil {
-			return runs.Usagef("%s: %v", name, err)
+			return simtest.Usagef("%s: %v", name, err)
 		}
 		if err := c.writeReport(level.String(), f, h.Operations(), &r.Result); err != nil {
 			return err

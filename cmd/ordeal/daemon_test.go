@@ -13,8 +13,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
-	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
+	"ordeal/world/secure"
 )
 
 // TestDaemonsKnowEachOther: nodes and those who ask them show certificates; others are not talked to. Monitoring needs

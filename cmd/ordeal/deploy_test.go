@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const deploy = "../../deploy"
+const deploy = "../../examples/deploy"
 
 // workflow is what these tests read of a workflow of a CI.
 type workflow struct {
@@ -117,7 +117,7 @@ func TestKubernetesManifest(t *testing.T) {
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	w := readWorkflow(t, "nightly.yml")
-	script := regexp.MustCompile(`\bbash (scripts/\S+)`)
+	script := regexp.MustCompile(`\bbash (tools/\S+)`)
 	commands, scripts := 0, 0
 	for name, job := range w.Jobs {
 		for _, step := range job.Steps {

@@ -13,8 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/runs"
 )
 
 // root is the module's folder, where the README is.
@@ -201,7 +201,7 @@ func commandsOf(text string) (commands []string) {
 // valuesTaken looks at the values of a run's flags, which -h does not.
 func valuesTaken(args []string) error {
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	flags := runs.RegisterFlags(fs)
+	flags := simtest.RegisterFlags(fs)
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if fs.Lookup(name) == nil {

@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"os"
 
-	"ordeal/runs"
-	"ordeal/runs/runner"
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 )
 
 func hashesCommand() command {
@@ -17,9 +17,9 @@ func hashesCommand() command {
 		short: "Print workload, seed and trace hash of runs, to compare them with those of another process; no " +
 			"files are written",
 		examples: `  ordeal hashes -workload=register -seeds=200
-  scripts/determinism.sh -seeds=200`,
+  tools/determinism.sh -seeds=200`,
 		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			flags := runs.RegisterFlags(fs)
+			flags := simtest.RegisterFlags(fs)
 			trace := fs.String("trace", "", "`file` that gets a line for every event of the run, if it is only one")
 			return func(ctx context.Context, args []string) error {
 				opts, err := flags.Options()
@@ -37,7 +37,7 @@ func hashesCommand() command {
 }
 
 // hashes prints the trace hashes, whatever the verdicts. Every run must have finished.
-func hashes(ctx context.Context, cfgs []runs.Config) error {
+func hashes(ctx context.Context, cfgs []simtest.Config) error {
 	results, err := makeAll(ctx, cfgs)
 	if err != nil {
 		return failed(err)

@@ -10,7 +10,7 @@ import (
 	"github.com/jedib0t/go-pretty/v6/text"
 
 	"ordeal/cluster/journal"
-	"ordeal/runs"
+	"ordeal/cluster/simtest"
 )
 
 // lesson is something to watch in a small simulated run: what its nodes log is shown with an explanation of each step,
@@ -64,10 +64,10 @@ func lessonNames() (names []string) {
 const chaosBegins = 400 * time.Millisecond
 
 // config is the run of a lesson: four stores, three replicas, one client, and nothing drawn.
-func (l *lesson) config() runs.Config {
-	return runs.Config{
+func (l *lesson) config() simtest.Config {
+	return simtest.Config{
 		Workload: "register", Seed: 1, Duration: l.takes + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
-		Clients: 1, Defaults: runs.KnobGroups(), Schedule: l.schedule,
+		Clients: 1, Defaults: simtest.KnobGroups(), Schedule: l.schedule,
 	}
 }
 
@@ -75,10 +75,10 @@ func (l *lesson) config() runs.Config {
 func showLesson(name string, w io.Writer) error {
 	i := slices.IndexFunc(lessons, func(l lesson) bool { return l.Name == name })
 	if i < 0 {
-		return runs.Usagef("explain %s: there is no such lesson: want one of %s", name, strings.Join(lessonNames(), ", "))
+		return simtest.Usagef("explain %s: there is no such lesson: want one of %s", name, strings.Join(lessonNames(), ", "))
 	}
 	l := &lessons[i]
-	_, lines, err := runs.RunLogged(l.config())
+	_, lines, err := simtest.RunLogged(l.config())
 	if err != nil {
 		return err
 	}

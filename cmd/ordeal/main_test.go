@@ -15,8 +15,8 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/runs"
 )
 
 // binary is the command as people run it.
@@ -270,7 +270,7 @@ func TestHelp(t *testing.T) {
 	}
 	code, stdout, _ := ordeal(t, dir, "run", "-bug=list")
 	require.Equal(t, harness.ExitOK, code)
-	for _, b := range runs.Bugs() {
+	for _, b := range simtest.Bugs() {
 		require.Contains(t, stdout, b.Name)
 	}
 }
@@ -284,7 +284,7 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	require.Contains(t, stdout, "verdict: OK")
 	require.NotContains(t, stderr, "running without", "outside of a checkout it finds its sources")
 	run := filepath.Join("out", "register-1")
-	recorded, err := runs.ReadSummary(filepath.Join(dir, run))
+	recorded, err := simtest.ReadSummary(filepath.Join(dir, run))
 	require.NoError(t, err)
 
 	code, stdout, stderr = ordeal(t, dir, "replay", run)
@@ -300,7 +300,7 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 
 	code, stdout, stderr = ordeal(t, dir, append([]string{"run", "-json"}, flags...)...)
 	require.Equal(t, harness.ExitOK, code, stderr)
-	var s runs.Summary
+	var s simtest.Summary
 	require.NoError(t, json.Unmarshal([]byte(stdout), &s))
 	require.Equal(t, recorded.TraceHash, s.TraceHash)
 

@@ -8,10 +8,10 @@ import (
 	"slices"
 	"time"
 
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/internal/failpoint"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 // Defaults and bounds of the flags for mutants.
@@ -64,13 +64,13 @@ func mutantsCommand() command {
 func (f mutantsFlags) check() error {
 	switch {
 	case f.count < 1 || f.count > mutantsCountMax:
-		return runs.Usagef("-count=%d: want a whole number from 1 to %d", f.count, mutantsCountMax)
+		return simtest.Usagef("-count=%d: want a whole number from 1 to %d", f.count, mutantsCountMax)
 	case f.runs < 1 || f.runs > mutantsRunsMax:
-		return runs.Usagef("-runs=%d: want a whole number from 1 to %d", f.runs, mutantsRunsMax)
+		return simtest.Usagef("-runs=%d: want a whole number from 1 to %d", f.runs, mutantsRunsMax)
 	case f.budget <= 0 || f.budget > mutantsBudgetMax:
-		return runs.Usagef("-budget=%v: want a time up to %v", f.budget, mutantsBudgetMax)
+		return simtest.Usagef("-budget=%v: want a time up to %v", f.budget, mutantsBudgetMax)
 	case f.seed+uint64(f.runs) < f.seed:
-		return runs.Usagef("-seed=%d: the last seed would be larger than %d", f.seed, ^uint64(0))
+		return simtest.Usagef("-seed=%d: the last seed would be larger than %d", f.seed, ^uint64(0))
 	}
 	return nil
 }
@@ -86,15 +86,15 @@ func (f mutantsFlags) choose(packages []string) ([]*failpoint.Mutant, error) {
 	}
 	i := slices.IndexFunc(all, func(m *failpoint.Mutant) bool { return m.Name == f.only })
 	if i < 0 {
-		return nil, runs.Usagef("-only=%s: there is no such mutant: its name has the number of the line, so it "+
+		return nil, simtest.Usagef("-only=%s: there is no such mutant: its name has the number of the line, so it "+
 			"changes with the code", f.only)
 	}
 	return all[i : i+1], nil
 }
 
 // configs are the runs: all workloads by turns, each run with a seed of its own, under all faults.
-func (f mutantsFlags) configs() (cfgs []runs.Config, err error) {
-	opts, _, err := runs.ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-nemesis=all"})
+func (f mutantsFlags) configs() (cfgs []simtest.Config, err error) {
+	opts, _, err := simtest.ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-nemesis=all"})
 	if err != nil {
 		return nil, err
 	}

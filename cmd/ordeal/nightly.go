@@ -9,9 +9,9 @@ import (
 	"strings"
 	"time"
 
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 const (
@@ -34,7 +34,7 @@ func nightlyCommand() command {
 After an interrupt the same command resumes the night. Once its time is up, it begins the next night, with the seeds
 that follow.`,
 		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			flags := runs.RegisterFlags(fs)
+			flags := simtest.RegisterFlags(fs)
 			fs.Lookup("seed").Usage = "the first `seed` of the first night in a folder, a whole number; if not " +
 				"given, the date followed by nine zeros"
 			fs.Lookup("seed").DefValue = ""
@@ -58,7 +58,7 @@ that follow.`,
 					return err
 				}
 				if *limit <= 0 {
-					return runs.Usagef("-for=%v: want more than 0, such as %v", *limit, defaultNight)
+					return simtest.Usagef("-for=%v: want more than 0, such as %v", *limit, defaultNight)
 				}
 				n.For, n.Runs, n.Notify, n.System = *limit, *maxRuns, *notify, *system
 				if *system != "" {
@@ -74,21 +74,21 @@ that follow.`,
 
 // forSystems selects the workloads of a real system, and finds flags that only runs of our own store have.
 func forSystems(fs *flag.FlagSet, workload string, n *runner.Night) (err error) {
-	if n.Workloads, err = runs.SystemWorkloads(workload); err != nil {
+	if n.Workloads, err = simtest.SystemWorkloads(workload); err != nil {
 		return err
 	}
 	fs.Visit(func(f *flag.Flag) {
 		switch f.Name {
 		case "workload", "system", "nemesis", "duration", "clients", "seed", "out", "for", "runs", "shard", "notify":
 		default:
-			err = runs.Usagef("-%s is for runs of Ordeal's own store, not for -system=%s", f.Name, n.System)
+			err = simtest.Usagef("-%s is for runs of Ordeal's own store, not for -system=%s", f.Name, n.System)
 		}
 	})
 	return err
 }
 
 // nightOf checks the command line.
-func nightOf(fs *flag.FlagSet, flags *runs.FlagSet, shard string, now time.Time) (n runner.Night, err error) {
+func nightOf(fs *flag.FlagSet, flags *simtest.FlagSet, shard string, now time.Time) (n runner.Night, err error) {
 	opts, err := flags.Options()
 	if err != nil {
 		return n, err
@@ -99,11 +99,11 @@ func nightOf(fs *flag.FlagSet, flags *runs.FlagSet, shard string, now time.Time)
 		case "seed":
 			n.Seed = opts.Seed
 		case "seeds":
-			err = runs.Usagef("-seeds=%s: nightly makes runs until its time is up; want -for or -runs", f.Value)
+			err = simtest.Usagef("-seeds=%s: nightly makes runs until its time is up; want -for or -runs", f.Value)
 		}
 	})
 	if opts.ListBugs || opts.ListFaults {
-		err = runs.Usagef("nightly prints no lists: want ordeal run -bug=list, or -nemesis=list")
+		err = simtest.Usagef("nightly prints no lists: want ordeal run -bug=list, or -nemesis=list")
 	}
 	if err != nil {
 		return n, err
@@ -120,7 +120,7 @@ func firstSeed(now time.Time) uint64 {
 
 // parseShard reads i/n.
 func parseShard(text string) (i, n int, err error) {
-	bad := runs.Usagef("-shard=%s: want i/n, where n is 1 to %d and i from 0 to below n, such as 3/10", text,
+	bad := simtest.Usagef("-shard=%s: want i/n, where n is 1 to %d and i from 0 to below n, such as 3/10", text,
 		shardsMax)
 	first, second, ok := strings.Cut(text, "/")
 	if !ok {

@@ -6,7 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/runs/runner"
+	"ordeal/cluster/simtest/runner"
 )
 
 func TestWorkloadsOfNightOfSystem(t *testing.T) {

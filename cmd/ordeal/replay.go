@@ -10,10 +10,10 @@ import (
 	"syscall"
 
 	"ordeal/checker"
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/process"
-	"ordeal/runs"
-	"ordeal/runs/runner"
+	"ordeal/harness/process"
 )
 
 // replayFolder is where a replay writes, below the folder of the run.
@@ -42,7 +42,7 @@ The schedule is read from DIR/schedule.txt and may be edited; then the traces di
 				}
 				if *small != 0 {
 					if *small < 0 || *asJSON || *trace != "" {
-						return runs.Usagef("-shrink=%v: want a time above 0, and no other flag", *small)
+						return simtest.Usagef("-shrink=%v: want a time above 0, and no other flag", *small)
 					}
 					return shrink(ctx, dir, *small)
 				}
@@ -65,7 +65,7 @@ func replaySimulated(args []string, err error) error {
 }
 
 func replay(ctx context.Context, dir, trace string, asJSON bool) error {
-	cfg, recorded, err := runs.ReadConfig(dir)
+	cfg, recorded, err := simtest.ReadConfig(dir)
 	if err != nil {
 		return err
 	}
@@ -77,7 +77,7 @@ func replay(ctx context.Context, dir, trace string, asJSON bool) error {
 		fmt.Fprintf(os.Stderr, "%s has no faults: they are drawn from the seed again\n",
 			filepath.Join(dir, harness.ScheduleFile))
 	}
-	results, err := makeAll(ctx, []runs.Config{cfg})
+	results, err := makeAll(ctx, []simtest.Config{cfg})
 	if err != nil {
 		return failed(err)
 	}
@@ -104,20 +104,20 @@ func replay(ctx context.Context, dir, trace string, asJSON bool) error {
 
 // replayJSON is what -json prints.
 type replayJSON struct {
-	Recorded *runs.Summary `json:"recorded"`
+	Recorded *simtest.Summary `json:"recorded"`
 	// Replayed is null if the run was not made.
-	Replayed *runs.Summary `json:"replayed"`
-	Agree    bool          `json:"agree"`
+	Replayed *simtest.Summary `json:"replayed"`
+	Agree    bool             `json:"agree"`
 }
 
 // agree compares the trace hashes. A run that died has none.
-func agree(recorded, again *runs.Summary) bool {
+func agree(recorded, again *simtest.Summary) bool {
 	return recorded.TraceHash == "" || recorded.TraceHash == again.TraceHash
 }
 
 // compare prints both trace hashes and whether they agree.
-func compare(w io.Writer, dir string, recorded, again *runs.Summary) {
-	show := func(s *runs.Summary) string {
+func compare(w io.Writer, dir string, recorded, again *simtest.Summary) {
+	show := func(s *simtest.Summary) string {
 		if s.TraceHash == "" {
 			return "none, the run did not end"
 		}

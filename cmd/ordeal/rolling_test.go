@@ -14,9 +14,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/client"
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/system/client"
 )
 
 var rollingRounds = flag.Int("rolling.rounds", 1, "how often TestRollingRestarts restarts all nodes, one after the other")

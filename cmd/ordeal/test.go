@@ -14,14 +14,14 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/cluster/ordealkv"
 	"ordeal/harness"
-	"ordeal/process"
-	"ordeal/process/adapters/etcd"
-	"ordeal/process/adapters/nats"
-	"ordeal/process/adapters/ordealkv"
-	"ordeal/process/adapters/redis"
-	"ordeal/process/adapters/sqldb"
-	"ordeal/process/adapters/zookeeper"
+	"ordeal/harness/adapters/etcd"
+	"ordeal/harness/adapters/nats"
+	"ordeal/harness/adapters/redis"
+	"ordeal/harness/adapters/sqldb"
+	"ordeal/harness/adapters/zookeeper"
+	"ordeal/harness/process"
 )
 
 // systems are those that can be tried by name.

@@ -6,7 +6,7 @@ import (
 	"runtime"
 	"runtime/debug"
 
-	"ordeal/runs/runner"
+	"ordeal/cluster/simtest/runner"
 )
 
 // version prints what this program was built from.

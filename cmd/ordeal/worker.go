@@ -6,9 +6,9 @@ import (
 	"os"
 	"os/signal"
 
+	"ordeal/cluster/simtest"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/runs"
-	"ordeal/runs/runner"
 )
 
 // workerCommand is started by the driver of runs, not by people.
@@ -22,7 +22,7 @@ func workerCommand() command {
 				// What a run prints must not get between the reports.
 				out := os.Stdout
 				os.Stdout = os.Stderr
-				return failed(runner.Work(os.Stdin, out, runs.Run, func() { os.Exit(harness.ExitOK) }))
+				return failed(runner.Work(os.Stdin, out, simtest.Run, func() { os.Exit(harness.ExitOK) }))
 			}
 		},
 	}

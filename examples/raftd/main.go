@@ -14,7 +14,7 @@ import (
 	"os/exec"
 	"strings"
 
-	"ordeal/process"
+	"ordeal/harness/process"
 	"ordeal/workloads"
 )
 

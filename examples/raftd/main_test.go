@@ -4,8 +4,8 @@ import (
 	"os"
 	"testing"
 
-	"ordeal/process"
-	"ordeal/process/adapters/adaptertest"
+	"ordeal/harness/adapters/adaptertest"
+	"ordeal/harness/process"
 )
 
 // TestMain lets the test's own program be a server.

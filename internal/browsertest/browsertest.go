@@ -1,4 +1,4 @@
-// Package browsertest shows pages in a headless browser, for tests. Any Chromium will do; scripts/browser.sh installs
+// Package browsertest shows pages in a headless browser, for tests. Any Chromium will do; tools/browser.sh installs
 // one on Debian.
 package browsertest
 
@@ -125,7 +125,7 @@ func find(t *testing.T) string {
 			return path
 		}
 	}
-	const missing = "no browser to show the page in: install Chromium (scripts/browser.sh does on Debian)"
+	const missing = "no browser to show the page in: install Chromium (tools/browser.sh does on Debian)"
 	if os.Getenv("CI") == "true" {
 		t.Fatal(missing)
 	}

@@ -16,7 +16,7 @@ import (
 )
 
 // BugFolder has a file for each planted bug, NAME.txt, as a path from the module's root.
-const BugFolder = "runs/bugs"
+const BugFolder = "cluster/simtest/bugs"
 
 var (
 	bugFile = regexp.MustCompile(`^([a-z0-9]+(?:-[a-z0-9]+)*)[.]txt$`)

@@ -17,7 +17,7 @@
 //
 //	wrong: append responses are sent before the entries are durable
 //
-//	store/turn.go
+//	system/store/turn.go
 //	 	for _, m := range by.Send {
 //	-		s.post(&s.sendDurable, p, m)
 //	+		s.post(&s.sendNow, p, m)

@@ -41,7 +41,7 @@ func Operators() []Operator { return []Operator{Negate, Shift, AndOr, Drop, Swap
 
 // MutantPackages are those that a cluster under test consists of, as paths from the module's root.
 func MutantPackages() []string {
-	return []string{"store", "raft", "engine", "engine/wal", "pd", "pd/core", "pd/schedule"}
+	return []string{"store", "raft", "engine", "internal/engine/wal", "pd", "pd/core", "pd/schedule"}
 }
 
 // Mutant is one mistake.

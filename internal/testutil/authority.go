@@ -16,7 +16,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/secure"
+	"ordeal/world/secure"
 )
 
 // Authority signs certificates, which hold for this machine's loopback addresses and for an hour.

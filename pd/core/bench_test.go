@@ -9,9 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/proto/metapb"
 	"ordeal/world"
 )
 

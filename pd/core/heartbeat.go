@@ -5,9 +5,9 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
 

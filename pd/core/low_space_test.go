@@ -5,7 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/pdpb"
+	"ordeal/internal/proto/pdpb"
 )
 
 func TestLowSpace(t *testing.T) {

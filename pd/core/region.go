@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"strings"
 
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/world"
 )
 

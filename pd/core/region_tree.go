@@ -5,7 +5,7 @@ import (
 
 	"github.com/tidwall/btree"
 
-	"ordeal/proto/region"
+	"ordeal/internal/proto/region"
 )
 
 // regionTree holds regions that do not overlap, by id, and their ids by start key: the latter changes only where ranges

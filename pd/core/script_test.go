@@ -9,10 +9,10 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
 	"ordeal/world"
 )
 

@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/internal/proto/metapb"
 	"ordeal/pd/core"
-	"ordeal/proto/metapb"
 )
 
 // healthy reports whether a voter is on a live store and keeps up with its leader.

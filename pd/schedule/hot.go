@@ -4,8 +4,8 @@ import (
 	"fmt"
 	"slices"
 
+	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
-	"ordeal/proto/region"
 )
 
 // BalanceHot moves load. Reads are served by leaders, so a region that is read much is led from elsewhere; writes go to

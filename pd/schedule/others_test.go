@@ -6,8 +6,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/proto/metapb"
-	"ordeal/proto/region"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
 )
 
 // interfere lets somebody else than PD change the members of a region: remove or add a peer, or give one its vote.

@@ -6,11 +6,11 @@ import (
 	"math/rand/v2"
 	"time"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
 	"ordeal/pd/schedule"
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
 	"ordeal/world"
 )
 

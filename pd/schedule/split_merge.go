@@ -4,10 +4,10 @@ import (
 	"fmt"
 	"strings"
 
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
 	"ordeal/pd/core"
-	"ordeal/proto/metapb"
-	"ordeal/proto/pdpb"
-	"ordeal/proto/region"
 )
 
 // reshapes is a step that changes the range of its region: with it, a version other than the planned one is no sign

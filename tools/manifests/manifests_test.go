@@ -44,7 +44,7 @@ func decode(t *testing.T, text []byte) (any, error) {
 }
 
 func TestManifests(t *testing.T) {
-	files, err := filepath.Glob("../../deploy/kubernetes/*.yaml")
+	files, err := filepath.Glob("../../examples/deploy/kubernetes/*.yaml")
 	require.NoError(t, err)
 	require.NotEmpty(t, files)
 	claims, used := map[string]bool{}, map[string]bool{}

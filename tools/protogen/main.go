@@ -37,10 +37,10 @@ const regenerate = "go -C tools run ./protogen"
 
 // module is what the paths of the .proto files begin with for the compiler and in the registry of a program: those of
 // other projects are there as well.
-const module = "ordeal/proto/"
+const module = "ordeal/internal/proto/"
 
 func main() {
-	root := flag.String("proto", "../proto", "folder of the .proto files, which import each other as ordeal/proto/…")
+	root := flag.String("proto", "../internal/proto", "folder of the .proto files, which import each other as ordeal/internal/proto/…")
 	check := flag.Bool("check", false, "write nothing; exit 1 and name the files that differ")
 	flag.Parse()
 	if flag.NArg() > 0 {

@@ -14,16 +14,16 @@ const (
 // Package leaf is imported. It imports nothing.
 package leaf;
 
-option go_package = "ordeal/proto/leaf";
+option go_package = "ordeal/internal/proto/leaf";
 
 message Leaf { uint64 id = 1; }
 `
 	treeProto = `syntax = "proto3";
 package tree;
 
-import "ordeal/proto/leaf/leaf.proto";
+import "ordeal/internal/proto/leaf/leaf.proto";
 
-option go_package = "ordeal/proto/tree";
+option go_package = "ordeal/internal/proto/tree";
 
 message Tree { repeated leaf.Leaf leaves = 1; }
 `

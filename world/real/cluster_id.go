@@ -8,7 +8,7 @@ import (
 	"net"
 	"syscall"
 
-	"ordeal/internal/secure"
+	"ordeal/world/secure"
 )
 
 // SetClusterID says which cluster the nodes of this process belong to. From then on they neither hear nor reach nodes of

@@ -11,9 +11,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/internal/secure"
 	"ordeal/internal/testutil"
 	"ordeal/world"
+	"ordeal/world/secure"
 )
 
 // TestNodesTalkToNodesOnly: whoever has no certificate, one of another cluster, or one that is for clients is not heard,

@@ -1,0 +1,289 @@
+package reads
+
+import (
+	"container/heap"
+	"maps"
+	"slices"
+
+	"ordeal/checker/internal/register"
+	"ordeal/world"
+)
+
+// arrangement is an order of the writes that follows from who saw whom. A block is a write that follows no known value,
+// the swap of its value, the swap of what that wrote, and so on, with all who must see these values in time: nothing
+// else comes between them. It is named by its first write.
+type arrangement struct {
+	// parent leads from a step to others of its block, as far as it follows from writers.
+	parent []int32
+	// acted says which steps take part: those that certainly acted, and the writers of what these saw.
+	acted []bool
+	// next is the swap that replaced a write's value, and head the block, of writes; depth is the place in it.
+	next, head, depth []int32
+	// seen is when the first step returned that saw a write, or the write itself; called is when the last one was
+	// invoked that saw it in time.
+	seen, called []world.Time
+	// first is when the first step of a block must have acted, last when the last one can't have acted yet.
+	first, last []world.Time
+	order       []int32
+	edges       []edge
+}
+
+// edge says that a block comes before another one.
+type edge struct{ from, to int32 }
+
+// arrange looks for an order of the blocks. If there is none, why has the guesses that are to blame, and maybe others.
+func (s *search) arrange() (why guesses, ok bool) {
+	s.join()
+	if bad := s.link(); bad != none {
+		return s.blame(s.root(bad)), false
+	}
+	if bad := s.bound(); bad != none {
+		return s.blame(s.root(bad)), false
+	}
+	if bad := s.follow(); bad != none {
+		return s.blame(s.root(bad)), false
+	}
+	if circle := s.sort(); circle != nil {
+		why = guesses{}
+		for _, b := range circle {
+			maps.Copy(why, s.blame(s.root(b)))
+		}
+		return why, false
+	}
+	return nil, true
+}
+
+// join finds out who acted, and whose blocks are one.
+func (s *search) join() {
+	n := len(s.steps)
+	s.parent, s.acted = make([]int32, n), make([]bool, n)
+	for i := range s.steps {
+		s.parent[i] = int32(i)
+	}
+	for i := range s.steps {
+		if !s.steps[i].Sure {
+			continue
+		}
+		for r := int32(i); r != none && !s.acted[r]; r = s.from[r] {
+			s.acted[r] = true
+		}
+	}
+	for i := range s.steps {
+		if w := s.from[i]; w != none && s.acted[i] && !s.steps[i].Loose {
+			s.parent[s.root(int32(i))] = s.root(w)
+		}
+	}
+}
+
+func (s *search) root(i int32) int32 {
+	for s.parent[i] != i {
+		s.parent[i] = s.parent[s.parent[i]]
+		i = s.parent[i]
+	}
+	return i
+}
+
+// blame is the guesses that have to do with a block.
+func (s *search) blame(root int32) guesses {
+	why := guesses{}
+	for i := range s.steps {
+		if w := s.from[i]; w != none && s.guessed[i] && s.acted[i] && s.root(w) == root {
+			why[int32(i)] = true
+		}
+	}
+	return why
+}
+
+// link follows the swaps from each first write of a block. It returns a step of a block that is none: a value was
+// replaced twice, or swaps form a circle.
+func (s *search) link() (bad int32) {
+	n := len(s.steps)
+	s.next, s.head, s.depth = make([]int32, n), make([]int32, n), make([]int32, n)
+	for i := range s.steps {
+		s.next[i], s.head[i] = none, none
+	}
+	for i := range s.steps {
+		w := s.from[i]
+		if w == none || !s.acted[i] || s.steps[i].Kind != register.Swap {
+			continue
+		}
+		if s.next[w] != none {
+			return w
+		}
+		s.next[w] = int32(i)
+	}
+	for i := range s.steps {
+		if !s.acted[i] || !s.steps[i].writes() || s.from[i] != none {
+			continue
+		}
+		for w, depth := int32(i), int32(0); w != none; w, depth = s.next[w], depth+1 {
+			s.head[w], s.depth[w] = int32(i), depth
+		}
+	}
+	for i := range s.steps {
+		if s.acted[i] && s.steps[i].writes() && s.head[i] == none {
+			return int32(i)
+		}
+	}
+	return none
+}
+
+// bound finds out when blocks begin and end. It returns a write of one whose steps can't be in its order.
+func (s *search) bound() (bad int32) {
+	n := len(s.steps)
+	s.seen, s.called = make([]world.Time, n), make([]world.Time, n)
+	s.first, s.last = make([]world.Time, n), make([]world.Time, n)
+	// strict is the first return of those who saw a write and must have seen it in time.
+	strict := make([]world.Time, n)
+	for i := range s.steps {
+		s.seen[i], s.called[i], strict[i] = s.steps[i].Ret, s.steps[i].Call, register.Never
+	}
+	for i := range s.steps {
+		st, w := &s.steps[i], s.from[i]
+		switch {
+		case w == none || !s.acted[i] || st.Kind == register.Swap:
+		case st.Loose:
+			s.seen[w] = min(s.seen[w], st.Ret)
+		default:
+			strict[w], s.called[w] = min(strict[w], st.Ret), max(s.called[w], st.Call)
+		}
+	}
+	for i := range s.steps {
+		if s.head[i] != int32(i) {
+			continue
+		}
+		s.first[i], s.last[i] = register.Never, beginning
+		for w := int32(i); w != none; w = s.next[w] {
+			if s.seen[w] < max(s.last[i], s.steps[w].Call) || strict[w] < max(s.last[i], s.steps[w].Call) {
+				return w
+			}
+			s.first[i] = min(s.first[i], s.seen[w], strict[w])
+			s.last[i] = max(s.last[i], s.called[w])
+		}
+	}
+	return none
+}
+
+// follow finds out which blocks clients saw one after the other. It returns a write of a block that somebody saw the
+// wrong way round.
+func (s *search) follow() (bad int32) {
+	s.edges = s.edges[:0]
+	for _, session := range s.sessions {
+		before := int32(none)
+		for _, i := range session {
+			w := i
+			if s.steps[i].Loose {
+				w = s.from[i]
+			}
+			switch {
+			case w == none:
+				continue
+			case before == none || before == w:
+			case s.head[before] != s.head[w]:
+				s.edges = append(s.edges, edge{s.head[before], s.head[w]})
+			case s.depth[before] > s.depth[w]:
+				return w
+			}
+			before = w
+		}
+	}
+	return none
+}
+
+// blocks are those that wait for nobody that was seen before them, the one that must have been invoked last at the end.
+type blocks struct {
+	of  *search
+	all []int32
+}
+
+func (b *blocks) Len() int           { return len(b.all) }
+func (b *blocks) Less(i, k int) bool { return b.of.last[b.all[i]] < b.of.last[b.all[k]] }
+func (b *blocks) Swap(i, k int)      { b.all[i], b.all[k] = b.all[k], b.all[i] }
+func (b *blocks) Push(x any)         { b.all = append(b.all, x.(int32)) }
+func (b *blocks) Pop() any {
+	x := b.all[len(b.all)-1]
+	b.all = b.all[:len(b.all)-1]
+	return x
+}
+
+// sort puts the blocks into order, or returns some that form a circle. A block comes before all others that had not
+// ended when it had to have begun: if first of one is before last of the other. So only the two that are left with the
+// least first can be in the way.
+func (s *search) sort() (circle []int32) {
+	var byFirst []int32
+	for i := range s.steps {
+		if s.head[i] == int32(i) {
+			byFirst = append(byFirst, int32(i))
+		}
+	}
+	slices.SortStableFunc(byFirst, func(a, b int32) int { return compare(s.first[a], s.first[b]) })
+	waits, followers := make([]int32, len(s.steps)), map[int32][]int32{}
+	for _, e := range s.edges {
+		waits[e.to]++
+		followers[e.from] = append(followers[e.from], e.to)
+	}
+	ready := &blocks{of: s}
+	for _, b := range byFirst {
+		if waits[b] == 0 {
+			ready.all = append(ready.all, b)
+		}
+	}
+	heap.Init(ready)
+	s.order = s.order[:0]
+	done := make([]bool, len(s.steps))
+	for left := byFirst; ; {
+		for len(left) > 0 && done[left[0]] {
+			left = left[1:]
+		}
+		for len(ready.all) > 0 && done[ready.all[0]] {
+			heap.Pop(ready)
+		}
+		if len(left) == 0 {
+			return nil
+		}
+		least := left[0]
+		second := int32(none)
+		for _, b := range left[1:] {
+			if !done[b] {
+				second = b
+				break
+			}
+		}
+		var b int32
+		switch {
+		case waits[least] == 0 && (second == none || s.last[least] <= s.first[second]):
+			b = least
+		case len(ready.all) > 0 && ready.all[0] != least && s.last[ready.all[0]] <= s.first[least]:
+			b = ready.all[0]
+		default:
+			return s.circle(least, second, done)
+		}
+		done[b] = true
+		s.order = append(s.order, b)
+		for _, f := range followers[b] {
+			if waits[f]--; waits[f] == 0 {
+				heap.Push(ready, f)
+			}
+		}
+	}
+}
+
+// circle goes back from a block to one that must come before it until it comes to one for the second time.
+func (s *search) circle(least, second int32, done []bool) []int32 {
+	var way []int32
+	for b := least; ; {
+		if at := slices.Index(way, b); at >= 0 {
+			return way[at:]
+		}
+		way = append(way, b)
+		switch {
+		case b != least && s.last[b] > s.first[least]:
+			b = least
+		case b == least && second != none && s.last[b] > s.first[second]:
+			b = second
+		default:
+			at := slices.IndexFunc(s.edges, func(e edge) bool { return e.to == b && !done[e.from] })
+			b = s.edges[at].from
+		}
+	}
+}

@@ -1,0 +1,192 @@
+package reads
+
+import (
+	"maps"
+	"math"
+	"slices"
+
+	"ordeal/checker/internal/register"
+	"ordeal/world"
+)
+
+// findReplaced fills in replaced.
+func (s *search) findReplaced() {
+	ended := make([]int32, 0, len(s.steps))
+	for i := range s.steps {
+		if s.steps[i].Sure && s.steps[i].writes() {
+			ended = append(ended, int32(i))
+		}
+	}
+	slices.SortFunc(ended, func(a, b int32) int { return compare(s.steps[a].Ret, s.steps[b].Ret) })
+	s.replaced = make([]world.Time, len(s.steps))
+	last := world.Time(math.MinInt64)
+	for i := range s.steps {
+		for ; len(ended) > 0 && s.steps[ended[0]].Ret < s.steps[i].Call; ended = ended[1:] {
+			last = max(last, s.steps[ended[0]].Call)
+		}
+		s.replaced[i] = last
+	}
+}
+
+// candidates are the writes that a step can have seen, the last first.
+func (s *search) candidates(r int32) []int32 {
+	st := &s.steps[r]
+	var all []int32
+	add := func(w int32) {
+		write := &s.steps[w]
+		// Who must see the present value did not see one that was replaced before: by a write that began after this one
+		// had ended, and had ended itself before the step began.
+		if w != r && write.Call <= st.Ret && (st.Loose || write.Ret >= s.replaced[r]) {
+			all = append(all, w)
+		}
+	}
+	switch {
+	case st.Untold():
+		for w := range s.steps {
+			if s.steps[w].writes() && st.sees(s.steps[w].Value) {
+				add(int32(w))
+			}
+		}
+	case st.Kind == register.Swap:
+		for _, w := range s.writers[st.Expect] {
+			add(w)
+		}
+	case st.sees(st.Value):
+		for _, w := range s.writers[st.Value] {
+			add(w)
+		}
+	}
+	slices.Reverse(all)
+	return all
+}
+
+// nameWriters finds the writer of whatever can have only one. It is false if a step that certainly acted has none.
+func (s *search) nameWriters() bool {
+	for i := range s.steps {
+		st := &s.steps[i]
+		if !st.reads() {
+			continue
+		}
+		if st.Loose && len(s.writers[st.Value]) > 1 {
+			// All of them are looked at only if need be: there may be many, and mostly one of them will do.
+			s.guessed[i] = true
+			continue
+		}
+		switch all := s.candidates(int32(i)); {
+		case len(all) == 0 && st.Sure:
+			return false
+		case len(all) == 1:
+			s.from[i] = all[0]
+		default:
+			s.guessed[i] = true
+		}
+	}
+	return true
+}
+
+// guesses are steps whose writer was guessed.
+type guesses map[int32]bool
+
+// solve looks for writers of all that have none yet. If there are none, why has the guesses that are to blame, and
+// maybe others.
+func (s *search) solve() (found bool, why guesses) {
+	if s.work -= len(s.steps); s.work < 0 {
+		return false, nil
+	}
+	if why, ok := s.arrange(); !ok {
+		return false, why
+	}
+	r := s.unexplained()
+	if r == none {
+		return true, nil
+	}
+	why = guesses{}
+	if !s.steps[r].Sure {
+		why = s.blame(s.root(r)) // it need not have acted, if nobody saw what it wrote
+	}
+	for _, w := range s.candidates(r) {
+		s.from[r] = w
+		found, blamed := s.solve()
+		if found || s.work < 0 {
+			return found, nil
+		}
+		s.from[r] = none
+		if !blamed[r] {
+			return false, blamed
+		}
+		maps.Copy(why, blamed)
+	}
+	delete(why, r)
+	return false, why
+}
+
+// unexplained is a step that acted and has no writer yet, and that the present order does not explain; or none.
+func (s *search) unexplained() int32 {
+	loose := false
+	for i := range s.steps {
+		if st := &s.steps[i]; st.reads() && s.acted[i] && s.from[i] == none {
+			if !st.Loose {
+				return int32(i)
+			}
+			loose = true
+		}
+	}
+	if !loose {
+		return none
+	}
+	return s.replay()
+}
+
+// replay gives each loose read without a writer the first version that will do, in the order that arrange found. It
+// returns one for which another one has to be found, or none.
+func (s *search) replay() int32 {
+	place, since := make([]int32, len(s.steps)), make([]world.Time, 0, len(s.steps))
+	versions := map[register.Value][]int32{}
+	now := beginning
+	for _, b := range s.order {
+		for w := b; w != none; w = s.next[w] {
+			now = max(now, s.steps[w].Call)
+			place[w] = int32(len(since))
+			versions[s.steps[w].Value] = append(versions[s.steps[w].Value], place[w])
+			since = append(since, now)
+			now = max(now, s.called[w])
+		}
+	}
+	sees := func(r, floor int32) int32 {
+		all := versions[s.steps[r].Value]
+		n, _ := slices.BinarySearch(all, floor)
+		if n == len(all) || since[all[n]] > s.steps[r].Ret {
+			return none
+		}
+		return all[n]
+	}
+	if s.level < Monotonic {
+		for i := range s.steps {
+			if s.steps[i].Loose && s.from[i] == none && sees(int32(i), 0) == none {
+				return int32(i)
+			}
+		}
+		return none
+	}
+	for _, session := range s.sessions {
+		floor, free := int32(0), int32(none)
+		for _, i := range session {
+			switch {
+			case !s.steps[i].Loose && place[i] < floor:
+				return free
+			case !s.steps[i].Loose:
+				floor = place[i]
+			case s.from[i] != none && place[s.from[i]] < floor:
+				return free
+			case s.from[i] != none:
+				floor = place[s.from[i]]
+			default:
+				if free = i; sees(i, floor) == none {
+					return i
+				}
+				floor = sees(i, floor)
+			}
+		}
+	}
+	return none
+}

@@ -1,0 +1,21 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+)
+
+var checkAddressee = property("message given to the wrong peer", inStore+" (messages)", "system/store/transport.go:onRaft",
+	"A message reaches the peer that it is for, and no later one on the same store.")
+
+func watchAddressees(v *Observer) {
+	// Another peer that the store had before may have promised what this one knows nothing of.
+	v.MessageReceived.On(func(e event.MessageReceived) {
+		v.countCheck(checkAddressee)
+		if e.Peer != e.To {
+			v.fail(checkAddressee,
+				earlier("a message for peer %d of region %d came to store %d, which has peer %d now", e.To, e.Region, e.Store,
+					e.Peer),
+				v.eventNow("the store delivered it to that peer"))
+		}
+	})
+}

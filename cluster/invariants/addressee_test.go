@@ -1,0 +1,14 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+)
+
+func TestAddressee(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a message goes to the next peer of the store", checkAddressee, func(v *Observer) { v.MessageReceived.Tell(event.MessageReceived{Store: 1, Region: 7, Peer: 4, To: 3}) }},
+	})
+}

@@ -1,0 +1,25 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+)
+
+var checkAnswered = property("admin request answered too early", inSplit, "system/store/split.go:onSplitIDs",
+	"An order to change a region is answered once it has been carried out.")
+
+func watchAdminReplies(v *Observer) {
+	// If it had only been begun, another leader might come and know nothing of it.
+	v.AdminReplied.On(func(e event.AdminReplied) {
+		v.countCheck(checkAnswered)
+		id, at := e.Region.GetId(), epochOf(e.Region)
+		if r := v.regions[id]; r != nil {
+			_, ranged := r.ranges.find(at.Version)
+			_, manned := r.members.find(at.ConfVer)
+			if ranged && manned || len(r.ranges.at) == 0 || at.Version < r.ranges.at[0] || at.ConfVer < r.members.at[0] {
+				return // it is so, or nobody remembers
+			}
+		}
+		v.fail(checkAnswered, v.eventNow("an admin request for region %d was answered as done, with the epoch (%s)", id, at),
+			earlier("no store had applied it yet"))
+	})
+}

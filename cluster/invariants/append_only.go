@@ -1,0 +1,38 @@
+package invariants
+
+import "ordeal/internal/event"
+
+var checkAppendOnly = property("leader rewrites its log", inLog, "raft/log.go:append",
+	"A leader neither replaces nor leaves out entries of its log: it only appends.")
+
+func watchAppendOnly(v *Observer) {
+	// An entry of the term in which a peer leads is its own. Whoever follows another leader may have to replace entries.
+	type leading struct{ term, last uint64 }
+	leaders := map[peerKey]leading{}
+	v.Elected.On(func(e event.Elected) { leaders[peerKey{e.Store, e.Region}] = leading{term: e.Term} })
+	v.Appended.On(func(e event.Appended) {
+		who := peerKey{e.Store, e.Region}
+		l, leads := leaders[who]
+		if !leads {
+			return
+		}
+		if e.Term != l.term {
+			delete(leaders, who)
+			return
+		}
+		v.countCheck(checkAppendOnly)
+		if l.last != 0 && e.Index != l.last+1 {
+			v.fail(checkAppendOnly,
+				earlier("store %d led region %d in term %d, and its log ended at %d", e.Store, e.Region, e.Term, l.last),
+				v.eventNow("it put the next entry of that term at %d", e.Index))
+		}
+		leaders[who] = leading{e.Term, e.Index}
+	})
+	v.HardState.On(func(e event.HardState) {
+		if who := (peerKey{e.Store, e.Region}); leaders[who].term != e.Term {
+			delete(leaders, who)
+		}
+	})
+	v.Started.On(func(e event.Started) { delete(leaders, peerKey{e.Store, e.Region.GetId()}) })
+	v.PeerCreated.On(func(e event.PeerCreated) { delete(leaders, peerKey{e.Store, e.Region}) })
+}

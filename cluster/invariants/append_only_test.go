@@ -1,0 +1,44 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+)
+
+func TestAppendOnly(t *testing.T) {
+	t.Parallel()
+	appendAt := func(v *Observer, term uint64, indexes ...uint64) {
+		for _, i := range indexes {
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: i, Term: term, Hash: i})
+		}
+	}
+	try(t, []scenario{
+		{"a leader writes an entry again", checkAppendOnly, func(v *Observer) {
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			appendAt(v, 5, 10, 11, 11)
+		}},
+		{"a leader leaves an index out", checkAppendOnly, func(v *Observer) {
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			appendAt(v, 5, 10, 12)
+		}},
+		{"a leader was deposed, restarted or replaced by a new peer, and follows", nil, func(v *Observer) {
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			appendAt(v, 5, 10, 11)
+			appendAt(v, 6, 10)
+			appendAt(v, 5, 10, 11)
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 7})
+			appendAt(v, 7, 12, 13)
+			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 8})
+			appendAt(v, 7, 12)
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 9})
+			appendAt(v, 9, 13, 14)
+			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Term: 9})
+			appendAt(v, 9, 13)
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 10})
+			appendAt(v, 10, 14, 15)
+			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 12})
+			appendAt(v, 10, 14)
+		}},
+	})
+}

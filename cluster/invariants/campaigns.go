@@ -1,0 +1,35 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+)
+
+var checkCampaigns = property("disruptive elections", inRaft, "raft/group.go:Open",
+	"A peer that can't win starts no election: it asks for votes without a new term first.")
+
+// campaignsMax is how often in a row a peer may start an election without winning it, while no other peer starts one and
+// the cluster is healthy. With pre-vote a peer that can't win does not campaign; but where links lose messages or disks are
+// slow, the votes may be lost or come too late: unlike pre-votes they are synced before they are sent.
+const campaignsMax = 12
+
+func watchCampaigns(v *Observer) {
+	v.Campaigned.On(func(e event.Campaigned) {
+		p := v.peer(e.Store, e.Region)
+		if e.Term <= p.campaigned || v.View != nil && !v.View.Healthy() {
+			return
+		}
+		p.campaigned = e.Term
+		v.countCheck(checkCampaigns)
+		if p.campaigns++; p.campaigns == campaignsMax {
+			v.fail(checkCampaigns,
+				earlier("store %d could not win an election of region %d", e.Store, e.Region),
+				v.eventNow("it kept campaigning, up to term %d; each campaign deposes the leader", e.Term))
+		}
+	})
+	v.HardState.On(func(e event.HardState) {
+		if p := v.peer(e.Store, e.Region); e.Term != p.campaigned {
+			p.campaigns = 0
+		}
+	})
+	v.Elected.On(func(e event.Elected) { v.peer(e.Store, e.Region).campaigns = 0 })
+}

@@ -1,0 +1,42 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+)
+
+var checkOneChange = property("two membership changes at once", inMembers, "raft/confchange.go:changePending",
+	"A region's members change one step at a time: the last change is applied before the next one begins.")
+
+var checkHandover = property("leader transfer during a membership change", inMembers, "raft/confchange.go:TransferLeader",
+	"A leader hands over only once the last membership change is applied, which may remove its successor.")
+
+// entryAt is where an entry lies in a log.
+type entryAt struct{ index, term uint64 }
+
+func watchConfChanges(v *Observer) {
+	changes := map[uint64]entryAt{} // by region: the last change that a leader proposed
+	pending := func(region, term, applied uint64) (index uint64, yes bool) {
+		c := changes[region]
+		return c.index, c.term == term && c.index > applied
+	}
+	// Two changes at once need no common majority.
+	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
+		id := e.Before.GetId()
+		v.countCheck(checkOneChange)
+		if index, yes := pending(id, e.Term, e.Applied); yes {
+			v.fail(checkOneChange,
+				earlier("the leader of region %d on store %d proposed a membership change at index %d", id, e.Store, index),
+				v.eventNow("it proposed another one at %d, when it had applied the log up to %d only", e.Index, e.Applied))
+		}
+		changes[id] = entryAt{e.Index, e.Term}
+	})
+	// The change may be the one that removes the peer that is to lead.
+	v.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
+		v.countCheck(checkHandover)
+		if index, yes := pending(e.Region, e.Term, e.Applied); yes {
+			v.fail(checkHandover,
+				earlier("the leader of region %d on store %d proposed a membership change at index %d", e.Region, e.Store, index),
+				v.eventNow("it began a leader transfer to peer %d, when it had applied the log up to %d only", e.Peer, e.Applied))
+		}
+	})
+}

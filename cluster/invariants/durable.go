@@ -1,0 +1,126 @@
+package invariants
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkMajorityKeeps = property("committed entry not durable on a majority", inDurability, "system/store/turn.go:holdUntilDurable",
+	"An entry is committed only once a majority has it on their disks.").symptom(checker.LostData)
+
+// stretch is a part of a peer's log, up to an index, and the commit that brings it to the store's disk.
+type stretch struct {
+	last, commit uint64
+}
+
+// storedLog is what a peer's disk has of its region's log, or had when the peer was destroyed: lagging stores still
+// need the log of a region that was merged.
+type storedLog struct {
+	// kept is up to where it is durable, stretches are what comes behind.
+	kept      uint64
+	stretches []stretch
+}
+
+// diskGone is the log of a peer that is missing after a restart of its store. If its disk was taken away, the peer
+// may have had any entry.
+var diskGone = storedLog{kept: math.MaxUint64}
+
+// put records an entry that goes to the disk with a commit. It replaces whatever was at its index or behind it.
+func (l *storedLog) put(index, commit uint64) {
+	l.kept = min(l.kept, index-1)
+	n := len(l.stretches)
+	for n > 0 && l.stretches[n-1].last >= index {
+		n--
+	}
+	if n < len(l.stretches) { // an entry in front of index may have come with those behind it
+		part := stretch{index - 1, l.stretches[n].commit}
+		if l.stretches = l.stretches[:n]; index-1 > l.end() {
+			l.stretches = append(l.stretches, part)
+		}
+	}
+	if n := len(l.stretches); n > 0 && l.stretches[n-1].commit == commit {
+		l.stretches[n-1].last = index
+		return
+	}
+	l.stretches = append(l.stretches, stretch{index, commit})
+}
+
+// end is the last index that is there.
+func (l *storedLog) end() uint64 {
+	if n := len(l.stretches); n > 0 {
+		return l.stretches[n-1].last
+	}
+	return l.kept
+}
+
+// sync records how many commits are durable.
+func (l *storedLog) sync(durable uint64) {
+	n := 0
+	for n < len(l.stretches) && l.stretches[n].commit <= durable {
+		l.kept = l.stretches[n].last
+		n++
+	}
+	l.stretches = slices.Delete(l.stretches, 0, n)
+}
+
+func watchDurableLogs(v *Observer) {
+	v.Appended.On(func(e event.Appended) { v.record(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
+	v.SnapshotApplied.On(func(e event.SnapshotApplied) { v.record(0, e.Store, v.peer(e.Store, e.Region.GetId()), e.Index) })
+	v.Started.On(func(e event.Started) {
+		if v.commits != nil { // what was not durable is gone
+			made, _ := v.commits(e.Store)
+			p := v.peer(e.Store, e.Region.GetId())
+			p.log.sync(made)
+			p.log.stretches = nil
+		}
+	})
+	v.Recovered.On(func(e event.Recovered) { // whether or not the store could say so before it went down
+		p := v.peer(e.Store, e.Region)
+		p.log.kept = max(p.log.kept, e.Index)
+	})
+	v.committed.On(v.checkMajorityHas)
+}
+
+// record records up to where a peer's log goes with one of the store's commits: 0 for the last one that was made.
+func (v *Observer) record(ahead uint64, store world.NodeID, p *peerState, index uint64) {
+	if v.commits == nil {
+		return
+	}
+	made, durable := v.commits(store)
+	p.log.sync(durable)
+	p.log.put(index, made+ahead)
+}
+
+// checkMajorityHas checks, when an entry is applied for the first time, that it is durable on a majority. A store
+// that has lost its disk since had it.
+func (v *Observer) checkMajorityHas(e entryCommitted) {
+	r := v.region(e.region)
+	if v.commits == nil || len(r.members.at) == 0 {
+		return
+	}
+	v.countCheck(checkMajorityKeeps)
+	need, have := r.majority(), 0
+	for _, p := range r.peers {
+		made, durable := v.commits(p.store)
+		if p.truth.log.sync(durable); made == 0 || p.truth.log.kept >= e.index {
+			have++
+		}
+	}
+	if have >= need {
+		return
+	}
+	var kept []string
+	for _, p := range r.peers {
+		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.truth.log.kept))
+	}
+	v.fail(checkMajorityKeeps,
+		earlier("entry %d of region %d was acknowledged before it was synced; synced are: %s", e.index,
+			e.region, strings.Join(kept, ", ")),
+		v.eventNow("it was applied when %d disks had it; a majority is %d", have, need))
+}

@@ -1,0 +1,42 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+)
+
+func TestEntryEpoch(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a write takes effect behind a split", checkEntryEpoch, func(v *Observer) {
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 2, peers)})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
+			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: keyB, Value: []byte("1")})
+		}},
+		{"a split takes effect behind a change of members", checkEntryEpoch, func(v *Observer) {
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 1, peers)})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 2, 2, peers)})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: true, State: "half of it"})
+		}},
+		{"a change of members takes effect behind another one", checkEntryEpoch, func(v *Observer) {
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 1, peers)})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 1, others)})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: true, State: "others"})
+		}},
+		{"a write behind a change of members, one that is refused, a change of members behind a split, and one that names nothing", nil, func(v *Observer) {
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 2, peers)})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2}})
+			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: keyB, Value: []byte("1")})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 13, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
+			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 14, Epoch: &metapb.RegionEpoch{ConfVer: 2, Version: 1}})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 2, others)})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 14, Changed: true, State: "others"})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 3, others)})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 15, Changed: true, State: "thawed"})
+		}},
+	})
+}

@@ -1,0 +1,62 @@
+package invariants
+
+import (
+	"fmt"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkHardState = property("hard state went back", inDurability, "raft/log.go:setHard",
+	"A peer's term, vote and commit index survive a crash, and never go back.").symptom(checker.WrongState)
+
+// hardState is what raft must not forget.
+type hardState struct {
+	term, vote, commit uint64
+}
+
+func (h hardState) String() string {
+	return fmt.Sprintf("term %d, vote %d, commit %d", h.term, h.vote, h.commit)
+}
+
+func watchHardStates(v *Observer) {
+	v.HardState.On(func(e event.HardState) {
+		v.forward(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, hardState{e.Term, e.Vote, e.Commit})
+	})
+	v.HardStateDurable.On(func(e event.HardStateDurable) {
+		p := v.peer(e.Store, e.Region)
+		if e.Commit == 0 {
+			e.Commit = p.durable.commit
+		}
+		next := hardState{e.Term, e.Vote, e.Commit}
+		v.forward(e.Store, e.Region, "had on its disk", p.durable, next)
+		p.durable = next
+	})
+	v.Started.On(func(e event.Started) { // what had not been durable may be lost
+		id := e.Region.GetId()
+		v.forward(e.Store, id, "had on its disk before it restarted", v.peer(e.Store, id).durable,
+			hardState{e.Term, e.Vote, e.Commit})
+	})
+}
+
+// forward checks that a hard state follows another one.
+func (v *Observer) forward(store world.NodeID, region uint64, had string, from, to hardState) {
+	if from != (hardState{}) {
+		v.countCheck(checkHardState)
+	}
+	var what string
+	switch {
+	case to.term < from.term:
+		what = "the term went back"
+	case to.term == from.term && from.vote != 0 && to.vote != from.vote:
+		what = "the vote changed within a term"
+	case to.commit < from.commit:
+		what = "the commit index went back"
+	default:
+		return
+	}
+	v.fail(checkHardState,
+		earlier("store %d %s %s, for its peer of region %d", store, had, from, region),
+		v.eventNow("it has %s: %s", to, what))
+}

@@ -1,0 +1,106 @@
+package invariants
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+var checkHashes = property("replicas differ at one applied index", inReplicas, "system/store/apply.go:applyOps",
+	"Replicas that have applied equally much hold the same data.").symptom(checker.WrongState)
+
+var checkMajority = property("consistency check without a majority", inReplicas, "system/store/integrity.go:countReport",
+	"When replicas are compared, a majority says which data are right.")
+
+// statesMax is how many of its latest indexes a region's data are remembered for, as far as anybody looked at them.
+const statesMax = 256
+
+// ReplicaHash is the hash of a peer's data at an applied index.
+type ReplicaHash struct {
+	Store   world.NodeID
+	Region  uint64
+	Applied uint64
+	Hash    uint64
+	Pairs   int
+}
+
+func watchHashes(v *Observer) {
+	v.StateHash.On(func(e event.StateHash) {
+		has := ReplicaHash{Store: e.Store, Region: e.Region, Applied: e.Index, Hash: e.Hash, Pairs: e.Pairs}
+		r := v.region(e.Region)
+		if known, _ := r.states.put(e.Index, has, statesMax, v.clock()); known.Hash != e.Hash || known.Pairs != e.Pairs {
+			v.CheckHashes([]ReplicaHash{known, has})
+		}
+		r.hashed.put(e.Index, nil, statesMax, v.clock())
+		if i, found := r.hashed.find(e.Index); found && !slices.Contains(r.hashed.value[i], e.Store) {
+			r.hashed.value[i] = append(r.hashed.value[i], e.Store)
+		}
+	})
+	v.Inconsistent.On(func(e event.Inconsistent) {
+		v.countCheck(checkHashes)
+		v.fail(checkHashes, earlier("all replicas of region %d applied the entry at %d", e.Region, e.Index),
+			v.eventNow("store %d found that a majority has other data (hash %016x) than it has itself (%016x)", e.Store,
+				e.Majority, e.Hash))
+	})
+	v.HashAgreed.On(v.checkAgreed)
+}
+
+// checkAgreed checks that a majority has worked the hash out that a leader goes by: as long as all replicas are alike,
+// nothing else shows who counts wrong.
+func (v *Observer) checkAgreed(e event.HashAgreed) {
+	hashed := &v.region(e.Region.GetId()).hashed
+	i, found := hashed.find(e.Index)
+	if !found {
+		return
+	}
+	n, voters := 0, votersOf(e.Region)
+	for _, s := range voters {
+		if slices.Contains(hashed.value[i], s) {
+			n++
+		}
+	}
+	v.countCheck(checkMajority)
+	if n <= len(voters)/2 {
+		v.fail(checkMajority,
+			eventAt(hashed.since[i], "only stores %v had computed the hash of region %d at index %d", hashed.value[i],
+				e.Region.GetId(), e.Index),
+			v.eventNow("store %d took their answer for that of a majority of stores %v", e.Store, voters))
+	}
+}
+
+// votersOf are the stores whose peers vote, or will after a joint configuration. They are worked out here, not by the
+// store that is being checked.
+func votersOf(r *metapb.Region) (stores []world.NodeID) {
+	for _, m := range r.GetPeers() {
+		if m.GetRole() == metapb.PeerRole_Voter || m.GetRole() == metapb.PeerRole_IncomingVoter {
+			stores = append(stores, world.NodeID(m.GetStoreId()))
+		}
+	}
+	return stores
+}
+
+// CheckHashes checks that peers of a region that have applied equally much hold equal data.
+func (v *Observer) CheckHashes(hashes []ReplicaHash) {
+	hashes = slices.Clone(hashes)
+	slices.SortStableFunc(hashes, func(a, b ReplicaHash) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.Applied, b.Applied), cmp.Compare(a.Store, b.Store))
+	})
+	for i := 1; i < len(hashes); i++ {
+		a, b := &hashes[i-1], &hashes[i]
+		if a.Region != b.Region || a.Applied != b.Applied {
+			continue
+		}
+		v.countCheck(checkHashes)
+		if a.Hash != b.Hash || a.Pairs != b.Pairs {
+			v.fail(checkHashes,
+				earlier("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region,
+					a.Applied),
+				v.eventNow("store %d has %d keys and another hash at that index", b.Store,
+					b.Pairs))
+		}
+	}
+}

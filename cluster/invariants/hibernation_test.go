@@ -1,0 +1,55 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+func TestHibernation(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a region sleeps while a peer lags", checkSleep, func(v *Observer) {
+			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
+			v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
+			v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+		}},
+		{"a region sleeps, and a crash takes from a peer what it had applied", nil, func(v *Observer) {
+			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
+			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
+			v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
+			v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+		}},
+		{"a leader that stood still sleeps, and a member of its day has been destroyed", nil, func(v *Observer) {
+			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
+			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: 12})
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 12})
+			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: 19})
+			v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+		}},
+	})
+}
+
+// TestSleepWithALostPeer: a leader may let its region sleep in trust of what a peer has said that its store has lost
+// since, or destroyed for a newer one: then it has stood still while the others elected another leader. It may not if
+// the very same peer has nothing.
+func TestSleepWithALostPeer(t *testing.T) {
+	t.Parallel()
+	for again, fooled := range map[uint64]bool{0: false, 12: true, 13: false} {
+		v := New(nil, &event.Bus{})
+		for _, store := range []world.NodeID{1, 2} {
+			v.PeerCreated.Tell(event.PeerCreated{Store: store, Region: 7, Peer: uint64(10 + store)})
+			v.Applied.Tell(event.Applied{Store: store, Region: 7, Index: 10, Term: 5, Hash: 1})
+		}
+		v.Loaded.Tell(event.Loaded{Store: 2})
+		if again != 0 {
+			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: again}) // which has nothing
+		}
+		v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
+		require.Equal(t, fooled, len(v.Violations()) > 0, again)
+	}
+}

@@ -1,0 +1,31 @@
+package invariants
+
+import (
+	"ordeal/checker"
+	"ordeal/internal/event"
+)
+
+var checkInherited = property("leader without a committed entry", inRaft, "raft/reads.go:admit",
+	"A new leader has all committed entries: voters give their votes to no older log than their own.").symptom(checker.LostData)
+
+func watchInherited(v *Observer) {
+	v.committed.On(func(e entryCommitted) {
+		if r := v.region(e.region); e.index > r.newest.index {
+			r.newest = entryAt{e.index, e.term}
+		}
+	})
+	v.LastEntryAtElection.On(func(e event.LastEntryAtElection) {
+		r := v.region(e.Region)
+		if n := len(r.leaders.at); r.newest.index == 0 || n > 0 && r.leaders.at[n-1] > e.Term {
+			return
+		}
+		v.countCheck(checkInherited)
+		if e.LastTerm > r.newest.term || e.LastTerm == r.newest.term && e.LastIndex >= r.newest.index {
+			return
+		}
+		v.fail(checkInherited,
+			earlier("the entry at %d of region %d, of term %d, was committed", r.newest.index, e.Region, r.newest.term),
+			v.eventNow("store %d was elected in term %d with a log that ends at %d in term %d", e.Store, e.Term, e.LastIndex,
+				e.LastTerm))
+	})
+}

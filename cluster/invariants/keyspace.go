@@ -1,0 +1,99 @@
+package invariants
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+)
+
+var checkKeySpace = property("gap or overlap in the key space", inSplit, "system/store/split_apply.go:splitParts",
+	"Every key belongs to exactly one region.")
+
+// regionKeys is what a region covers in its newest epoch.
+type regionKeys struct {
+	region uint64
+	keys   keyRange
+	epoch  checker.Epoch
+}
+
+func (r regionKeys) String() string {
+	return fmt.Sprintf("region %d %s (%s)", r.region, r.keys, r.epoch)
+}
+
+func watchKeySpace(v *Observer) {
+	regions := map[uint64]regionKeys{} // what is applied is committed, so it never goes back
+	var starting *metapb.Region
+	learn := func(r *metapb.Region) (news bool) {
+		id, epoch := r.GetId(), epochOf(r)
+		if old, ok := regions[id]; v.MergeTarget(id) != 0 || ok && old.epoch.Version >= epoch.Version {
+			return false
+		}
+		regions[id] = regionKeys{id, keysOf(r), epoch}
+		return true
+	}
+	end := func(region, into uint64) {
+		v.mergeTargets[region] = into
+		delete(regions, region)
+	}
+	v.Split.On(func(e event.Split) {
+		news := false
+		for _, r := range e.Parts {
+			news = learn(r) || news
+		}
+		if news { // else the store lags
+			v.compareKeys(regions)
+		}
+	})
+	v.MergeCommitted.On(func(e event.MergeCommitted) {
+		news := learn(e.Region) || v.MergeTarget(e.Source.GetId()) == 0
+		end(e.Source.GetId(), e.Region.GetId())
+		if news {
+			v.compareKeys(regions)
+		}
+	})
+	// The first store to apply a split or merge may have lost power before it could tell. What it reads from its disk
+	// makes up for that.
+	v.Started.On(func(e event.Started) { starting = e.Region })
+	v.MergeHistory.On(func(e event.MergeHistory) {
+		if e.Region == starting {
+			for _, m := range e.Merged.GetRegions() {
+				end(m.GetId(), m.GetInto())
+			}
+			learn(e.Region)
+		}
+	})
+}
+
+// MergeTarget is the region that has taken over another one, 0 if none has.
+func (v *Observer) MergeTarget(region uint64) uint64 { return v.mergeTargets[region] }
+
+// compareKeys checks that regions cover all keys, each once.
+func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
+	v.countCheck(checkKeySpace)
+	changed := earlier("a region was split or merged")
+	next, ended := "", false // what is covered so far ends before next, or nowhere
+	var before regionKeys
+	for _, r := range slices.SortedFunc(maps.Values(regions), func(a, b regionKeys) int {
+		return cmp.Or(cmp.Compare(a.keys.start, b.keys.start), cmp.Compare(a.region, b.region))
+	}) {
+		switch {
+		case ended || r.keys.start < next:
+			v.fail(checkKeySpace, changed, v.eventNow("%s and %s have keys in common", before, r))
+		case r.keys.start > next:
+			v.fail(checkKeySpace, changed, v.eventNow("no region has %s", keyRange{next, r.keys.start}))
+		}
+		if r.keys.end == "" {
+			ended, before = true, r
+		} else if !ended && r.keys.end > next {
+			next, before = r.keys.end, r
+		}
+	}
+	if !ended {
+		v.fail(checkKeySpace, changed, v.eventNow("no region has %s", keyRange{next, ""}))
+	}
+}

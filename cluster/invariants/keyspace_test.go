@@ -1,0 +1,43 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+)
+
+func TestKeySpace(t *testing.T) {
+	t.Parallel()
+	r := func(id uint64, start, end string, version uint64) *metapb.Region {
+		return regionAt(id, []byte(start), []byte(end), 1, version, nil)
+	}
+	for _, c := range []struct {
+		name    string
+		regions []*metapb.Region
+		want    string
+	}{
+		{"one region", []*metapb.Region{r(1, "", "", 1)}, ""},
+		{"three regions", []*metapb.Region{r(3, "m", "", 2), r(1, "", "f", 2), r(2, "f", "m", 2)}, ""},
+		{"a store has not heard of the split", []*metapb.Region{r(2, "", "m", 2), r(1, "m", "", 2), r(1, "", "", 1)}, ""},
+		{"gap at the start", []*metapb.Region{r(1, "b", "", 1)}, `no region has ["", b)`},
+		{"gap in the middle", []*metapb.Region{r(1, "", "b", 1), r(2, "c", "", 1)}, "no region has [b, c)"},
+		{"gap at the end", []*metapb.Region{r(1, "", "b", 1)}, "no region has [b, end)"},
+		{"overlap", []*metapb.Region{r(1, "", "c", 1), r(2, "b", "", 1)}, "have keys in common"},
+		{"overlap behind the end", []*metapb.Region{r(1, "", "", 1), r(2, "b", "c", 1)}, "have keys in common"},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			v := New(nil, &event.Bus{})
+			v.Split.Tell(event.Split{Store: 1, Parts: c.regions})
+			if c.want == "" {
+				require.Empty(t, v.Violations())
+				return
+			}
+			require.Equal(t, 1, v.Count(), "%v", v.Violations())
+			require.Contains(t, v.Violations()[0].Message, c.want)
+		})
+	}
+}

@@ -1,0 +1,45 @@
+package invariants
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkLeaderless = property("region without a leader", inRaft, "system/store/transport.go:onRaft",
+	"A region gets a leader soon, whenever a majority of its voters could elect one.")
+
+// LeaderlessMax is how many election timeouts that may take. A peer waits for up to two before it campaigns, and may have to
+// campaign more than once.
+const LeaderlessMax = 10
+
+func watchLeaderless(v *Observer) {
+	since := lasting[uint64]{}
+	v.look.On(func(c *sight) {
+		if !c.Healthy() {
+			return
+		}
+		for _, g := range c.groups {
+			if slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Leader }) {
+				continue
+			}
+			candidate, up := world.NodeID(0), time.Duration(0) // with each start a peer begins to wait anew
+			for _, p := range g.peers {
+				if d := c.Machine(p.Store).Up; d > up && c.wouldWin(p, g.peers, c.mayVote) {
+					candidate, up = p.Store, d
+				}
+			}
+			if candidate == 0 {
+				continue
+			}
+			v.countCheck(checkLeaderless)
+			if lasts := min(since.see(c, g.region), up); lasts > LeaderlessMax*v.Limits.Election {
+				v.fail(checkLeaderless,
+					eventAt(v.before(lasts), "region %d lost its leader, though a majority could elect another one", g.region),
+					v.eventNow("it still has none after %v; store %d could be elected", lasts, candidate))
+			}
+		}
+	})
+}

@@ -1,0 +1,167 @@
+package invariants
+
+import (
+	"slices"
+	"testing"
+	"time"
+	"unicode"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+// scenario is what breaks an invariant, or looks like that and does not.
+type scenario struct {
+	name string
+	// check is the invariant broken, nil if none is.
+	check *check
+	do    func(v *Observer)
+}
+
+// try holds scenarios to all invariants.
+func try(t *testing.T, all []scenario) {
+	for _, c := range all {
+		t.Run(c.name, func(t *testing.T) {
+			t.Parallel()
+			v := New(nil, &event.Bus{})
+			c.do(v)
+			if c.check == nil {
+				require.Empty(t, v.Violations())
+				require.Equal(t, checker.OK, v.Result().Verdict)
+				return
+			}
+			require.Equal(t, 1, v.Count(), "%v", v.Violations())
+			require.Equal(t, c.check.Title, v.Violations()[0].Check)
+			requireTold(t, v.Violations()[0])
+			require.Equal(t, checker.FAIL, v.Result().Verdict)
+		})
+	}
+}
+
+// view is a cluster of which so much is said.
+type view struct {
+	event.View
+	// free peers would elect another leader, silent ones have not been heard of for long.
+	free, silent []uint64
+	waiting      int
+	damaged      bool
+	// What a look sees: the machines of stores are well but for these.
+	peers    []event.Peer
+	machines map[world.NodeID]event.Machine
+	down     map[world.NodeID]time.Duration
+	known    []uint64
+	sick     bool
+}
+
+func (v view) Peers([]event.Peer) []event.Peer      { return v.peers }
+func (v view) Down() map[world.NodeID]time.Duration { return v.down }
+func (v view) Linked(_, _ world.NodeID) bool        { return true }
+func (v view) LinksHealthy() bool                   { return !v.sick }
+func (v view) OnlyDisksFail() bool                  { return !v.sick }
+func (v view) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
+
+func (v view) Machine(on world.NodeID) event.Machine {
+	if m, odd := v.machines[on]; odd {
+		return m
+	}
+	return event.Machine{Up: time.Hour, Hearing: time.Hour, Healthy: true}
+}
+
+// threeOf are the peers of a region on stores 1 to 3, and which of them leads, 0 for none.
+func threeOf(region uint64, leader world.NodeID) (all []event.Peer) {
+	for on := world.NodeID(1); on <= 3; on++ {
+		r := regionAt(region, nil, nil, 1, 1, peers)
+		all = append(all, event.Peer{Store: on, Region: r, Peer: uint64(on), Initialised: true, Leader: on == leader, Term: 5,
+			Leads: leader})
+	}
+	return all
+}
+
+// lookOn has the cluster looked at once a second, for ten seconds or until something is found.
+func lookOn(v *Observer, see func(second int) view) {
+	now := world.Time(0)
+	v.now = func() world.Time { return now }
+	v.Limits = Limits{Election: 200 * time.Millisecond, Isolated: 20, WakeUp: time.Second, PDView: time.Second,
+		StalePeer: time.Second, LogEntries: 10}
+	for s := 0; s < 10 && v.Count() == 0; s++ {
+		now = world.Time(0).Add(time.Duration(s+1) * time.Second)
+		v.View = see(s)
+		v.Look(false)
+	}
+}
+
+func (v view) MayElect(_ uint64, p *metapb.Peer) bool              { return slices.Contains(v.free, p.GetId()) }
+func (v view) Waiting(world.NodeID, uint64) int                    { return v.waiting }
+func (v view) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
+func (v view) Healthy() bool                                       { return !v.sick }
+
+func (v view) Silence(_ world.NodeID, _, peer uint64) uint64 {
+	if slices.Contains(v.silent, peer) {
+		return silenceMax
+	}
+	return 0
+}
+
+var (
+	keyA, keyB    = []byte("a"), []byte("b")
+	peers, others = voting(1, 2, 3), voting(1, 2, 4)
+)
+
+// peerOn is a region's peer on a store, which votes.
+func peerOn(store, id uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
+
+// voting are a region's peers on the stores of their ids, all of which vote.
+func voting(ids ...uint64) (peers []*metapb.Peer) {
+	for _, id := range ids {
+		peers = append(peers, peerOn(id, id))
+	}
+	return peers
+}
+
+func regionOf(id uint64, peers ...*metapb.Peer) *metapb.Region {
+	return &metapb.Region{Id: id, Peers: peers}
+}
+
+func regionAt(id uint64, start, end []byte, confVer, version uint64, peers []*metapb.Peer) *metapb.Region {
+	return &metapb.Region{Id: id, StartKey: start, EndKey: end, Peers: peers,
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: confVer, Version: version}}
+}
+
+// TestProperties: whoever reads of a broken invariant learns what was promised, by which component, and in which file that
+// is kept, which is there.
+func TestProperties(t *testing.T) {
+	t.Parallel()
+	seen := map[string]bool{}
+	list := []*check{checkLogOrder}
+	for _, one := range all {
+		list = append(list, one.checks...)
+	}
+	require.Len(t, list, checks, "an invariant is missing in the list")
+	for _, p := range list {
+		require.NotEmpty(t, p.Title)
+		require.False(t, seen[p.Title], p.Title)
+		seen[p.Title] = true
+		require.NotEmpty(t, p.Component, p.Title)
+		require.NotEmpty(t, p.Text, p.Title)
+		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "a sentence: %q", p.Text)
+		require.Contains(t, p.File, ".go:", p.Title) // TestCodeReferencesExist looks for the function
+	}
+}
+
+// requireTold checks that a violation has all parts of an incident.
+func requireTold(t *testing.T, v checker.Violation) {
+	t.Helper()
+	require.NotEmpty(t, v.Component, v.Check)
+	require.NotEmpty(t, v.Promise, v.Check)
+	require.NotEmpty(t, v.File, v.Check)
+	require.GreaterOrEqual(t, len(v.Events), 2, "%s: %v", v.Check, v.Events)
+	require.LessOrEqual(t, len(v.Events), 3, v.Check)
+	for _, e := range v.Events {
+		require.NotContains(t, e.What, "%!", v.Check)
+		require.NotEmpty(t, e.What, v.Check)
+	}
+}

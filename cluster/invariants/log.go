@@ -1,0 +1,210 @@
+package invariants
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkCommitted = property("committed entry changed", inLog, "raft/log.go:append",
+	"A committed entry never changes.").symptom(checker.LostData)
+
+var checkLogMatch = property("two entries with one index and term", inLog, "raft/log.go:append",
+	"An index and a term name one entry, in whatever log it is.").symptom(checker.LostData)
+
+var checkOrder = property("entries applied out of order", inReplicas, "system/store/snapreceive.go:startReceiving",
+	"A replica applies each entry of its log once and in order, and no snapshot takes it back.")
+
+const (
+	// logKeep is how many entries of a region's log are remembered below the lowest applied index of its peers, for
+	// the sake of a peer that restarts and applies them again.
+	logKeep = 1024
+	// logMax bounds what is remembered of one region's log, however far behind a peer may be. What is older is not
+	// compared any more.
+	logMax = 1 << 16
+)
+
+// entry is a log entry by its term and the hash of its content.
+type entry struct {
+	term, hash uint64
+}
+
+func (e entry) String() string { return fmt.Sprintf("(term %d, hash %016x)", e.term, e.hash) }
+
+// logSlot is what is known about one index of a region's log.
+type logSlot struct {
+	// committed is the entry that some store called committed first, by says which.
+	committed entry
+	by        world.NodeID
+	at        world.Time
+	// seen are the entries that were appended at the index, one a term. It is nearly always one.
+	seen  entry
+	more  []entry
+	known bool
+	// sum is over what the region held as of this index, if summed.
+	summed bool
+	sum    uint64
+}
+
+// regionLog remembers a window of a region's log.
+type regionLog struct {
+	first uint64 // index of slots[0]
+	slots []logSlot
+	// pruneAt is the length at which the window is pruned next.
+	pruneAt int
+}
+
+// slot returns the slot of an index, or nil if it has been forgotten.
+func (l *regionLog) slot(index uint64) *logSlot {
+	switch {
+	case len(l.slots) == 0, index >= l.first+uint64(len(l.slots))+logMax:
+		l.first, l.slots = index, append(l.slots[:0], logSlot{})
+	case index < l.first:
+		return nil
+	}
+	for index >= l.first+uint64(len(l.slots)) {
+		l.slots = append(l.slots, logSlot{})
+	}
+	return &l.slots[index-l.first]
+}
+
+// prune forgets what no peer will come back to.
+func (r *regionModel) prune() {
+	l := &r.log
+	if len(l.slots) < max(l.pruneAt, 2*logKeep) {
+		return
+	}
+	lowest := ^uint64(0)
+	for _, p := range r.peers {
+		if p.truth.inOrder && !p.truth.gone {
+			lowest = min(lowest, p.truth.applied)
+		}
+	}
+	end := l.first + uint64(len(l.slots))
+	keepFrom := max(l.first, min(lowest, end)-min(lowest, end, logKeep))
+	if end-keepFrom > logMax {
+		keepFrom = end - logMax
+	}
+	if keepFrom > l.first {
+		l.slots = slices.Delete(l.slots, 0, int(keepFrom-l.first))
+		l.first = keepFrom
+	}
+	l.pruneAt = len(l.slots) + logKeep
+}
+
+// entryCommitted is an entry that is known to be committed.
+type entryCommitted struct{ region, index, term uint64 }
+
+func watchLogs(v *Observer) {
+	v.Appended.On(v.appended)
+	v.Applied.On(v.applied)
+	v.SnapshotApplied.On(v.snapshotApplied)
+}
+
+// appended: a store appended an entry to its log of a region. Whatever the leader, an index and a term name one entry;
+// and what the store itself called committed stays.
+func (v *Observer) appended(e event.Appended) {
+	r, p := v.region(e.Region), v.peer(e.Store, e.Region)
+	s := r.log.slot(e.Index)
+	if s == nil {
+		return
+	}
+	put := entry{e.Term, e.Hash}
+	v.countCheck(checkLogMatch)
+	if other, differs := s.meet(put); differs {
+		v.fail(checkLogMatch, earlier("the log of region %d had %s at %d", e.Region, other, e.Index),
+			v.eventNow("store %d put %s there, another entry of the same term", e.Store, put))
+	}
+	if e.Index <= p.commit && s.known && s.committed != put {
+		v.fail(checkCommitted,
+			eventAt(s.at, "store %d knew %s at %d of region %d as committed", s.by, s.committed, e.Index, e.Region),
+			v.eventNow("store %d replaced it by %s", e.Store, put))
+	}
+	r.prune()
+}
+
+// meet remembers an entry, or says that another one has the same term.
+func (s *logSlot) meet(e entry) (other entry, differs bool) {
+	if s.seen == (entry{}) {
+		s.seen = e
+	}
+	if s.seen.term == e.term {
+		return s.seen, s.seen != e
+	}
+	for _, m := range s.more {
+		if m.term == e.term {
+			return m, m != e
+		}
+	}
+	s.more = append(s.more, e)
+	return e, false
+}
+
+// applied: a store applied an entry. Each peer applies every index once, in order, but after a snapshot or a restart,
+// which say where it goes on.
+func (v *Observer) applied(e event.Applied) {
+	p := v.peer(e.Store, e.Region)
+	if p.gone {
+		v.fail(checkOrder,
+			earlier("store %d destroyed its peer of region %d", e.Store, e.Region),
+			v.eventNow("that peer applied the entry at %d", e.Index))
+	}
+	v.countCheck(checkOrder)
+	if p.inOrder && e.Index != p.applied+1 {
+		v.fail(checkOrder,
+			earlier("store %d had applied region %d up to %d", e.Store, e.Region, p.applied),
+			v.eventNow("it applied the entry at %d next", e.Index))
+	}
+	v.agree(e)
+}
+
+// agree checks that an index has one committed entry.
+func (v *Observer) agree(e event.Applied) {
+	s, one := v.region(e.Region).log.slot(e.Index), entry{e.Term, e.Hash}
+	if s == nil {
+		return
+	}
+	if !s.known {
+		s.known, s.committed, s.by, s.at = true, one, e.Store, v.clock()
+		s.more = nil
+		v.committed.Tell(entryCommitted{e.Region, e.Index, e.Term})
+		return
+	}
+	v.countCheck(checkCommitted)
+	if s.committed != one {
+		v.fail(checkCommitted,
+			eventAt(s.at, "store %d had %s committed at %d of region %d", s.by, s.committed, e.Index, e.Region),
+			v.eventNow("store %d applied %s there", e.Store, one))
+	}
+}
+
+// snapshotApplied: a store replaced a region's data by a snapshot that ends with an entry of this index and term.
+func (v *Observer) snapshotApplied(e event.SnapshotApplied) {
+	region := e.Region.GetId()
+	r, p := v.region(region), v.peer(e.Store, region)
+	if p.inOrder && e.Index < p.applied {
+		v.fail(checkOrder,
+			earlier("store %d had applied region %d up to %d", e.Store, region, p.applied),
+			v.eventNow("it replaced its data by a snapshot as of %d, which is older", e.Index))
+	}
+	if e.Index < r.log.first || e.Index-r.log.first >= uint64(len(r.log.slots)) {
+		return
+	}
+	if s := &r.log.slots[e.Index-r.log.first]; s.known && s.committed.term != e.Term {
+		v.fail(checkCommitted,
+			eventAt(s.at, "store %d had %s committed at %d of region %d", s.by, s.committed, e.Index, region),
+			v.eventNow("store %d applied a snapshot that ends there in term %d", e.Store, e.Term))
+	}
+}
+
+// committed returns the entry that is committed at an index, if that is known.
+func (l *regionLog) committed(index uint64) (e entry, known bool) {
+	if index < l.first || index-l.first >= uint64(len(l.slots)) {
+		return e, false
+	}
+	s := &l.slots[index-l.first]
+	return s.committed, s.known
+}

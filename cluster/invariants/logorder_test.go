@@ -1,0 +1,123 @@
+package invariants
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+// TestServedAtOrder: which places in the log an answer may name after another one.
+func TestServedAtOrder(t *testing.T) {
+	t.Parallel()
+	op := func(kind checker.OpKind, invoke, ret world.Time, region, index uint64) checker.Op {
+		return checker.Op{Kind: kind, Key: "k", Invoke: invoke, Return: ret, Outcome: checker.Ok, Region: region, ApplyIndex: index}
+	}
+	failed := op(checker.Get, 3, 4, 1, 6)
+	failed.Outcome = checker.Failed
+	for _, c := range []struct {
+		what string
+		ops  []checker.Op
+		bad  int
+	}{
+		{"a read after a write, at its place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 7)}, 0},
+		{"a read at an older place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 1},
+		{"of another key, too", []checker.Op{{Kind: checker.Put, Key: "l", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 7}, op(checker.Get, 3, 4, 1, 6)}, 1},
+		{"a write at the place of a read", []checker.Op{op(checker.Get, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 7)}, 1},
+		{"a write behind", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 8)}, 0},
+		{"another region", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 2, 6)}, 0},
+		{"no place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 0, 0)}, 0},
+		{"both at one time", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 0},
+		{"two writes of one entry", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Put, 2, 3, 1, 7)}, 0},
+		{"no answer", []checker.Op{op(checker.Put, 1, 2, 1, 7), failed}, 0},
+		{"a long one does not hide a short one", []checker.Op{op(checker.Get, 1, 9, 1, 5), op(checker.Put, 2, 3, 1, 7), op(checker.Get, 4, 5, 1, 5), op(checker.Get, 6, 7, 1, 5)}, 2},
+		{"the highest of those before counts", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)}, 1},
+	} {
+		r := CheckLogOrder(&checker.History{Ops: c.ops}, nil)
+		require.Len(t, r.Violations, c.bad, c.what)
+		require.Equal(t, c.bad > 0, r.Verdict == checker.FAIL, c.what)
+		for _, v := range r.Violations {
+			require.Len(t, v.Ops, 2, c.what)
+			require.Equal(t, checkLogOrder.Title, v.Check)
+		}
+	}
+}
+
+// TestServedAtTruth: what a store had applied when an answer was asked for must be in it, whether or not anybody had
+// heard of that.
+func TestServedAtTruth(t *testing.T) {
+	t.Parallel()
+	now := world.Time(0)
+	truth := New(func() world.Time { return now }, &event.Bus{})
+	for i, at := range []time.Duration{1000, 1200, 5000, 9000} { // the second one within a millisecond of the first one
+		now = world.Time(at * time.Microsecond)
+		truth.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
+		truth.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
+	}
+	require.Zero(t, truth.reachedBefore(8, now))
+	require.Zero(t, truth.reachedBefore(7, world.Time(1200*time.Microsecond)), "not before that time")
+	for _, c := range []struct {
+		kind  checker.OpKind
+		at    time.Duration
+		index uint64
+		bad   bool
+	}{
+		{checker.Get, 4, 11, false}, {checker.Get, 4, 10, true}, {checker.Get, 5, 11, false}, {checker.Get, 6, 11, true}, {checker.Get, 6, 13, false}, {checker.Put, 6, 13, false}, {checker.Put, 6, 12, true},
+	} {
+		o := checker.Op{Kind: c.kind, Key: "k", Invoke: world.Time(c.at * time.Millisecond), Return: now, Outcome: checker.Ok, Region: 7, ApplyIndex: c.index}
+		r := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
+		if c.bad {
+			require.Contains(t, r.Violations[0].Message, "had been reached there by some store before it was invoked at")
+		}
+	}
+}
+
+// TestServedAtOfMerged: a region ends where it was frozen, and nobody is answered from there on.
+func TestServedAtOfMerged(t *testing.T) {
+	t.Parallel()
+	truth := New(nil, &event.Bus{})
+	truth.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
+	for _, c := range []struct {
+		region, index uint64
+		bad           bool
+	}{{7, 19, false}, {7, 20, true}, {7, 21, true}, {8, 21, false}} {
+		o := checker.Op{Kind: checker.Get, Key: "k", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: c.region, ApplyIndex: c.index}
+		r := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
+		if c.bad {
+			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at 20 to become part of region 8")
+		}
+	}
+}
+
+// TestReachedIsBounded: the oldest times are forgotten.
+func TestReachedIsBounded(t *testing.T) {
+	t.Parallel()
+	now := world.Time(0)
+	truth := New(func() world.Time { return now }, &event.Bus{})
+	for i := range uint64(reachedMax + 1) {
+		now = now.Add(time.Millisecond)
+		truth.reach(truth.region(7), 1, i+1)
+	}
+	require.Len(t, truth.region(7).reached, reachedMax/2+1)
+	require.EqualValues(t, reachedMax, truth.reachedBefore(7, now).index)
+	require.Zero(t, truth.reachedBefore(7, world.Time(time.Second)))
+}
+
+// TestServedAtOrderBounds: what is kept does not grow with the number of violations, or of answers that have returned.
+func TestServedAtOrderBounds(t *testing.T) {
+	t.Parallel()
+	w := NewLogOrder(nil)
+	w.Feed(&checker.Op{Kind: checker.Put, Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 10})
+	for at := world.Time(3); at < 3_000; at += 2 {
+		w.Feed(&checker.Op{Kind: checker.Get, Invoke: at, Return: at + 1, Outcome: checker.Ok, Region: 1, ApplyIndex: 9})
+	}
+	require.Len(t, w.Result().Violations, repeatsMax)
+	require.Len(t, w.open, 1)
+	require.True(t, w.Violated())
+}

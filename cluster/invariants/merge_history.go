@@ -1,0 +1,55 @@
+package invariants
+
+import (
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+)
+
+var checkMergeHistory = property("merge forgotten", inMerge, "system/store/merge_history.go:appendMergeHistory",
+	"A region remembers which others became part of it, so that stores that were away can be told.").symptom(checker.WrongState)
+
+// mergesMax is for how many merges it is checked that regions remember them.
+const mergesMax = 64
+
+// swallowed is a merge as it must be remembered: source became part of region into, which then had these keys and this
+// version.
+type swallowed struct {
+	source, into, version uint64
+	keys                  keyRange
+}
+
+// Versions rise with every change of who has a key, so whoever has one later than a merge descends from it. Its replicas
+// may all have lost the memory alike: a store that was away would then be told that the merge never came about.
+
+func watchMergeHistory(v *Observer) {
+	var merges []swallowed
+	v.MergeCommitted.On(func(e event.MergeCommitted) {
+		one := swallowed{e.Source.GetId(), e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)}
+		if slices.ContainsFunc(merges, func(s swallowed) bool { return s.source == one.source }) {
+			return
+		}
+		if merges = append(merges, one); len(merges) > mergesMax {
+			merges = slices.Delete(merges, 0, 1)
+		}
+	})
+	v.MergeHistory.On(func(e event.MergeHistory) {
+		if len(merges) > 0 {
+			v.countCheck(checkMergeHistory)
+		}
+		version, keys := e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)
+		for _, s := range merges {
+			knows := func(m *ordealpb.MergedRegion) bool { return m.GetId() == s.source }
+			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.meets(s.keys) &&
+				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
+				v.fail(checkMergeHistory,
+					earlier("region %d became part of region %d in version %d, with the keys %s", s.source, s.into, s.version, s.keys),
+					v.eventNow("store %d has region %d in version %d, which descends from that, and does not know of the merge",
+						e.Store, e.Region.GetId(), version))
+				return
+			}
+		}
+	})
+}

@@ -1,0 +1,31 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+)
+
+func TestMergeHistory(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a child that forgets a merge", checkMergeHistory, func(v *Observer) {
+			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionAt(8, nil, nil, 1, 5, nil), Source: regionOf(7)})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(9, keyB, nil, 1, 6, nil), Merged: &ordealpb.Merged{}})
+		}},
+		{"who knows of a merge, has none of its keys, or had them before", nil, func(v *Observer) {
+			v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{
+				regionAt(12, nil, keyA, 1, 4, nil), regionAt(8, keyA, keyB, 1, 4, nil), regionAt(13, keyB, nil, 1, 4, nil),
+			}})
+			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionAt(8, keyA, keyB, 1, 5, nil), Source: regionOf(7)})
+			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionAt(8, keyA, keyB, 1, 5, nil), Source: regionOf(7)})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(8, keyA, keyB, 1, 5, nil), Merged: &ordealpb.Merged{Regions: []*ordealpb.MergedRegion{{Id: 7}}}})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 2, Region: regionAt(8, keyA, keyB, 1, 4, nil), Merged: &ordealpb.Merged{}})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(9, keyB, nil, 1, 6, nil), Merged: &ordealpb.Merged{}})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(10, nil, keyA, 1, 6, nil), Merged: &ordealpb.Merged{}})
+			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(11, nil, nil, 1, 200, nil), Merged: &ordealpb.Merged{Forgotten: 5}})
+		}},
+	})
+}

@@ -1,0 +1,40 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+func TestMergeLog(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, raft.InitialIndex, firstIndex)
+	prepare := func(v *Observer, stores ...uint64) {
+		v.Proposed.Tell(event.Proposed{Store: 1, Region: regionOf(7, voting(stores...)...), Command: &ordealpb.AdminCommand{
+			Body: &ordealpb.AdminCommand_PrepareMerge{PrepareMerge: &ordealpb.PrepareMergeCommand{MinIndex: 10}},
+		}})
+	}
+	try(t, []scenario{
+		{"a merge counts on entries that its leader's disk lacks", checkMergeLog, func(v *Observer) {
+			durable := map[world.NodeID]uint64{1: 4, 2: 5}
+			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			prepare(v, 1, 2)
+		}},
+		{"a merge counts on entries that all have who still have their disks, one of them by a snapshot", nil, func(v *Observer) {
+			made, durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}, uint64(5)
+			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable })
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
+			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
+			v.Appended.Tell(event.Appended{Store: 3, Region: 7, Index: 9, Term: 5, Hash: 0xa})
+			made[3] = 0
+			prepare(v, 1, 2, 3)
+		}},
+	})
+}

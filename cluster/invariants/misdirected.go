@@ -1,0 +1,15 @@
+package invariants
+
+import (
+	"ordeal/world"
+)
+
+var checkRefusal = property("misdirected request executed", inStore+" (requests)", "system/store/request.go:checkData",
+	"A store refuses what is not for its region, or for another epoch of it.")
+
+// Misdirected: the store that leads a region has carried out a request that was not for it; what says why.
+func (v *Observer) Misdirected(store world.NodeID, region uint64, what string) {
+	v.fail(checkRefusal,
+		earlier("store %d got a request for region %d %s", store, region, what),
+		v.eventNow("it executed the request instead of refusing it"))
+}

@@ -1,0 +1,62 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+var checkIntact = property("replica quarantined on a healthy disk", inDamage, "system/store/quarantine.go:add",
+	"Only replicas with damaged data are taken out of service.")
+
+var checkRepaired = property("disk damage not repaired", inDamage, "system/store/damage.go:handleDamage",
+	"A store notices damage to its disk, and replaces what it has lost.")
+
+var checkQuarantine = property("quarantined replica in service", inDamage, "system/store/quarantine.go:add",
+	"A replica that was taken out of service stays out, restarts included.")
+
+// quarantineRecord is a quarantined peer, and the commit that took it out of service on the store's disk.
+type quarantineRecord struct {
+	peer, commit uint64
+}
+
+func watchQuarantines(v *Observer) {
+	v.Quarantined.On(func(e event.Quarantined) {
+		id := e.Region.GetId()
+		v.countCheck(checkIntact)
+		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
+			v.fail(checkIntact, earlier("no fault had damaged the data of store %d in region %d", e.Store, id),
+				v.eventNow("it quarantined its peer %d: %s", e.Peer, e.Why))
+		}
+		if v.commits != nil {
+			made, _ := v.commits(e.Store)
+			v.peer(e.Store, id).quarantined = quarantineRecord{peer: e.Peer, commit: made}
+		}
+	})
+	// A crash may have taken from a store that it had quarantined a peer, if that was not durable yet.
+	v.Started.On(func(e event.Started) {
+		id, self := e.Region.GetId(), region.FindPeer(e.Region, uint64(e.Store)).GetId()
+		p := v.peer(e.Store, id)
+		if v.commits == nil || self == 0 || p.quarantined.peer != self {
+			return
+		}
+		v.countCheck(checkQuarantine)
+		if made, _ := v.commits(e.Store); p.quarantined.commit <= made {
+			v.fail(checkQuarantine,
+				earlier("store %d quarantined peer %d of region %d", e.Store, self, id),
+				v.eventNow("it restarted, and serves with that peer again"))
+		}
+		p.quarantined = quarantineRecord{}
+	})
+}
+
+// CheckRepaired checks, in a cluster at rest, that a store has noticed the damage to its disk and replaced what it
+// has lost: unreadable are the regions of those of its peers in service that can't read their data.
+func (v *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
+	v.countCheck(checkRepaired)
+	if len(unreadable) > 0 {
+		v.fail(checkRepaired,
+			earlier("data on the disk of store %d were damaged: %s", store, what),
+			v.eventNow("it still serves regions %d, whose data it can't read", unreadable))
+	}
+}

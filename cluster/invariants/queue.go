@@ -1,0 +1,29 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkQueues = property("queue beyond its bound", inFlow, "system/store/flow_control.go:admit",
+	"Whatever waits in a store has a bound.").follows()
+
+func watchQueues(v *Observer) {
+	v.Load.On(func(e event.Load) {
+		v.Queue(e.Store, "client calls", e.Requests, e.RequestsMax)
+		v.Queue(e.Store, "bytes of client calls", e.Bytes, e.BytesMax)
+		v.Queue(e.Store, "barriers", e.Barriers, e.BarriersMax)
+		v.Queue(e.Store, "calls to PD", e.PDCalls, e.PDCallsMax)
+		v.Queue(e.Store, "early vote requests", e.Votes, e.VotesMax)
+	})
+}
+
+// Queue: n things wait in one of a store's queues, of at most bound.
+func (v *Observer) Queue(store world.NodeID, what string, n, bound uint64) {
+	v.countCheck(checkQueues)
+	if n > bound {
+		v.fail(checkQueues,
+			earlier("a queue of store %d grew: %s", store, what),
+			v.eventNow("it holds %d, and its bound is %d", n, bound))
+	}
+}

@@ -1,0 +1,76 @@
+package invariants
+
+import (
+	"slices"
+	"sort"
+
+	"ordeal/internal/event"
+)
+
+// A read is linearizable if it waits for all that was committed before it was asked for. A client notices an index that
+// is too low only if somebody has just written the key; here every read counts.
+
+var checkReadIndex = property("read index behind the log", inReads, "raft/reads.go:confirm",
+	"A read waits for all that any store had applied of its region's log before it was asked for.")
+
+var checkOwnTerm = property("read before an entry of the leader's term", inReads, "raft/reads.go:startReads",
+	"A new leader lets reads be answered only once an entry of its own term is committed.")
+
+// askedMax is how many times a peer is remembered to have been asked for a read that must see more than the one before.
+// Of older reads nothing is known any more.
+const askedMax = 64
+
+// askedAt says how far the region's log had certainly been applied when a peer was asked for reads from token on.
+type askedAt struct {
+	token uint64
+	reachedAt
+}
+
+func watchReads(v *Observer) {
+	v.ReadReceived.On(func(e event.ReadReceived) {
+		r, p := v.region(e.Region), v.peer(e.Store, e.Region)
+		last, n := len(r.reached)-1, len(p.asked)
+		if last < 0 || n > 0 && p.asked[n-1].index == r.reached[last].index {
+			return
+		}
+		if n == askedMax {
+			p.asked = slices.Delete(p.asked, 0, askedMax/2)
+		}
+		p.asked = append(p.asked, askedAt{e.Token, r.reached[last]})
+	})
+	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
+		p := v.peer(e.Store, e.Region)
+		i := sort.Search(len(p.asked), func(i int) bool { return p.asked[i].token > e.Token })
+		if i == 0 {
+			return
+		}
+		v.countCheck(checkReadIndex)
+		if was := p.asked[i-1]; e.Index < was.index {
+			v.fail(checkReadIndex,
+				eventAt(was.at, "store %d had applied region %d up to %d", was.store, e.Region, was.index),
+				v.eventNow("store %d answers a read that was asked for later as soon as it has applied %d", e.Store, e.Index))
+		}
+	})
+	// The commit index of a leader is that of the whole region only once an entry of its own term is committed.
+	v.ReadIndexServed.On(func(e event.ReadIndexServed) {
+		l := &v.region(e.Region).log
+		if e.Index < l.first || e.Index-l.first >= uint64(len(l.slots)) {
+			return
+		}
+		v.countCheck(checkOwnTerm)
+		if s := &l.slots[e.Index-l.first]; !s.has(e.Term) {
+			v.fail(checkOwnTerm,
+				earlier("store %d came to lead region %d in term %d, and its first entry was not committed yet", e.Store,
+					e.Region, e.Term),
+				v.eventNow("it let reads be answered as of index %d, which is of an earlier term", e.Index))
+		}
+	})
+}
+
+// has says whether the entry at the index may be of a term.
+func (s *logSlot) has(term uint64) bool {
+	if s.known {
+		return s.committed.term == term
+	}
+	return s.seen.term == term || slices.ContainsFunc(s.more, func(e entry) bool { return e.term == term })
+}

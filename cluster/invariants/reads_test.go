@@ -1,0 +1,59 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+func TestReads(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a leader lets reads be answered before its own first entry is committed", checkOwnTerm, func(v *Observer) {
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
+		}},
+		{"a leader lets reads be answered after that", nil, func(v *Observer) {
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
+			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
+			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 1000})
+		}},
+	})
+}
+
+// TestReadIndex: a read sees all that was applied before it was asked for, and need not see what came later.
+func TestReadIndex(t *testing.T) {
+	t.Parallel()
+	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
+	v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
+	v.ReadReceived.Tell(event.ReadReceived{Store: 2, Region: 7, Token: 3})
+	v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 13, Term: 5, Hash: 2})
+	v.ReadReceived.Tell(event.ReadReceived{Store: 2, Region: 7, Token: 5})
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 4, Index: 12})
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 2, Index: 1}) // asked for when nothing was known yet
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 8, Token: 5, Index: 1})
+	require.Empty(t, v.Violations())
+
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
+	require.Equal(t, 1, v.Count())
+	require.Equal(t, checkReadIndex.Title, v.Violations()[0].Check)
+	requireTold(t, v.Violations()[0])
+
+	v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 12})
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
+	require.Equal(t, 1, v.Count(), "tokens begin anew with each life")
+	for i := range uint64(10 * askedMax) {
+		v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 14 + i, Term: 5, Hash: i})
+		v.ReadReceived.Tell(event.ReadReceived{Store: 2, Region: 7, Token: 10 + i})
+	}
+	require.LessOrEqual(t, len(v.peer(2, 7).asked), askedMax)
+}

@@ -1,0 +1,96 @@
+package invariants
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+var checkEpoch = property("region epoch went back", inSplit, "system/store/split_apply.go:splitParts",
+	"The epoch of a region never goes back.").symptom(checker.WrongState)
+
+var checkRange = property("two ranges of one region version", inSplit, "system/store/split_apply.go:splitParts",
+	"All replicas of a region agree on its range at each version, and a new range has a new version.").symptom(checker.WrongState)
+
+var checkMembers = property("two memberships of one conf_ver", inMembers, "system/store/confchange_apply.go:applyConfChange",
+	"All replicas of a region agree on its members at each conf_ver.").symptom(checker.WrongState)
+
+// versionsMax is how many of its latest versions a region's ranges and members are remembered for.
+const versionsMax = 256
+
+// keyRange is [start, end); an empty end is the end of the key space.
+type keyRange struct {
+	start, end string
+}
+
+// meets says whether two ranges have a key in common.
+func (r keyRange) meets(o keyRange) bool {
+	return (o.end == "" || r.start < o.end) && (r.end == "" || o.start < r.end)
+}
+
+func (r keyRange) String() string {
+	end := "end"
+	if r.end != "" {
+		end = checker.KeyName(r.end)
+	}
+	return fmt.Sprintf("[%s, %s)", checker.KeyName(r.start), end)
+}
+
+// keysOf is the range of a region.
+func keysOf(r *metapb.Region) keyRange {
+	return keyRange{string(r.GetStartKey()), string(r.GetEndKey())}
+}
+
+// RegionPeer is a peer that a region has, with or without a vote.
+type RegionPeer struct {
+	ID    uint64
+	Votes bool
+}
+
+// String is the peer's id, with a note if it does not vote.
+func (p RegionPeer) String() string {
+	if p.Votes {
+		return fmt.Sprint(p.ID)
+	}
+	return fmt.Sprintf("%d(learner)", p.ID)
+}
+
+func watchRegions(v *Observer) {
+	v.RegionChanged.On(func(e event.RegionChanged) {
+		if known(e.Region) {
+			v.compareRegion(e.Store, e.Region)
+		}
+	})
+}
+
+// compareRegion compares a region with what this store had, and with what others have at the same epoch.
+func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
+	id, next, keys := now.GetId(), epochOf(now), keysOf(now)
+	r, p := v.region(id), v.peer(store, id)
+	v.countCheck(checkEpoch)
+	if next.Before(p.epoch) {
+		v.fail(checkEpoch, earlier("store %d had region %d at (%s)", store, id, p.epoch),
+			v.eventNow("it has the region at (%s)", next))
+	}
+	v.countCheck(checkRange)
+	if has, since := r.ranges.put(next.Version, keys, versionsMax, v.clock()); has != keys {
+		v.fail(checkRange, eventAt(since, "region %d had the keys %s in version %d", id, has, next.Version),
+			v.eventNow("store %d has it with the keys %s in the same version", store, keys))
+	}
+	var members []RegionPeer
+	for _, m := range now.GetPeers() {
+		members = append(members, RegionPeer{ID: m.GetId(), Votes: region.Votes(m)})
+	}
+	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
+	v.countCheck(checkMembers)
+	if has, since := r.members.put(next.ConfVer, members, versionsMax, v.clock()); !slices.Equal(has, members) {
+		v.fail(checkMembers, eventAt(since, "region %d had the peers %v in conf_ver %d", id, has, next.ConfVer),
+			v.eventNow("store %d has it with the peers %v in the same conf_ver", store, members))
+	}
+}

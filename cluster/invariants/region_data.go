@@ -1,0 +1,174 @@
+package invariants
+
+import (
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/checker"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+// A store that comes back from a crash applies entries again that it had applied before. That may repair its data before
+// anybody compares them. So what each region holds is followed here, entry by entry, as told by the first store that
+// applies one; and what a store finds when it starts must be what its applied index says.
+
+var checkFound = property("data after a restart differ from the applied index", inDurability, "system/store/apply.go:applyOps",
+	"What a store finds on its disk is what its applied index says, before it replays anything.").symptom(checker.WrongState)
+
+var checkSnapshot = property("snapshot differs from its applied index", inReplicas, "system/store/snapshot.go:build",
+	"A snapshot has exactly what its region held at the entry up to which it goes.").symptom(checker.WrongState)
+
+// holding is what a region holds, by the latest entry that any store has applied.
+type holding struct {
+	keys    keyRange
+	version uint64
+	// applied is the index of that entry, 0 if there is none yet. sum is over all pairs.
+	applied, sum uint64
+	// born is what the region held at first, as of the index in front of its first entry.
+	born heldAt
+	// lost says that entries were missed, so that nothing is known any more.
+	lost bool
+}
+
+// heldAt is the sum over what a region held as of an index.
+type heldAt struct{ index, sum uint64 }
+
+// Sum is a hash of pairs in any order. The zero value is that of none.
+type Sum uint64
+
+// Add counts a pair in.
+func (s *Sum) Add(key, value []byte) { *s += Sum(hashPair(key, value)) }
+
+// hashPair tells a pair from one with the same key or the same value. Sums of it tell sets of pairs from each other.
+func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
+
+func watchRegionData(v *Observer) {
+	v.Started.On(func(e event.Started) { v.covers(e.Store, e.Region) })
+	v.RegionChanged.On(func(e event.RegionChanged) { v.covers(e.Store, e.Region) })
+	v.Applied.On(func(e event.Applied) { v.region(e.Region).follow(v.peer(e.Store, e.Region), e.Index) })
+	v.Wrote.On(func(e event.Wrote) {
+		if v.follows(e.Store, e.Region, e.Index) {
+			hash := hashPair(e.Key, e.Value)
+			old, _ := v.pairs.Set(string(e.Key), hash)
+			v.region(e.Region).held.sum += hash - old
+		}
+	})
+	v.Deleted.On(v.deleted)
+	v.Recovered.On(func(e event.Recovered) {
+		v.compareData(checkFound, e.Store, e.Region, e.Index, e.Pairs,
+			"store %d restarted with region %d at applied index %d")
+	})
+	v.SnapshotBuilt.On(func(e event.SnapshotBuilt) {
+		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
+			"store %d made a snapshot of region %d as of the entry at %d")
+	})
+	v.SnapshotDataApplied.On(func(e event.SnapshotDataApplied) {
+		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
+			"store %d applied a snapshot of region %d as of the entry at %d")
+	})
+}
+
+// compareData compares pairs with what a region held at an index, as far as that is known. A damaged block is for the
+// store to find.
+func (v *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
+	want, known := v.region(region).heldAt(index)
+	var sum Sum
+	if !known || pairs(sum.Add) != nil {
+		return
+	}
+	v.countCheck(c)
+	if uint64(sum) != want {
+		v.fail(c, earlier(did, store, region, index),
+			v.eventNow("the data differ from the result of the log up to that index: their hash is %016x, not %016x",
+				uint64(sum), want))
+	}
+}
+
+// covers takes note of the range that a store's peer has. One that was removed follows the log for a while, but writes
+// nothing.
+func (v *Observer) covers(store world.NodeID, now *metapb.Region) {
+	r, version, member := v.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
+	v.peer(store, now.GetId()).outside = !member
+	if !member || version <= r.held.version || r.merge.into != 0 {
+		return
+	}
+	if keys := keysOf(now); r.held.version == 0 || r.held.keys != keys {
+		r.held.keys, r.held.sum = keys, v.sumOf(keys)
+	}
+	r.held.version = version
+}
+
+// sumOf adds up what is there now in a range.
+func (v *Observer) sumOf(keys keyRange) (sum uint64) {
+	v.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
+		if keys.end != "" && key >= keys.end {
+			return false
+		}
+		sum += hash
+		return true
+	})
+	return sum
+}
+
+// follow takes note that a peer applies the entry at an index: what its region held up to there is complete.
+func (r *regionModel) follow(p *peerState, index uint64) {
+	h := &r.held
+	switch {
+	case p.outside || h.version == 0 || index <= h.applied:
+		return
+	case h.applied == 0:
+		h.born = heldAt{index - 1, h.sum}
+	case index != h.applied+1:
+		h.lost = true
+	default:
+		if s := r.log.slot(h.applied); s != nil {
+			s.summed, s.sum = true, h.sum
+		}
+	}
+	h.applied = index
+}
+
+// follows says whether what a peer tells of the entry at an index is news. Of the latest entry it may be: the store that
+// came to it first may have gone down halfway.
+func (v *Observer) follows(store world.NodeID, region, index uint64) bool {
+	return index == v.region(region).held.applied && !v.peer(store, region).outside
+}
+
+// deleted: the entry at index has deleted the keys of [start, end) in a store's peer; an empty end is that of the key
+// space.
+func (v *Observer) deleted(e event.Deleted) {
+	if !v.follows(e.Store, e.Region, e.Index) {
+		return
+	}
+	var gone []string
+	v.pairs.Ascend(string(e.Start), func(key string, _ uint64) bool {
+		if len(e.End) > 0 && key >= string(e.End) {
+			return false
+		}
+		gone = append(gone, key)
+		return true
+	})
+	for _, key := range gone {
+		old, _ := v.pairs.Delete(key)
+		v.region(e.Region).held.sum -= old
+	}
+}
+
+// heldAt is the sum over what a region held once the entry at an index was applied.
+func (r *regionModel) heldAt(index uint64) (sum uint64, known bool) {
+	h := &r.held
+	switch {
+	case h.version == 0 || h.lost:
+		return 0, false
+	case h.applied == 0 || index == h.applied:
+		return h.sum, true
+	case index == h.born.index:
+		return h.born.sum, true
+	case index < r.log.first || index-r.log.first >= uint64(len(r.log.slots)):
+		return 0, false
+	}
+	s := &r.log.slots[index-r.log.first]
+	return s.sum, s.summed
+}

@@ -1,0 +1,146 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+// story tells an observer of two stores with region 7, and what the second finds when it starts.
+type story struct {
+	t *testing.T
+	v *Observer
+}
+
+func newStory(t *testing.T) story {
+	s := story{t, New(nil, &event.Bus{})}
+	s.covers(1, 7, nil, nil, 1)
+	s.covers(2, 7, nil, nil, 1)
+	return s
+}
+
+// covers has a store's peer of a region have a range.
+func (s story) covers(store world.NodeID, region uint64, start, end []byte, version uint64) {
+	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
+	s.v.RegionChanged.Tell(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
+}
+
+// pairsOf visits these keys and values, the last ones first.
+func pairsOf(pairs ...string) event.Pairs {
+	return func(visit func(key, value []byte)) error {
+		for i := len(pairs) - 2; i >= 0; i -= 2 {
+			visit([]byte(pairs[i]), []byte(pairs[i+1]))
+		}
+		return nil
+	}
+}
+
+// put has a store apply an entry that writes a pair.
+func (s story) put(store world.NodeID, region, index uint64, key, value string) {
+	s.v.Applied.Tell(event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
+	s.v.Wrote.Tell(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
+}
+
+// finds has store 2 start with these keys and values, and says whether they fit.
+func (s story) finds(region, applied uint64, pairs ...string) bool {
+	before := s.v.Count()
+	s.v.Recovered.Tell(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
+	return s.v.Count() == before
+}
+
+// TestSnapshotOfAnotherTime: a snapshot has what its region held at its index, neither less nor more.
+func TestSnapshotOfAnotherTime(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	s.put(1, 7, 6, "a", "1")
+	s.put(1, 7, 7, "b", "1")
+	made := func(index uint64, pairs ...string) int {
+		before := s.v.Count()
+		s.v.SnapshotBuilt.Tell(event.SnapshotBuilt{Store: 1, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
+		s.v.SnapshotDataApplied.Tell(event.SnapshotDataApplied{Store: 2, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
+		return s.v.Count() - before
+	}
+	require.Zero(t, made(7, "a", "1", "b", "1"))
+	require.Zero(t, made(6, "a", "1"))
+	require.Equal(t, 2, made(7, "a", "1"), "it lacks what the last entry has written")
+	require.Equal(t, 2, made(6, "a", "1", "b", "1"), "it has what came later")
+	requireTold(t, s.v.Violations()[0])
+}
+
+// TestFoundAfterACrash: data must be those of the applied index, whatever came later.
+func TestFoundAfterACrash(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	require.True(t, s.finds(7, 5))
+	s.put(1, 7, 6, "a", "1")
+	s.put(1, 7, 7, "b", "1")
+	s.put(2, 7, 6, "a", "1") // late, and no news
+	s.put(1, 7, 8, "a", "2")
+	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	s.v.Deleted.Tell(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
+	require.True(t, s.finds(7, 5))
+	require.True(t, s.finds(7, 6, "a", "1"))
+	require.True(t, s.finds(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.finds(7, 8, "a", "2", "b", "1"))
+	require.True(t, s.finds(7, 9, "b", "1"))
+	require.False(t, s.finds(7, 7, "a", "2", "b", "1"), "the next entry is there too")
+	require.False(t, s.finds(7, 8, "a", "1", "b", "2"), "the values are those of each other")
+	require.False(t, s.finds(7, 9), "all is gone")
+	require.True(t, s.finds(8, 9, "a", "1"), "nobody knows of that region")
+	requireTold(t, s.v.Violations()[0])
+}
+
+// TestFoundAfterHalfAnEntry: the store that came first to an entry went down in the middle of it.
+func TestFoundAfterHalfAnEntry(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	s.put(1, 7, 6, "a", "1")
+	s.put(2, 7, 6, "a", "1")
+	s.v.Wrote.Tell(event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
+	s.put(2, 7, 7, "c", "1")
+	require.True(t, s.finds(7, 6, "a", "1", "b", "1"))
+}
+
+// TestFoundAfterSplitsAndMerges: a region's pairs are its own, whoever had them before.
+func TestFoundAfterSplitsAndMerges(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	s.put(1, 7, 6, "a", "1")
+	s.put(1, 7, 7, "b", "1")
+	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
+	s.covers(1, 7, nil, keyB, 2)
+	s.covers(1, 9, keyB, nil, 2)
+	s.put(1, 9, 6, "b", "2")
+	require.True(t, s.finds(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.finds(7, 8, "a", "1"))
+	require.True(t, s.finds(9, 5, "b", "1"))
+	require.True(t, s.finds(9, 6, "b", "2"))
+
+	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	s.covers(1, 7, nil, nil, 3)
+	s.v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
+	s.put(1, 7, 10, "b", "3")
+	s.covers(2, 9, keyB, nil, 2) // a store that lags
+	require.True(t, s.finds(9, 5, "b", "1"))
+	require.True(t, s.finds(7, 9, "a", "1", "b", "2"))
+	require.True(t, s.finds(7, 10, "a", "1", "b", "3"))
+	require.Empty(t, s.v.Violations())
+}
+
+// TestFoundByARemovedPeer: who was removed follows the log, and writes nothing.
+func TestFoundByARemovedPeer(t *testing.T) {
+	t.Parallel()
+	s := newStory(t)
+	s.put(1, 7, 6, "a", "1")
+	s.v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)})})
+	s.v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
+	s.v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
+	s.put(1, 7, 7, "a", "2")
+	require.True(t, s.finds(7, 7, "a", "2"))
+	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // somebody has missed an entry
+	require.True(t, s.finds(7, 7, "b", "2"))
+}

@@ -1,0 +1,63 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+func TestReportedEarly(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a region is told of before it is durable", checkReportedEarly, func(v *Observer) {
+			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
+			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+		}},
+		{"a region is told of when it is durable, is known since a restart, or another store's", nil, func(v *Observer) {
+			durable := uint64(4)
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
+			durable++
+			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 2, peers)})
+			v.RegionReported.Tell(event.RegionReported{Store: 2, Region: regionAt(7, nil, nil, 1, 2, voting(2))})
+			v.RegionReported.Tell(event.RegionReported{Store: 2, Region: regionAt(8, nil, nil, 1, 2, voting(2))})
+			durable = 0
+			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
+			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 2, voting(1))})
+		}},
+		{"a region is told of by a store whose machine was taken away meanwhile", nil, func(v *Observer) {
+			made := uint64(4)
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, made })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
+			made = 0
+			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
+		}},
+		{"the second of two goes before the first knows for good", checkReportedEarly, func(v *Observer) {
+			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, voting(1, 2))})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, voting(1, 2))})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 1, voting(1))})
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+		}},
+		{"the second of two goes when the first knows for good, and one of three at once", nil, func(v *Observer) {
+			durable := uint64(4)
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, voting(1, 2))})
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 3, Region: 7, Peer: 3})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 1, voting(1))})
+			durable++
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+		}},
+		{"the second of two goes, which had no vote", nil, func(v *Observer) {
+			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 1), {Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner}})})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 1, voting(1))})
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+		}},
+	})
+}

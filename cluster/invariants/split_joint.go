@@ -1,0 +1,22 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+)
+
+var checkBorn = property("split in a joint configuration", inSplit, "system/store/split.go:startSplit",
+	"A region does not split while its members change.")
+
+func watchSplits(v *Observer) {
+	// Nobody has the task to take a region out of a joint configuration that it did not enter.
+	v.Split.On(func(e event.Split) {
+		for _, r := range e.Parts {
+			v.countCheck(checkBorn)
+			if region.Joint(r) {
+				v.fail(checkBorn, earlier("a region on store %d entered a joint configuration", e.Store),
+					v.eventNow("it split before it left that, so region %d began in a joint configuration", r.GetId()))
+			}
+		}
+	})
+}

@@ -1,0 +1,49 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+var checkStaleHibernation = property("peer hibernates though its leader is gone", inHibernate, "system/store/liveness.go:wakeDependents",
+	"A hibernating peer wakes up when the store of its leader is gone.")
+
+func watchStaleHibernation(v *Observer) {
+	v.anyLook.On(func(c *sight) {
+		down := c.Down()
+		if len(down) == 0 {
+			return
+		}
+		for _, p := range c.Peers(nil) {
+			if !p.Hibernating {
+				continue
+			}
+			for _, gone := range reliesOn(p) {
+				since, isDown := down[gone]
+				if !isDown {
+					continue
+				}
+				v.countCheck(checkStaleHibernation)
+				if lasts := min(since, c.Machine(p.Store).Hearing); lasts > v.Limits.WakeUp {
+					v.fail(checkStaleHibernation,
+						eventAt(v.before(lasts), "store %d went down, which leads region %d or has a peer of it", gone, p.Region.GetId()),
+						v.eventNow("the peer on store %d still hibernates and starts no election", p.Store))
+				}
+			}
+		}
+	})
+}
+
+// reliesOn returns the stores that a hibernating peer relies on: a follower on that of its leader, a leader on those of its
+// followers.
+func reliesOn(p event.Peer) (stores []world.NodeID) {
+	if !p.Leader {
+		return []world.NodeID{p.Leads}
+	}
+	for _, m := range p.Region.GetPeers() {
+		if m.GetId() != p.Peer {
+			stores = append(stores, world.NodeID(m.GetStoreId()))
+		}
+	}
+	return stores
+}

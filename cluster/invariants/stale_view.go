@@ -1,0 +1,77 @@
+package invariants
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+var checkStaleView = property("store missed a merge or removal", inMerge, "system/store/merge_stale.go:answerIfMerged",
+	"Who has missed a merge, or that a peer was removed, hears of it soon: stores, and the placement driver.")
+
+// Whoever goes by what was takes part in elections that nobody wins, or sends clients there.
+
+func watchStaleViews(v *Observer) {
+	// staleView is a node that goes by a region that has become part of another one, or that has kept a peer which has left
+	// its region: then into is that region itself.
+	type staleView struct {
+		node         world.NodeID
+		region, into uint64
+	}
+	since := lasting[staleView]{}
+	v.look.On(func(c *sight) {
+		pd, known := c.PDRegions()
+		if pd == 0 || !c.LinksHealthy() {
+			return
+		}
+		leaders := map[uint64]event.Peer{} // those who could tell
+		for _, g := range c.groups {
+			if leader, ok := c.working(g); ok && c.Linked(pd, leader.Store) {
+				leaders[g.region] = leader
+			}
+		}
+		check := func(s staleView, limit time.Duration) {
+			v.countCheck(checkStaleView)
+			lasts := since.see(c, s)
+			if lasts <= limit {
+				return
+			}
+			node := fmt.Sprintf("store %d", s.node)
+			if s.node == pd {
+				node = "PD's leader"
+			}
+			what := fmt.Sprintf("region %d was merged into region %d", s.region, s.into)
+			if s.region == s.into {
+				what = fmt.Sprintf("the peer of region %d on %s was removed", s.region, node)
+			}
+			v.fail(checkStaleView, eventAt(v.before(lasts), "%s", what),
+				v.eventNow("%s still has the stale region, though it can reach the region's leader", node))
+		}
+		for _, id := range known {
+			if into := v.lastMergeTarget(id); into != id && leaders[into].Leader {
+				check(staleView{pd, id, into}, v.Limits.PDView)
+			}
+		}
+		for _, p := range c.peers {
+			id := p.Region.GetId()
+			into := v.lastMergeTarget(id)
+			leader := leaders[into]
+			over := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
+			if leader.Leader && over && c.Machine(p.Store).Healthy && c.Linked(pd, p.Store) &&
+				(p.Store == leader.Store || c.Linked(leader.Store, p.Store)) {
+				check(staleView{p.Store, id, into}, v.Limits.StalePeer)
+			}
+		}
+	})
+}
+
+// lastMergeTarget is the region that has a region's keys now, which may be that region itself.
+func (v *Observer) lastMergeTarget(id uint64) uint64 {
+	for next := v.MergeTarget(id); next != 0; next = v.MergeTarget(id) {
+		id = next
+	}
+	return id
+}

@@ -1,0 +1,25 @@
+package invariants
+
+import (
+	"ordeal/internal/event"
+)
+
+var checkWaits = property("write waits for a log that was replaced", inWrites, "system/store/snapshot.go:restore",
+	"Whoever waits for an entry of a log that a snapshot replaces is told that the outcome is unknown.")
+
+// The snapshot may have the entries that clients wait for, but the store can't know that: what it meets in the log later
+// tells it nothing about them. A member of PD answers all who wait at the end of the turn in which it has stopped leading.
+
+func watchStaleWaiters(v *Observer) {
+	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		if v.View == nil || v.parent != nil {
+			return
+		}
+		v.countCheck(checkWaits)
+		id := e.Region.GetId()
+		if writes := v.View.Waiting(e.Store, id); writes > 0 {
+			v.fail(checkWaits, earlier("store %d led region %d and took writes", e.Store, id),
+				v.eventNow("a snapshot replaced its log, and %d of them wait for their entries still", writes))
+		}
+	})
+}

@@ -1,0 +1,35 @@
+package invariants
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+)
+
+func TestStaleWaiters(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"writes wait for entries that a snapshot has replaced", checkWaits, func(v *Observer) {
+			v.View = view{waiting: 2}
+			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+		}},
+		{"no write waits for them", nil, func(v *Observer) {
+			v.View = view{}
+			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+		}},
+	})
+}
+
+// TestNoWaitersInPD: PD's members answer all who wait when they stop leading, so there is nothing to check.
+func TestNoWaitersInPD(t *testing.T) {
+	t.Parallel()
+	v := New(nil, &event.Bus{})
+	members := v.Of(Groups{}, &event.Bus{})
+	members.View = view{}
+	members.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+	for _, c := range v.CheckCounts() {
+		require.False(t, c.Title == checkWaits.Title && c.Times > 0)
+	}
+}

@@ -1,0 +1,58 @@
+package invariants
+
+import (
+	"slices"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+var checkStuck = property("leader with a stalled disk does not step down", inFlow, "system/store/turn.go:diskStalled",
+	"A leader whose disk stands still lets another one lead.")
+
+// StalledLeaderMax is how many election timeouts a leader with a stalled disk may go on leading: it waits for the disk for
+// four, then another peer has to be elected.
+const StalledLeaderMax = LeaderlessMax + 4
+
+func watchStalledLeaders(v *Observer) {
+	type leadership struct {
+		region, term uint64
+		leader       world.NodeID
+	}
+	since := lasting[leadership]{}
+	v.look.On(func(c *sight) {
+		if !c.OnlyDisksFail() {
+			return
+		}
+		isWell := func(p event.Peer, _ *metapb.Peer) bool {
+			on := c.Machine(p.Store)
+			return p.Initialised && !p.Hibernating && !on.Deaf && !on.DiskFails
+		}
+		up := time.Duration(c.at) // who has just started votes for nobody for a while
+		for _, p := range c.peers {
+			up = min(up, c.Machine(p.Store).Up)
+		}
+		for _, g := range c.groups {
+			// The leader has entries in its log that it can't apply.
+			top, led := g.leader()
+			if !led || top.Hibernating || top.Applied == top.Last || !c.Machine(top.Store).DiskStalls {
+				continue
+			}
+			i := slices.IndexFunc(g.peers, func(p event.Peer) bool {
+				return p.Store != top.Store && c.wouldWin(p, g.peers, isWell)
+			})
+			if i < 0 {
+				continue
+			}
+			v.countCheck(checkStuck)
+			lasts := min(since.see(c, leadership{g.region, top.Term, top.Store}), up)
+			if lasts > StalledLeaderMax*v.Limits.Election {
+				v.fail(checkStuck,
+					eventAt(v.before(lasts), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
+					v.eventNow("it still leads, and can write nothing; store %d could be elected", g.peers[i].Store))
+			}
+		}
+	})
+}

@@ -1,0 +1,41 @@
+package invariants
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/system/store"
+	"ordeal/world"
+)
+
+func TestStalledLeaders(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, LeaderlessMax+store.DiskPatience, StalledLeaderMax)
+	stalled := map[world.NodeID]event.Machine{1: {Up: time.Hour, DiskFails: true, DiskStalls: true}}
+	behind := func(last uint64) []event.Peer {
+		all := threeOf(7, 1)
+		for i := range all {
+			all[i].Last = last
+		}
+		return all
+	}
+	try(t, []scenario{
+		{"who can write nothing leads on", checkStuck, func(v *Observer) {
+			lookOn(v, func(int) view { return view{peers: behind(9), machines: stalled} })
+		}},
+		{"it has nothing to write", nil, func(v *Observer) {
+			lookOn(v, func(int) view { return view{peers: behind(0), machines: stalled} })
+		}},
+		{"its disk is well now and then", nil, func(v *Observer) {
+			lookOn(v, func(s int) view {
+				if s%2 == 0 {
+					return view{peers: behind(9)}
+				}
+				return view{peers: behind(9), machines: stalled}
+			})
+		}},
+	})
+}

@@ -1,0 +1,60 @@
+package invariants
+
+import (
+	"testing"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+func TestStalledWrites(t *testing.T) {
+	t.Parallel()
+	busy, elsewhere := region.ServerIsBusy("not now"), region.RegionNotFound(7)
+	waiting := func(leader world.NodeID, writes int) func(int) view {
+		all := threeOf(7, leader)
+		for i := range all {
+			all[i].Waiting = writes
+		}
+		return func(int) view { return view{peers: all, free: []uint64{1, 2, 3}} }
+	}
+	// refused and carriedOut happen once a second.
+	look := func(refused *errorpb.Error, carriedOut bool, see func(int) view) func(*Observer) {
+		return func(v *Observer) {
+			lookOn(v, func(s int) view {
+				if refused != nil {
+					v.WriteAnswered.Tell(event.WriteAnswered{Region: 7, Refused: refused})
+				}
+				if carriedOut {
+					v.WriteAnswered.Tell(event.WriteAnswered{Region: 7})
+				}
+				return see(s)
+			})
+		}
+	}
+	try(t, []scenario{
+		{"a leader that refuses writes", checkUnserved, look(busy, false, waiting(1, 0))},
+		{"a leader that lets them wait", checkUnserved, look(nil, false, waiting(1, 1))},
+		{"a region that has no leader, whose stores have just started", checkUnserved, look(busy, false, func(s int) view {
+			now, up := waiting(0, 0)(s), event.Machine{Up: time.Second, Healthy: true}
+			now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
+			return now
+		})},
+		{"one follower is down, and the other needs a snapshot", nil, look(busy, false, func(s int) view {
+			now := waiting(1, 1)(s)
+			now.peers = now.peers[:2]
+			now.peers[0].Last, now.peers[0].Truncated = 20, 10
+			return now
+		})},
+		{"some are carried out", nil, look(busy, true, waiting(1, 1))},
+		{"nobody asks", nil, look(nil, false, waiting(1, 0))},
+		{"clients ask the wrong region", nil, look(elsewhere, false, waiting(1, 0))},
+		{"now and then messages get lost", nil, look(busy, false, func(s int) view {
+			now := waiting(1, 1)(s)
+			now.sick = s%2 == 1
+			return now
+		})},
+	})
+}

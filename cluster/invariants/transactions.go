@@ -1,0 +1,115 @@
+package invariants
+
+import (
+	"bytes"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+var checkOneEnd = property("transaction that ended twice", inTxn, "system/mvcc/execute.go:commit",
+	"A transaction ends in one way at all of its keys: committed at one timestamp, or rolled back.")
+
+var checkPassedLock = property("commit below a read that has passed its lock", inTxn, "system/mvcc/execute.go:commit",
+	"A transaction commits above the timestamp of each read that has passed its lock.")
+
+// endsMax is how many of the newest transactions are remembered.
+const endsMax = 1 << 12
+
+// endOf says how a command has ended a transaction, or found that it had ended: with its commit timestamp, 0 for a rollback.
+func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
+	switch r := call.(type) {
+	case *kvrpcpb.CommitRequest:
+		return r.GetStartVersion(), r.GetCommitVersion(), answer.(*kvrpcpb.CommitResponse).GetError() == nil
+	case *kvrpcpb.BatchRollbackRequest:
+		return r.GetStartVersion(), 0, answer.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
+	case *kvrpcpb.ResolveLockRequest:
+		return r.GetStartVersion(), r.GetCommitVersion(), true
+	case *kvrpcpb.CheckTxnStatusRequest:
+		is := answer.(*kvrpcpb.CheckTxnStatusResponse)
+		open := is.GetError() != nil || is.GetLockTtl() > 0 || is.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
+			is.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
+		return r.GetLockTs(), is.GetCommitVersion(), !open
+	}
+	return 0, 0, false
+}
+
+// passes is the timestamp of a read that was told to pass the lock of a living transaction, 0 if there is none.
+func passes(call, answer proto.Message) uint64 {
+	asked, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
+	is, _ := answer.(*kvrpcpb.CheckTxnStatusResponse)
+	if is.GetAction() != kvrpcpb.Action_MinCommitTSPushed || asked.GetCallerStartTs() == math.MaxUint64 {
+		return 0 // a read of the latest version takes whatever is committed
+	}
+	return asked.GetCallerStartTs()
+}
+
+// primaryPrewritten is the start timestamp of a transaction whose primary key a command has prewritten, 0 for other commands.
+func primaryPrewritten(call, answer proto.Message) uint64 {
+	r, _ := call.(*kvrpcpb.PrewriteRequest)
+	done, _ := answer.(*kvrpcpb.PrewriteResponse)
+	primary := func(m *kvrpcpb.Mutation) bool { return bytes.Equal(m.GetKey(), r.GetPrimaryLock()) }
+	if len(done.GetErrors()) > 0 || !slices.ContainsFunc(r.GetMutations(), primary) {
+		return 0
+	}
+	return r.GetStartVersion()
+}
+
+func watchTransactions(v *Observer) {
+	type end struct {
+		commit, region, index uint64
+		by                    string
+		// prewritten is the index of a later prewrite of the primary key that succeeded, 0 for none.
+		prewritten uint64
+	}
+	var ends boundedMap[end]
+	var passed boundedMap[uint64] // the latest read that has passed a transaction's lock
+	var safePoint uint64          // the highest of any region: the primary's may be ahead of the others'
+	says := func(e end) string {
+		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
+		if e.commit == 0 {
+			what = "rolled it back"
+		}
+		if e.prewritten != 0 {
+			what += fmt.Sprintf(", but the entry at %d prewrote its primary key again", e.prewritten)
+		}
+		return fmt.Sprintf("the entry at %d of region %d, %s, %s", e.index, e.region, e.by, what)
+	}
+	v.TxnApplied.On(func(e event.TxnApplied) {
+		start, commit, ended := endOf(e.Call, e.Answer)
+		if reader := passes(e.Call, e.Answer); reader != 0 {
+			passed.put(start, reader, endsMax, v.clock())
+			if i, known := passed.find(start); known {
+				passed.value[i] = max(passed.value[i], reader)
+			}
+		}
+		if i, known := ends.find(primaryPrewritten(e.Call, e.Answer)); known {
+			if was := &ends.value[i]; was.commit == 0 && was.region == e.Region && was.index < e.Index {
+				was.prewritten = e.Index
+			}
+		}
+		if safePoint = max(safePoint, e.SafePoint); !ended || commit == 0 && start < safePoint {
+			return // who finds no record of an old transaction rolls it back, which has no effect
+		}
+		if i, known := passed.find(start); known && commit != 0 {
+			v.countCheck(checkPassedLock)
+			if reader := passed.value[i]; commit <= reader {
+				v.fail(checkPassedLock,
+					eventAt(passed.since[i], "a read at timestamp %d met a lock of transaction %d, and was told that it would be committed later", reader, start),
+					v.eventNow("the entry at %d of region %d committed it at %d", e.Index, e.Region, commit))
+			}
+		}
+		v.countCheck(checkOneEnd)
+		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Call), "*kvrpcpb."), 0}
+		if first, at := ends.put(start, now, endsMax, v.clock()); first.commit != commit {
+			v.fail(checkOneEnd,
+				eventAt(at, "transaction %d: %s", start, says(first)), v.eventNow("%s", says(now)))
+		}
+	})
+}

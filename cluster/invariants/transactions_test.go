@@ -1,0 +1,56 @@
+package invariants
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+func TestTransactions(t *testing.T) {
+	t.Parallel()
+	commit := func(at uint64) proto.Message { return &kvrpcpb.CommitRequest{StartVersion: 5, CommitVersion: at} }
+	try(t, []scenario{
+		{"a key of a committed transaction is rolled back", checkOneEnd, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback}})
+		}},
+		{"two keys are committed at two timestamps", checkOneEnd, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 8, Call: commit(10), Answer: &kvrpcpb.CommitResponse{}})
+		}},
+		{"a transaction is committed before a read that was told to pass it", checkPassedLock, func(v *Observer) {
+			told := &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8}, Answer: told})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 7}, Answer: told})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(8), Answer: &kvrpcpb.CommitResponse{}})
+		}},
+		{"a transaction is committed after a read that has passed it", nil, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8},
+				Answer: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+		}},
+		{"a transaction is rolled back after the record of its commit was removed", nil, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
+				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
+		}},
+		{"that rollback reaches a region whose safe point is behind", nil, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
+				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 3, Call: &kvrpcpb.ResolveLockRequest{StartVersion: 5}})
+		}},
+		{"a commit is refused, asked for again, and found by others", nil, func(v *Observer) {
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: commit(8), Answer: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 9, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+				Answer: &kvrpcpb.CheckTxnStatusResponse{CommitVersion: 9}})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},
+				Answer: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20}})
+		}},
+	})
+}

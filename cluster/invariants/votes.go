@@ -1,0 +1,71 @@
+package invariants
+
+import (
+	"slices"
+
+	"ordeal/internal/event"
+)
+
+var checkElected = property("leader's votes not durable on a majority", inDurability, "raft/log.go:setHard",
+	"A vote is on the voter's disk before the candidate hears of it.")
+
+// voteRecord is whom a peer votes for in a term, 0 for nobody, and the commit that brings that to the store's disk.
+type voteRecord struct {
+	term, vote, commit uint64
+}
+
+// ballotsMax is how many of its latest ballots a peer is remembered for.
+const ballotsMax = 16
+
+func watchVotes(v *Observer) {
+	v.HardState.On(func(e event.HardState) {
+		p := v.peer(e.Store, e.Region)
+		if v.commits == nil || e.Term == p.hard.term && e.Vote == p.hard.vote {
+			return
+		}
+		made, _ := v.commits(e.Store)
+		if p.votes = append(p.votes, voteRecord{e.Term, e.Vote, made + 1}); len(p.votes) > ballotsMax {
+			p.votes = slices.Delete(p.votes, 0, 1)
+		}
+	})
+	v.Started.On(func(e event.Started) {
+		if v.commits != nil { // what was not durable is gone
+			made, _ := v.commits(e.Store)
+			p := v.peer(e.Store, e.Region.GetId())
+			p.votes = slices.DeleteFunc(p.votes, func(b voteRecord) bool { return b.commit > made })
+		}
+	})
+	v.Elected.On(v.checkVotes)
+}
+
+// checkVotes checks that the votes for a new leader are durable on a majority: a voter that forgets its vote in a
+// crash could elect another leader in the same term. A voter that is in a later term can't, whether or not its vote
+// was durable, and a store that has lost its disk had it.
+func (v *Observer) checkVotes(e event.Elected) {
+	r, own := v.region(e.Region), uint64(0)
+	for _, b := range v.peer(e.Store, e.Region).votes {
+		if b.term == e.Term {
+			own = b.vote
+		}
+	}
+	if v.commits == nil || len(r.members.at) == 0 || own == 0 {
+		return
+	}
+	v.countCheck(checkElected)
+	need, have := r.majority(), 0
+	for _, p := range r.peers {
+		made, durable := v.commits(p.store)
+		voted := func(b voteRecord) bool {
+			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
+		}
+		if made == 0 || p.truth.log.kept == diskGone.kept || slices.ContainsFunc(p.truth.votes, voted) {
+			have++
+		}
+	}
+	if have < need {
+		v.fail(checkElected,
+			earlier("voters of region %d voted for store %d in term %d, and told it so", e.Region, e.Store, e.Term),
+			v.eventNow("it leads, and only %d of these votes are synced: a crash could allow "+
+				"a second leader", have))
+	}
+}

@@ -1,0 +1,50 @@
+package invariants
+
+import (
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/world"
+)
+
+func TestVotes(t *testing.T) {
+	t.Parallel()
+	try(t, []scenario{
+		{"a leader has the votes of two of three, and one of them could forget that", checkElected, func(v *Observer) {
+			durable := map[world.NodeID]uint64{1: 5, 2: 4, 3: 5}
+			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.HardState.Tell(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.HardState.Tell(event.HardState{Store: 3, Region: 7, Term: 5, Vote: 3, Commit: 9})
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+		}},
+		{"a leader has a vote that was lost in a crash", checkElected, func(v *Observer) {
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 4 })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.HardState.Tell(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 4, Vote: 1, Commit: 9})
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 5, 5 })
+			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+		}},
+		{"leaders have the votes of a majority for good, one of them from a peer that is destroyed or whose disk is lost since", nil, func(v *Observer) {
+			durable := uint64(5)
+			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
+			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.HardState.Tell(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
+			v.HardState.Tell(event.HardState{Store: 2, Region: 7, Term: 6, Commit: 9})
+			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			v.HardState.Tell(event.HardState{Store: 3, Region: 7, Term: 6, Vote: 1, Commit: 9})
+			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 6, Vote: 1, Commit: 9})
+			v.Loaded.Tell(event.Loaded{Store: 3})
+			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 6})
+			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(8, nil, nil, 1, 1, []*metapb.Peer{peerOn(1, 81)})})
+			v.HardState.Tell(event.HardState{Store: 1, Region: 8, Term: 5, Vote: 1, Commit: 9})
+			v.Elected.Tell(event.Elected{Store: 1, Region: 8, Term: 5})
+		}},
+	})
+}

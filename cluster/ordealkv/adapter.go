@@ -1,0 +1,189 @@
+// Package ordealkv tries our own store as processes: its stores, and PD beside them. The program is this
+// one, started again as a node.
+package ordealkv
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"ordeal/checker/txn"
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+const (
+	// port is where a node usually listens for others, and clientsPort for clients of other programs.
+	port, clientsPort = 7451, 7401
+	// tick makes for elections of 0.2 s to 0.4 s, and downAfter has stores replaced within a trial.
+	tick, downAfter = 20 * time.Millisecond, 10 * time.Second
+)
+
+// New returns the adapter.
+func New() process.Adapter { return &adapter{} }
+
+type adapter struct {
+	mu     sync.Mutex
+	remote *cluster.Remote
+	// pdMembers are the nodes of PD.
+	pdMembers []*process.Node
+	// txn says that the cluster takes transactional calls.
+	txn bool
+	// settled says that the cluster was at rest once.
+	settled atomic.Bool
+}
+
+// pdMembersOf is how many members PD has beside so many stores.
+func pdMembersOf(stores int) int {
+	if stores < 3 {
+		return 1
+	}
+	return 3
+}
+
+// Helpers implements process.Helpers.
+func (*adapter) Helpers(stores int) (all []process.Helper) {
+	for i := range pdMembersOf(stores) {
+		all = append(all, process.Helper{Name: fmt.Sprintf("pd%d", i+1), Role: nemesis.RolePD})
+	}
+	return all
+}
+
+// idOf is the id that the store itself gives a node: PD members count from cluster.PDNode.
+func idOf(n *process.Node) world.NodeID {
+	if n.Role == nemesis.RoleStore {
+		return world.NodeID(n.ID)
+	}
+	return cluster.PDNode + world.NodeID(n.ID-len(n.Stores())-1)
+}
+
+// Command implements process.Adapter.
+func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	self, err := os.Executable()
+	if err != nil {
+		return nil, err
+	}
+	role, id := daemon.Store, idOf(n)
+	if id >= cluster.PDNode {
+		role, id = daemon.RolePD, id-cluster.PDNode+1
+	}
+	var pdMembers, clients, stores []string
+	for _, m := range n.All {
+		if m.Role == nemesis.RoleStore {
+			stores = append(stores, fmt.Sprintf("%d=%s", m.ID, m.Addr(port)))
+		} else {
+			pdMembers, clients = append(pdMembers, m.Addr(port)), append(clients, m.Addr(clientsPort))
+		}
+	}
+	args := []string{string(role), fmt.Sprintf("-id=%d", id), "-data=" + n.Dir, "-insecure", "-tick=" + tick.String(),
+		"-listen=" + n.Listen(port), "-advertise=" + n.Addr(port),
+		"-clients=" + n.Listen(clientsPort), "-advertise-clients=" + n.Addr(clientsPort),
+		"-pd=" + strings.Join(pdMembers, ","), "-pd-clients=" + strings.Join(clients, ","), "-stores=" + strings.Join(stores, ",")}
+	if role == daemon.RolePD {
+		args = append(args, fmt.Sprintf("-replicas=%d", min(len(stores), 3)), "-down-after="+downAfter.String())
+	}
+	if a.mu.Lock(); a.txn && role == daemon.Store {
+		args = append(args, "-api=txn")
+	}
+	a.mu.Unlock()
+	return exec.Command(self, append(args, n.Settings.Args...)...), nil
+}
+
+// configFor is the configuration of a cluster with these nodes.
+func configFor(nodes map[world.NodeID]string) cluster.Config {
+	c := cluster.DefaultRealConfig()
+	c.Stores, c.PDs = 0, 0
+	for id := range nodes {
+		if id < cluster.PDNode {
+			c.Stores++
+		} else {
+			c.PDs++
+		}
+	}
+	c.Replicas = min(c.Stores, 3)
+	return c
+}
+
+// Reach implements process.Native.
+func (a *adapter) Reach(nodes []*process.Node, room *harness.Testbed) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	if a.remote != nil {
+		_ = a.remote.Close() // that of the trial before; nothing of it is needed
+	}
+	listen, by := map[world.NodeID]string{}, map[world.NodeID]*process.Node{}
+	a.pdMembers, a.txn = nil, room.Workload.Transactions
+	a.settled.Store(false)
+	for _, n := range nodes {
+		id := idOf(n)
+		listen[id], by[id] = n.Addr(port), n
+		room.Reach(id, n.Addr(port))
+		if n.Role != nemesis.RoleStore {
+			a.pdMembers = append(a.pdMembers, n)
+		}
+	}
+	cfg := configFor(listen)
+	cfg.Store.Txn = a.txn
+	a.remote = cluster.NewRemote(cfg, listen, func(id world.NodeID) bool { return by[id].Up() })
+}
+
+func (a *adapter) cluster() *cluster.Remote {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	return a.remote
+}
+
+// opMax is how long a client tries to get an answer.
+const opMax = 2 * time.Second
+
+// Client implements process.Native.
+func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var at []world.Addr
+	for _, n := range a.pdMembers {
+		at = append(at, world.Addr{Node: idOf(n)})
+	}
+	c := kvclient.New(p, at, kvclient.Options{OpTimeout: opMax})
+	if a.txn {
+		return cluster.NewTxnKV(c, p.Rand(), true, nil)
+	}
+	return cluster.NewKV(c)
+}
+
+// Isolation implements harness.Isolated.
+func (*adapter) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
+
+// settleMax is how long one look for a cluster at rest takes.
+const settleMax = 300 * time.Millisecond
+
+// Ready implements process.Ready. A cluster begins at rest, with all its replicas. While clients write it never is, and
+// nodes say themselves whether they do their part.
+func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
+	if !n.Up() {
+		return errors.New("it does not run")
+	}
+	if a.settled.Load() {
+		return daemon.NewAsker(nil).Ready(ctx, n.Addr(clientsPort))
+	}
+	if n.ID != 1 {
+		return nil // one look is for all
+	}
+	if why := a.cluster().WaitQuiescent(settleMax); why != "" {
+		return errors.New(why)
+	}
+	a.settled.Store(true)
+	return nil
+}

@@ -1,0 +1,93 @@
+package ordealkv
+
+import (
+	"context"
+	"errors"
+
+	"ordeal/checker"
+	"ordeal/harness/process"
+	"ordeal/system/client"
+	"ordeal/workloads"
+)
+
+// Dial implements process.Adapter. It returns the client that applications import, which reaches the stores as TiKV's
+// clients do: over gRPC, in batches, through system/server.
+func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	var members []string
+	for _, n := range a.pdMembers {
+		members = append(members, n.Addr(clientsPort))
+	}
+	c, err := client.New(members, client.Options{})
+	if a.txn {
+		return txnClient{rawClient{c}}, err
+	}
+	return rawClient{c}, err
+}
+
+// outcome translates an error of package client: all but one have no effect.
+func outcome(err error) error {
+	if err == nil || errors.Is(err, client.ErrUnknown) {
+		return err
+	}
+	return workloads.NoEffect(err)
+}
+
+func valueOf(v client.Value) workloads.Value {
+	return workloads.Value{Value: string(v.Value), Found: v.Found}
+}
+
+type rawClient struct{ c *client.Client }
+
+func (r rawClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	value, found, err := r.c.Get(ctx, []byte(key))
+	return valueOf(client.Value{Value: value, Found: found}), outcome(err)
+}
+
+func (r rawClient) Put(ctx context.Context, key, value string) error {
+	return outcome(r.c.Put(ctx, []byte(key), []byte(value)))
+}
+
+func (r rawClient) Delete(ctx context.Context, key string) error {
+	return outcome(r.c.Delete(ctx, []byte(key)))
+}
+
+func (r rawClient) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	swapped, seen, err := r.c.CompareAndSwap(ctx, []byte(key), client.Value{Value: []byte(old.Value), Found: old.Found}, []byte(value))
+	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, outcome(err)
+}
+
+func (r rawClient) Close() { _ = r.c.Close() } // it only ends connections
+
+// txnClient is for a cluster that takes transactions, and refuses raw calls.
+type txnClient struct{ rawClient }
+
+// Transact implements process.Transactions.
+func (t txnClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) (seen []workloads.Value, err error) {
+	var raw [][]byte
+	for _, key := range keys {
+		raw = append(raw, []byte(key))
+	}
+	err = t.c.Transact(ctx, raw, func(values []client.Value) (writes []client.Write) {
+		for _, v := range values {
+			seen = append(seen, valueOf(v))
+		}
+		if change == nil {
+			return nil
+		}
+		for _, w := range change(seen) {
+			writes = append(writes, client.Write{Key: []byte(w.Key), Value: []byte(w.Value)})
+		}
+		return writes
+	})
+	return seen, outcome(err)
+}
+
+func (t txnClient) Get(ctx context.Context, key string) (workloads.Value, error) {
+	seen, err := t.Transact(ctx, []string{key}, nil)
+	if err != nil {
+		return workloads.Value{}, err
+	}
+	return seen[0], nil
+}

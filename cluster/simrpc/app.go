@@ -1,0 +1,159 @@
+// Package simrpc runs package system/tikvrpc in a simulated world, in the place of gRPC and goroutines.
+//
+// An App is an application whose clients share one connection to each node, as the goroutines of a program share a
+// client.Client. A connection keeps the order of its messages and loses none, until it breaks. It stands still while its link
+// is cut or its node is paused. The server's end runs in procs on that node, and ends with the node's life.
+package simrpc
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/system/kvclient"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// Faults are those of connections. The zero value has none.
+type Faults struct {
+	// BreakEvery: a connection breaks after one in so many messages.
+	BreakEvery int
+	// SlowEvery: one in so many messages is read late, by up to SlowMax.
+	SlowEvery int
+	SlowMax   time.Duration
+}
+
+// Config describes an App and its cluster.
+type Config struct {
+	ClusterID uint64
+	Shards    int
+	// PD tells where the PD members are now.
+	PD     func() []world.Addr
+	Faults Faults
+	// Healed says that the time of faults is over.
+	Healed func() bool
+}
+
+// App is an application on one node.
+type App struct {
+	w    *sim.World
+	cfg  Config
+	node world.NodeID
+	rand *rand.Rand
+	// These are by node, and only looked up.
+	conns      map[world.NodeID]*conn
+	idle       map[world.NodeID][]*worker
+	timestamps map[world.NodeID]*timestamps
+}
+
+// New returns an application without clients.
+func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
+	return &App{w: w, cfg: cfg, node: node, rand: rand.New(rand.NewPCG(seed, uint64(node))),
+		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestamps{}}
+}
+
+// strikes draws whether a fault comes that does so once in every so many times.
+func (a *App) strikes(every int) bool { return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0 }
+
+func (a *App) upTo(d time.Duration) time.Duration { return time.Duration(a.rand.Int64N(int64(d) + 1)) }
+
+// Caller returns the world of a client that runs in p.
+func (a *App) Caller(p world.Proc) kvclient.Caller { return &caller{kvclient.ProcCaller(p), a} }
+
+// caller is a front.Transport.
+type caller struct {
+	kvclient.Caller
+	app *App
+}
+
+func (c *caller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+	return tikvrpc.CallStore(c, c.app.cfg.ClusterID, to, req, timeout)
+}
+
+// connect returns the connection to a node, and what is left of timeout.
+func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
+	if a.conns[to] == nil {
+		took := min(a.latency()+a.latency(), timeout)
+		if !a.reaches(to) {
+			took = timeout
+		}
+		a.w.Current().Sleep(took)
+		if timeout -= took; timeout == 0 || !a.w.Up(to) {
+			return nil, 0, fmt.Errorf("%w: no connection after %v", world.ErrRefused, took)
+		}
+	}
+	if a.conns[to] == nil { // or another client was faster
+		a.conns[to] = newConn(a, to)
+	}
+	return a.conns[to], timeout, nil
+}
+
+// pending is a call whose client waits.
+type pending struct {
+	w    *sim.World
+	proc world.Proc
+	done bool
+	// batched is the answer to a call on the stream.
+	batched *tikvpb.BatchCommandsResponse_Response
+	err     error
+}
+
+func (a *App) newPending() *pending { return &pending{w: a.w, proc: a.w.Current()} }
+
+// Answered implements front.Caller.
+func (p *pending) Answered(resp *tikvpb.BatchCommandsResponse_Response, err error) {
+	if !p.done {
+		p.batched, p.err, p.done = resp, err, true
+		p.w.Wake(p.proc)
+	}
+}
+
+// wait returns the error of the call, or world.ErrTimeout.
+func (p *pending) wait(timeout time.Duration) error {
+	if !p.done {
+		p.w.Park(timeout)
+	}
+	p.Answered(nil, world.ErrTimeout)
+	return p.err
+}
+
+func (c *caller) CallBatched(to world.Addr, call *tikvpb.BatchCommandsRequest_Request, timeout time.Duration) (
+	*tikvpb.BatchCommandsResponse_Response, error,
+) {
+	conn, timeout, err := c.app.connect(to.Node, timeout)
+	if err != nil {
+		return nil, err
+	}
+	p := c.app.newPending()
+	id, err := conn.calls.Add(call, p)
+	if err != nil {
+		return nil, err
+	}
+	conn.up.notify()
+	c.app.w.Park(timeout)
+	conn.calls.GiveUp(id)
+	return p.batched, p.err
+}
+
+func (c *caller) CallAlone(to world.Addr, _ string, call, answer proto.Message, timeout time.Duration) (string, error) {
+	conn, timeout, err := c.app.connect(to.Node, timeout)
+	if err != nil {
+		return "", err
+	}
+	return "", conn.invoke(call, answer, timeout, func(got proto.Message, then func(proto.Message, error)) {
+		conn.store.Start(conn.ctx, got.(tikvrpc.Request), func(resp proto.Message) { then(resp, nil) })
+	})
+}
+
+// must panics if a message that sound code has written can't be read.
+func must(err error) {
+	if err != nil {
+		panic(fmt.Sprintf("simfront: %v", err))
+	}
+}

@@ -1,0 +1,168 @@
+package simrpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// conn is a connection with both of its ends. It has one stream, and calls of their own.
+type conn struct {
+	app      *App
+	node     world.NodeID
+	up, down pipe
+
+	// The client's end.
+	calls tikvrpc.Calls
+	alone []*pending
+
+	// The server's end, in one life of its node. It is a front.Stream.
+	life    uint64
+	ctx     context.Context
+	cancel  context.CancelFunc
+	store   tikvrpc.Store
+	encoder tikvrpc.Encoder
+	answers []tikvrpc.Answer
+	// open counts the calls of the stream that were started and whose answers are not sent.
+	open int
+	// stopping says that no more calls are started.
+	stopping bool
+	// pdLeader is the member of PD that is asked first.
+	pdLeader world.NodeID
+}
+
+var (
+	errBroken  = errors.New("the stream broke")
+	errSilent  = errors.New("the connection gave no sign of life")
+	errStopped = errors.New("the server has stopped")
+)
+
+func newConn(a *App, node world.NodeID) *conn {
+	members := a.cfg.PD()
+	c := &conn{app: a, node: node, life: a.w.Life(node), pdLeader: members[a.rand.IntN(len(members))].Node}
+	c.up, c.down = pipe{conn: c, fill: c.sendCalls}, pipe{conn: c, fill: c.sendAnswers}
+	c.ctx, c.cancel = context.WithCancel(context.Background())
+	c.store = tikvrpc.Store{Host: host{c}, Node: node, Shards: a.cfg.Shards}
+	return c
+}
+
+func (c *conn) sendCalls() {
+	for _, m := range c.calls.Take() {
+		c.toServer(func() {
+			batch := &tikvpb.BatchCommandsRequest{}
+			must(wire.UnmarshalBatchCalls(m, batch))
+			must(c.store.StartBatch(c.ctx, batch, c))
+		})
+	}
+}
+
+func (c *conn) Admit(context.Context) bool                      { c.open++; return true }
+func (c *conn) Forbids(context.Context, tikvrpc.Request) string { return "" }
+
+func (c *conn) Put(a tikvrpc.Answer) {
+	c.answers = append(c.answers, a)
+	c.down.notify()
+}
+
+func (c *conn) sendAnswers() {
+	for len(c.answers) > 0 {
+		m, n := c.encoder.Encode(c.answers)
+		c.answers, c.open = c.answers[n:], c.open-n
+		c.toClient(func() {
+			batch := &tikvpb.BatchCommandsResponse{}
+			must(wire.UnmarshalBatchAnswers(m.Bytes, batch))
+			c.calls.Receive(batch)
+		})
+	}
+	if c.stopping && c.open == 0 {
+		c.endServer(errStopped)
+	}
+}
+
+// invoke makes a call of its own, which serve executes at the server's end.
+func (c *conn) invoke(call, answer proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
+	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
+	var reply []byte
+	c.alone = append(c.alone, p)
+	c.toServer(func() {
+		must(proto.Unmarshal(sent, got))
+		serve(got, func(resp proto.Message, err error) {
+			reply = wire.Marshal(resp)
+			c.toClient(func() { p.Answered(nil, err) })
+		})
+	})
+	err := p.wait(timeout)
+	c.alone = slices.DeleteFunc(c.alone, func(o *pending) bool { return o == p })
+	if err == nil {
+		must(proto.Unmarshal(reply, answer))
+	}
+	return err
+}
+
+func (c *conn) toServer(read func()) {
+	c.up.send(func() {
+		if c.serves() && !c.stopping {
+			read()
+		}
+	})
+	c.mayBreak()
+}
+
+func (c *conn) toClient(read func()) {
+	if c.serves() {
+		c.down.send(read)
+		c.mayBreak()
+	}
+}
+
+// serves says whether the server's end is there.
+func (c *conn) serves() bool {
+	if c.app.w.Life(c.node) != c.life {
+		c.endServer(errBroken)
+	}
+	return c.ctx.Err() == nil
+}
+
+// mayBreak ends the connection at one end. What is on its way to the other end arrives all the same.
+func (c *conn) mayBreak() {
+	if !c.app.strikes(c.app.cfg.Faults.BreakEvery) {
+		return
+	}
+	switch c.app.rand.IntN(3) {
+	case 0:
+		c.endClient(errBroken)
+	case 1:
+		c.endServer(errBroken)
+	default: // as a server that is stopped, which answers the calls that it has started
+		c.stopping = true
+		c.down.notify()
+	}
+}
+
+func (c *conn) endClient(why error) {
+	if c.calls.Ended() {
+		return
+	}
+	delete(c.app.conns, c.node)
+	c.calls.End(why, why == errStopped)
+	for _, p := range c.alone {
+		p.Answered(nil, fmt.Errorf("%w: %w", world.ErrReset, why))
+	}
+	c.up.send(func() { c.endServer(why) })
+}
+
+func (c *conn) endServer(why error) {
+	if c.ctx.Err() == nil {
+		c.cancel()
+		c.down.send(func() { c.endClient(why) })
+	}
+}

@@ -1,0 +1,93 @@
+package simrpc
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// host is the front.Host of the server's end of a connection.
+type host struct{ *conn }
+
+// worker is a proc that stands for one goroutine after the other. There are as many as have run at one time.
+type worker struct {
+	proc world.Proc
+	job  func()
+}
+
+const forever = time.Duration(math.MaxInt64)
+
+func (h host) Go(job func()) { h.app.spawn(h.node, job) }
+
+func (a *App) spawn(node world.NodeID, job func()) {
+	if n := len(a.idle[node]); n > 0 {
+		w := a.idle[node][n-1]
+		a.idle[node], w.job = a.idle[node][:n-1], job
+		a.w.Wake(w.proc)
+		return
+	}
+	a.w.Go(node, "front", func(p world.Proc) {
+		for w := (&worker{p, job}); ; a.w.Park(forever) {
+			w.job()
+			a.idle[node] = append(a.idle[node], w)
+		}
+	})
+}
+
+func (h host) Wait(n int, start func(done func())) {
+	w, p := h.app.w, h.app.w.Current()
+	start(func() {
+		if n--; n == 0 {
+			w.Wake(p)
+		}
+	})
+	if n > 0 {
+		w.Park(forever)
+	}
+}
+
+func (h host) AskShard(to world.Addr, request []byte, timeout time.Duration, then func([]byte, error)) {
+	h.Go(func() {
+		if h.app.w.Life(h.node) != h.life { // procs outlive their node
+			then(nil, fmt.Errorf("%w: the server is gone", world.ErrRefused))
+			return
+		}
+		then(h.app.w.Current().Call(to, request, timeout))
+	})
+}
+
+func (h host) AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	p := h.app.newPending()
+	var resp *ordealpb.PDResponse
+	h.Go(func() {
+		var err error
+		resp, err = h.askLeader(ctx, req)
+		p.Answered(nil, err)
+	})
+	err := p.wait(timeout)
+	return resp, err
+}
+
+func (c *conn) askLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	resp, at, err := tikvrpc.AskLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
+	if err == nil {
+		c.pdLeader = at
+	}
+	return resp, err
+}
+
+func (h host) Now() time.Time                { return time.Unix(0, int64(h.app.w.Now())) }
+func (h host) Sleep(d time.Duration)         { h.app.w.Current().Sleep(d) }
+func (h host) ClusterID() uint64             { return h.app.cfg.ClusterID }
+func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.ClusterID() }
+
+func (h host) Scan(_ context.Context, _ tikvrpc.Request, scan func() proto.Message) proto.Message {
+	return scan()
+}

@@ -1,0 +1,67 @@
+package simrpc
+
+import (
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// roundMax is how long one request for timestamps may take, as in package client.
+const roundMax = 2 * time.Second
+
+// timestamps asks one member of PD, in one round after the other.
+type timestamps struct {
+	tikvrpc.Timestamps[[]*pending]
+	asking bool
+}
+
+// CallPD takes timestamps over the application's connections. Other calls go to the members directly.
+func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	if req.GetTso() == nil {
+		return c.Caller.CallPD(to, req, timeout)
+	}
+	a := c.app
+	if a.timestamps[to.Node] == nil {
+		a.timestamps[to.Node] = &timestamps{}
+	}
+	t, p := a.timestamps[to.Node], a.newPending()
+	r, before := t.Join()
+	if r.Waiting = append(r.Waiting, p); !t.asking {
+		t.asking = true
+		a.spawn(a.node, func() { a.askRounds(to.Node, t) })
+	}
+	if err := p.wait(timeout); err != nil {
+		return nil, err
+	}
+	got := &pdpb.TsoResponse{}
+	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, r.Share(before, got)
+}
+
+func (a *App) askRounds(member world.NodeID, t *timestamps) {
+	for {
+		r, req := t.Begin(&pdpb.RequestHeader{ClusterId: a.cfg.ClusterID})
+		if t.asking = r != nil; !t.asking {
+			return
+		}
+		conn, timeout, err := a.connect(member, roundMax)
+		if r.Err = err; err == nil {
+			r.Err = conn.invoke(req, &r.Resp, timeout, conn.serveTso)
+		}
+		for _, p := range r.Waiting {
+			p.Answered(nil, nil)
+		}
+	}
+}
+
+// serveTso passes a call on to the member that leads.
+func (c *conn) serveTso(call proto.Message, then func(proto.Message, error)) {
+	c.app.spawn(c.node, func() {
+		resp, err := c.askLeader(c.ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}})
+		then(resp.GetTso(), err)
+	})
+}

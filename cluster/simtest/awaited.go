@@ -1,0 +1,64 @@
+package simtest
+
+import (
+	"slices"
+
+	"ordeal/nemesis"
+)
+
+// awaited are the states that random faults wait for, and the faults that can cause them: states with something under
+// way that a fault may break. Schedules written by hand may name any declared state. A state that is listed twice is
+// drawn twice as often.
+//
+// PD reserves ids and timestamps all the time, so a fault that waits for pd-promised always strikes, and at a moment
+// that counts.
+var awaited = append(slices.Repeat([]nemesis.Awaited{{State: "pd-promised"}}, 8), []nemesis.Awaited{
+	{State: "merging", By: "merge"},
+	{State: "merging", By: "merge"},
+	{State: "merge-catches-up", By: "merge"},
+	{State: "merge-committed", By: "merge"},
+	{State: "merge-rolled-back", By: "merge"},
+	{State: "elected-while-merging", By: "deposed-leader"},
+	{State: "snapshot-sending", By: "replace"},
+	{State: "snapshot-arriving", By: "replace"},
+	{State: "snapshot-arriving", By: "learner"},
+	{State: "snapshot-over-data", By: "snapshot-crash"},
+	{State: "snapshot-of-old-range", By: "replace"},
+	{State: "peer-by-message", By: "conf-change"},
+	{State: "split", By: "split"},
+	{State: "child-before-split", By: "batch-split"},
+	{State: "vote-before-split", By: "split"},
+	{State: "joint", By: "joint"},
+	{State: "joint", By: "replace"},
+	{State: "change-by-deposed", By: "replace"},
+	{State: "leader-removed", By: "conf-change"},
+	{State: "second-voter-leaves", By: "conf-change"},
+	{State: "leader-deposed", By: "transfer-leader"},
+	{State: "deposed-with-tail", By: "partition"},
+	{State: "log-conflict", By: "partition"},
+	{State: "log-truncated-early", By: "kill"},
+	{State: "read-before-own-term", By: "transfer-leader"},
+	{State: "lease-forbidden", By: "transfer-leader"},
+	{State: "vote-withheld", By: "kill"},
+	{State: "hibernating"},
+	{State: "woken-by-silence", By: "kill"},
+	{State: "woken-by-restart", By: "kill"},
+	{State: "quarantined", By: "bit-rot"},
+	{State: "quarantine-ended", By: "bit-rot"},
+	{State: "pd-took-over", By: "pd-kill"},
+	{State: "pd-operator-cancelled", By: "pd-operator-burst"},
+}...)
+
+// checkConditions rejects conditions of a hand-written schedule that can never come true.
+func (r *run) checkConditions() error {
+	for _, e := range r.Schedule {
+		w, ok := e.Fault.(nemesis.When)
+		if !ok || w.Cond.At && len(r.cluster.Failpoints()) == 0 {
+			continue
+		}
+		if why := w.Cond.Unknown(r.cluster); why != "" {
+			return Usagef("schedule: %v: %s", e, why)
+		}
+	}
+	return nil
+}

@@ -1,0 +1,23 @@
+package simtest
+
+import (
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster"
+	"ordeal/internal/coverage"
+	"ordeal/nemesis"
+)
+
+// TestAwaitedStatesAreDeclared: the states that random faults wait for are declared, and so are the faults that cause
+// them.
+func TestAwaitedStatesAreDeclared(t *testing.T) {
+	t.Parallel()
+	for _, a := range awaited {
+		require.True(t, slices.ContainsFunc(cluster.States(), func(s coverage.State) bool { return s.Name == a.State }), a.State)
+		known := a.By == "" || slices.ContainsFunc(nemesis.Families(), func(f nemesis.Family) bool { return f.Name == a.By })
+		require.True(t, known, a.By)
+	}
+}

@@ -1,0 +1,90 @@
+package simtest
+
+import (
+	"fmt"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+)
+
+// check is a property that a phase of a run checks, beside the history and the invariants. It is declared in the file of
+// its phase.
+type check struct {
+	checker.Property
+	// counter is the check whose count it shares: itself, or one that is checked at the same moments.
+	counter *check
+}
+
+// checks are all of them, in the order of their files.
+var checks []*check
+
+// phaseCheck declares a check: what is wrong when it fails, the component and the function that keep it, and what is promised.
+func phaseCheck(title, component, file, text string) *check {
+	c := &check{Property: checker.Property{Title: title, Component: component, File: file, Text: text}}
+	c.counter, checks = c, append(checks, c)
+	return c
+}
+
+// countedAs says that c is checked whenever other is.
+func (c *check) countedAs(other *check) *check {
+	c.counter = other
+	return c
+}
+
+// Components that phases of a run check, as reports name them.
+const (
+	inPD        = "placement driver"
+	inOperators = "placement driver (operators)"
+	inPDPolicy  = "placement driver (rules and stores)"
+	inPDClient  = "client of the placement driver"
+	inReplicas  = "store (replicas, snapshots)"
+	inMembers   = "membership changes"
+	inFlow      = "store (flow control)"
+)
+
+// finding is a violation that is reported later, or by somebody else. Its zero value is none.
+type finding struct {
+	check *check
+	why   string
+}
+
+func (c *check) found(format string, args ...any) finding {
+	return finding{c, fmt.Sprintf(format, args...)}
+}
+
+// violate fails the run by a check.
+func (r *run) violate(c *check, format string, args ...any) { r.Violate(c.Property, format, args...) }
+
+// countChecks counts things that a phase has checked.
+func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
+
+// listChecks lists what was checked beside the history, with how often there was something to check.
+func (r *run) listChecks() []checker.CheckCount {
+	all := r.watch.inv.CheckCounts()
+	if r.order != nil {
+		all = append(all, r.order.Looked())
+	}
+	r.collectCounts()
+	for _, c := range checks {
+		all = append(all, checker.CheckCount{Property: c.Property, Times: r.checkCounts[c.counter]})
+	}
+	return append(all, checker.CheckCount{Property: noPanic, Times: r.w.Events()})
+}
+
+// collectCounts fills in what is counted elsewhere.
+func (r *run) collectCounts() {
+	r.checkCounts[checkSafeOperators], r.checkCounts[checkNewPDLeader] = uint64(r.watch.placement.operators()), uint64(r.watch.placement.leaders)
+	r.checkCounts[checkBatches], r.checkCounts[checkOneMoment] = r.Keys.Batches(), r.Keys.PartialReads()
+	r.checkCounts[checkJointEnds], r.checkCounts[checkLogOnDisk] = 0, 0
+	for _, f := range r.Records {
+		if f.Skipped != "" || !f.TookEffect {
+			continue
+		}
+		switch nemesis.FamilyOf(f.Fault) {
+		case "joint":
+			r.countChecks(checkJointEnds, 1)
+		case "kill", "restart", "crash-at":
+			r.countChecks(checkLogOnDisk, 1)
+		}
+	}
+}

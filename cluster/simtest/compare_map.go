@@ -1,0 +1,258 @@
+package simtest
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+var (
+	checkAnswers = phaseCheck("wrong answer to a single client", "store (operations)", "system/store/apply.go:applyOp",
+		"A client that is alone gets what a map would answer.")
+	checkScans = phaseCheck("a scan returns the wrong keys", "scans (client and store)", "system/kvclient/scan.go:scanPiece",
+		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkAnswers)
+)
+
+// Workloads behave like applications: they rarely read an absent key among others, expect an empty value, or delete
+// what is not there. So in the healed cluster a single client does all of that on keys of its own, and each answer
+// must be what a map would return.
+
+const (
+	// comparedRegions is the number of regions for each prober, comparedSteps the number of operations in each
+	// region.
+	comparedRegions, comparedSteps = 3, 24
+	// emptyValueOdds: one value in so many is empty.
+	emptyValueOdds = 4
+)
+
+// comparedKeys are the suffixes of the keys. Some are prefixes of others: a scan that continues behind one key must
+// not skip the next.
+var comparedKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
+
+// mapComparison is a client with the expected content of its keys in one region.
+type mapComparison struct {
+	cl  *kvclient.Client
+	rng *rand.Rand
+	// base is the prefix of the keys, tag that of the values, n the number of values so far.
+	base, tag string
+	n         int
+	has       map[string]string
+}
+
+// compareMax bounds the comparison of one prober: operations of unknown outcome are repeated.
+const compareMax = 30 * time.Second
+
+// compareWithMap returns what went wrong, "" for nothing.
+func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region) finding {
+	deadline := p.Now().Add(compareMax)
+	for _, r := range regions[:min(len(regions), comparedRegions)] {
+		d := &mapComparison{cl: cl, rng: p.Rand(), base: string(r.Start) + "\x00", has: map[string]string{}}
+		d.tag = fmt.Sprintf("drill of region %d at %d, ", r.ID,
+			p.Now()) // written to disks: another text is another trace
+		if len(r.End) > 0 && d.base+"~" >= string(r.End) {
+			continue
+		}
+		steps := []func() error{d.put, d.get, d.remove, d.swap, d.removeIf, d.getMany, d.putMany, d.removeMany,
+			d.scan, d.scan}
+		err := d.untilAnswered(p, d.reset, deadline)
+		for i := 0; i < comparedSteps && err == nil; i++ {
+			err = d.untilAnswered(p, steps[d.rng.IntN(len(steps))], deadline)
+		}
+		if err != nil {
+			c := checkAnswers
+			if strings.Contains(err.Error(), "scan of") {
+				c = checkScans
+			}
+			return c.found("wrong answer to a single client in region %d, whose keys hold %q: %v", r.ID, d.has, err)
+		}
+	}
+	return finding{}
+}
+
+// untilAnswered repeats an operation until it is answered. After an unknown outcome the keys are deleted first, since
+// their content is unknown.
+func (d *mapComparison) untilAnswered(p world.Proc, do func() error, deadline world.Time) error {
+	err := do()
+	for err != nil && !errors.As(err, new(*wrongAnswer)) && p.Now() < deadline {
+		p.Sleep(probePause)
+		if err = d.reset(); err == nil {
+			err = do()
+		}
+	}
+	return err
+}
+
+// reset deletes the keys, so that their content is known again.
+func (d *mapComparison) reset() error {
+	clear(d.has)
+	_, _, err := d.cl.DeleteRange([]byte(d.base), []byte(d.base+"~"))
+	return err
+}
+
+func (d *mapComparison) key() string { return d.base + comparedKeys[d.rng.IntN(len(comparedKeys))] }
+
+// value is a new unique value, or the empty one.
+func (d *mapComparison) value() string {
+	if d.rng.IntN(emptyValueOdds) == 0 {
+		return ""
+	}
+	d.n++
+	return d.tag + fmt.Sprint(d.n)
+}
+
+func (d *mapComparison) put() error {
+	k, v := d.key(), d.value()
+	_, err := d.cl.Put([]byte(k), []byte(v))
+	if err == nil {
+		d.has[k] = v
+	}
+	return err
+}
+
+func (d *mapComparison) get() error {
+	k := d.key()
+	got, found, _, err := d.cl.Get([]byte(k))
+	want, there := d.has[k]
+	return mustBe(err, found == there && string(got) == want, "get of %q: %q (found: %v)", k, got, found)
+}
+
+func (d *mapComparison) remove() error {
+	k := d.key()
+	_, err := d.cl.Delete([]byte(k))
+	if err == nil {
+		delete(d.has, k)
+	}
+	return err
+}
+
+// swap expects the current value, absence, an empty value, or one that was never written.
+func (d *mapComparison) swap() error {
+	k, v := d.key(), d.value()
+	was, there := d.has[k]
+	expect := []string{was, "", "never"}[d.rng.IntN(3)]
+	absent := d.rng.IntN(3) == 0
+	done, seen, found, _, err := d.cl.CompareAndSwap([]byte(k), []byte(expect), absent, []byte(v))
+	if err != nil {
+		return err
+	}
+	fits := there && !absent && was == expect || !there && absent
+	if err := mustBe(nil, done == fits && found == there && string(seen) == was,
+		"swap of %q (absent: %v) for %q at %q: done: %v, saw %q (found: %v)", expect, absent, v, k, done, seen,
+		found); err != nil {
+		return err
+	}
+	if done {
+		d.has[k] = v
+	}
+	return nil
+}
+
+func (d *mapComparison) removeIf() error {
+	k := d.key()
+	was, there := d.has[k]
+	expect := []string{was, "", "never"}[d.rng.IntN(3)]
+	done, seen, found, _, err := d.cl.CompareAndDelete([]byte(k), []byte(expect))
+	if err != nil {
+		return err
+	}
+	if err := mustBe(nil, done == (there && was == expect) && found == there && string(seen) == was,
+		"deletion of %q at %q: done: %v, saw %q (found: %v)", expect, k, done, seen, found); err != nil {
+		return err
+	}
+	if done {
+		delete(d.has, k)
+	}
+	return nil
+}
+
+func (d *mapComparison) getMany() error {
+	keys := make([][]byte, 2+d.rng.IntN(len(comparedKeys)))
+	for i := range keys {
+		keys[i] = []byte(d.key())
+	}
+	got, _, err := d.cl.BatchGet(keys)
+	if err != nil {
+		return err
+	}
+	for i, k := range keys {
+		want, there := d.has[string(k)]
+		if err := mustBe(nil, got[i].Found == there && string(got[i].Value) == want, "get of %q: %q (found: %v) for %q",
+			keys, got[i].Value, got[i].Found, k); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (d *mapComparison) putMany() error {
+	pairs := make([]*kvrpcpb.KvPair, 1+d.rng.IntN(len(comparedKeys)))
+	for i := range pairs {
+		pairs[i] = &kvrpcpb.KvPair{Key: []byte(d.key()), Value: []byte(d.value())}
+	}
+	_, err := d.cl.BatchPut(pairs)
+	if errors.Is(err, kvclient.ErrSpansRegions) {
+		return nil // the region was split here
+	}
+	if err != nil {
+		return err
+	}
+	for _, kv := range pairs {
+		d.has[string(kv.GetKey())] = string(kv.GetValue())
+	}
+	return nil
+}
+
+// bounds returns a non-empty range of keys.
+func (d *mapComparison) bounds() (start, end string) {
+	start, end = d.key(), d.key()
+	if start > end {
+		start, end = end, start
+	}
+	if start == end {
+		end += "\x00"
+	}
+	return start, end
+}
+
+func (d *mapComparison) removeMany() error {
+	start, end := d.bounds()
+	_, _, err := d.cl.DeleteRange([]byte(start), []byte(end))
+	if err == nil {
+		maps.DeleteFunc(d.has, func(k, _ string) bool { return k >= start && k < end })
+	}
+	return err
+}
+
+// scan reads a range in either direction.
+func (d *mapComparison) scan() error {
+	start, end := d.bounds()
+	limit, back := 1+d.rng.IntN(len(comparedKeys)), d.rng.IntN(2) == 0
+	read := d.cl.Scan
+	if back {
+		read = d.cl.ReverseScan
+	}
+	got, _, err := read([]byte(start), []byte(end), limit)
+	if err != nil {
+		return err
+	}
+	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(d.has)), func(k string) bool { return k < start || k >= end })
+	if back {
+		slices.Reverse(keys)
+	}
+	keys = keys[:min(len(keys), limit)]
+	right := len(got) == len(keys)
+	for i := 0; right && i < len(keys); i++ {
+		right = bytes.Equal(got[i].GetKey(), []byte(keys[i])) && string(got[i].GetValue()) == d.has[keys[i]]
+	}
+	return mustBe(nil, right, "scan of [%q, %q), at most %d, backwards: %v: %v", start, end, limit, back, got)
+}

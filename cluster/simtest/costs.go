@@ -1,0 +1,108 @@
+package simtest
+
+import (
+	_ "embed"
+	"fmt"
+	"math"
+	"strings"
+	"time"
+)
+
+// A store can give right answers at a cost that no operator would accept. So a run measures costs that healthy behaviour
+// bounds. The bounds are not guessed: `ordeal run -costs=cluster/simtest/costs.txt` makes them from many runs of sound code.
+
+// Cost is something that a run measures.
+type Cost struct {
+	// Name is its key in a summary, Unit what is counted.
+	Name, Unit string
+	// Margin is how many times the highest value of sound runs, or 1 if that is more, a run may have.
+	Margin float64
+	check  *check
+}
+
+var (
+	costServe = cost("time-to-serve", "seconds that clients wait for the slowest region after the faults", 4,
+		"regions recover slowly", "raft, or the store", "system/store/tick.go:tickPeer")
+	costRest = cost("time-to-rest", "seconds until a cluster that serves is at rest, less the time for snapshots", 4,
+		"the cluster comes to rest slowly", inOperators, "pd/schedule/controller.go:Sweep")
+	costSnapshots = cost("snapshots", "snapshots that one replica with data applied after the faults", 4,
+		"a replica gets snapshot after snapshot", inReplicas, "system/store/compact.go:minNeededIndex")
+	costReversals = cost("reversals", "splits and merges at one key after the faults", 5,
+		"splits and merges undo each other", "store (sizes of regions)", "system/store/split_size.go:checkSize")
+	costDisk = cost("disk", "bytes on a store's disk, WAL included, for a byte of its data and of 512 KiB", 2,
+		"a store uses too much disk", "engine", "internal/engine/release.go:release")
+	costDiskBulk = cost("disk-bulk", "bytes on a disk for a byte of data, after MiB were written, moved and split", 1.5,
+		"a store keeps too much of large writes", "engine", "internal/engine/release.go:release")
+	costAwake = cost("awake", "ticks until all peers of a cluster at rest hibernate", 4,
+		"an idle region does not hibernate", "store (hibernation)", "system/store/hibernate.go:idle")
+	costIdleStores = cost("idle-commits", "commits of stores to their disks in ten idle ticks", 2,
+		"idle stores keep writing", "store (ticks)", "system/store/tick.go:tickPeer")
+	costIdlePD = cost("idle-commits-pd", "commits of PD to its disks in ten idle ticks", 2,
+		"an idle PD keeps writing", inPD+" (storage)", "pd/storage.go:flush")
+	costSent = cost("bytes-sent", "bytes that nodes send for a byte acknowledged and a follower", 1.75,
+		"replication sends too many bytes", "raft", "raft/group.go:Step")
+	costWritten = cost("bytes-written", "bytes that stores commit for a byte acknowledged and a replica", 1.3,
+		"stores write too many bytes", "store (writes)", "system/store/apply.go:applyOps")
+	costCalls = cost("calls", "calls of a client for a put or a get", 1.3,
+		"a client makes needless calls", "client", "system/kvclient/cache.go:find")
+	costPut = cost("put-latency", "times the time of two round trips and a sync for a put", 3,
+		"writes are slow", "store (writes)", "system/store/turn.go:Step")
+	costGet = cost("get-latency", "times the time of two round trips for a get", 2,
+		"reads are slow", "store (reads)", "system/store/read.go:startRead")
+	costTSO = cost("tso-commits", "commits of a PD member for 20 timestamps", 2,
+		"PD writes too often for timestamps", inPD+" (timestamps)", "pd/tso.go:take")
+	costGarbage = cost("garbage", "bytes of a replica for a byte that transactions see, and 100 a key, after garbage collection", 1.5,
+		"garbage collection leaves old versions", "store (transactions)", "system/mvcc/garbage.go:FindGarbage")
+	costTimeouts = cost("silent-store", "calls of a client that time out after it has found the new leaders", 4,
+		"a client keeps calling a silent store", "client", "system/kvclient/op.go:run")
+	costOperators = cost("operators", "operators of PD for each region while a shortage lasts", 4,
+		"PD keeps scheduling what can't be done", inOperators, "pd/schedule/controller.go:Sweep")
+)
+
+// Costs are all of them.
+var Costs []*Cost
+
+func cost(name, unit string, margin float64, title, component, file string) *Cost {
+	c := &Cost{name, unit, margin, phaseCheck(title, component, file, "Within the bound of cluster/simtest/costs.txt: "+unit+".")}
+	Costs = append(Costs, c)
+	return c
+}
+
+//go:embed costs.txt
+var costsText string
+
+// costBounds are those of costs.txt, whose lines begin with a name and a bound.
+var costBounds = func() map[string]float64 {
+	bounds := map[string]float64{}
+	for line := range strings.Lines(costsText) {
+		name, bound := "", 0.0
+		if _, err := fmt.Sscan(line, &name, &bound); err == nil {
+			bounds[name] = bound
+		}
+	}
+	return bounds
+}()
+
+// The bounds hold for runs like those that made them, or smaller ones. Larger runs only record their costs.
+const (
+	boundedRegions, boundedClients = 4, 8
+	boundedDuration                = 10 * time.Second
+)
+
+// Bounded says whether the costs of such a run are judged.
+func (c Config) Bounded() bool {
+	return c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration && c.Join == 0 &&
+		c.Stores <= drawnStoresMax && c.Replicas >= usualReplicas && c.Replicas <= usualStores
+}
+
+// measured records a cost, and fails the run if it is beyond its bound. of says what has cost so much.
+func (r *run) measured(c *Cost, value float64, of string) {
+	r.costs[c.Name] = math.Round(value*100) / 100
+	bound, known := costBounds[c.Name]
+	if !known || !r.cfg.Bounded() || r.violated() { // what is broken may cost anything
+		return
+	}
+	if r.countChecks(c.check, 1); value > bound {
+		r.violate(c.check, "%s: %.3g %s; the bound is %g", of, value, c.Unit, bound)
+	}
+}

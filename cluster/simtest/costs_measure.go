@@ -1,0 +1,136 @@
+package simtest
+
+import (
+	"fmt"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// recovery counts what a cluster does from the end of its faults until it is at rest.
+type recovery struct {
+	// wait is how long clients took to end their operations, and the slowest step of the probe. served is when that ended.
+	wait   time.Duration
+	served world.Time
+	// hasData are the peers that have data; snapshots counts those that such a peer applied.
+	hasData   map[peerHere]bool
+	snapshots tally[peerHere]
+	// reversals counts splits and merges by their key; seen are the versions of regions that were counted.
+	reversals tally[string]
+	seen      map[[2]uint64]bool
+}
+
+// tally counts things, and knows the first that came to the highest count.
+type tally[K comparable] struct {
+	counts map[K]int
+	top    K
+	most   int
+}
+
+func (t *tally[K]) add(k K) {
+	if t.counts == nil {
+		t.counts = map[K]int{}
+	}
+	if t.counts[k]++; t.counts[k] > t.most {
+		t.top, t.most = k, t.counts[k]
+	}
+}
+
+// watchRecovery begins to count. All faults have ended.
+func (r *run) watchRecovery() *recovery {
+	c, bus := &recovery{hasData: map[peerHere]bool{}, seen: map[[2]uint64]bool{}}, r.watch.stores
+	for _, p := range r.cluster.Peers(nil) {
+		c.hasData[peerHere{p.Store, p.Region.GetId()}] = p.Initialised
+	}
+	bus.PeerCreated.On(func(e event.PeerCreated) { delete(c.hasData, peerHere{e.Store, e.Region}) })
+	bus.SnapshotApplied.On(func(e event.SnapshotApplied) {
+		p := peerHere{e.Store, e.Region.GetId()}
+		if c.hasData[p] {
+			c.snapshots.add(p)
+		}
+		c.hasData[p] = true
+	})
+	first := func(region, version uint64) bool { // each replica applies it
+		seen := c.seen[[2]uint64{region, version}]
+		c.seen[[2]uint64{region, version}] = true
+		return !seen
+	}
+	bus.Split.On(func(e event.Split) {
+		if first(e.Parts[0].GetId(), e.Parts[0].GetRegionEpoch().GetVersion()) {
+			for _, part := range e.Parts[1:] {
+				c.reversals.add(string(part.GetStartKey()))
+			}
+		}
+	})
+	bus.MergeCommitted.On(func(e event.MergeCommitted) {
+		border := e.Source.GetStartKey()
+		if string(border) == string(e.Region.GetStartKey()) {
+			border = e.Source.GetEndKey()
+		}
+		if first(e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion()) {
+			c.reversals.add(string(border))
+		}
+	})
+	return c
+}
+
+// measureRecovery records what it has cost. The cluster is at rest.
+func (r *run) measureRecovery(c *recovery) {
+	r.measured(costReversals, float64(c.reversals.most), fmt.Sprintf("key %q", c.reversals.top))
+	r.measured(costSnapshots, float64(c.snapshots.most), fmt.Sprintf("region %d on store %d", c.snapshots.top.region, c.snapshots.top.store))
+	r.measured(costServe, c.wait.Seconds(), "the cluster")
+	r.measured(costRest, max(0, r.w.Now().Sub(c.served)-r.snapshotsTake()).Seconds(), "the cluster")
+}
+
+const (
+	// measuredWrites of measuredBytes each are large enough to outweigh heartbeats and headers.
+	measuredWrites, measuredBytes = 7, 32 << 10
+	// diskSlack is what a disk may use without any data: Raft logs, and segments of the WAL that are not flushed.
+	diskSlack = 512 << 10
+)
+
+// measureDisks records what the disk uses that uses most for its data.
+func (r *run) measureDisks(c *Cost) {
+	most, whose := 0.0, ""
+	for _, d := range r.cluster.Disks() {
+		if used, live := d.Usage(); float64(used)/float64(live+diskSlack) > most {
+			most, whose = float64(used)/float64(live+diskSlack), fmt.Sprintf("%d bytes for %d of data", used, live)
+		}
+	}
+	r.measured(c, most, whose)
+}
+
+// measureWrites records what the disks use, and what writes to a healthy cluster cost. It comes late, since its values are
+// too large for the slow snapshots of some runs.
+func (r *run) measureWrites() {
+	regions, disks := r.cluster.Regions(), r.cluster.Disks()
+	if !r.cfg.Bounded() || len(regions) == 0 {
+		return
+	}
+	r.measureDisks(costDisk)
+	written := func() (sum uint64) {
+		for _, d := range disks {
+			sum += d.Written()
+		}
+		return sum
+	}
+	var sent, committed []float64
+	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+		kv, key := r.cluster.KV(p, kvclient.Leader), r.cluster.FirstKey(regions[0])
+		for i := range measuredWrites {
+			sentBefore, writtenBefore := r.bytesSent(), written()
+			if kv.Put(key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
+				return
+			}
+			sent, committed = append(sent, float64(r.bytesSent()-sentBefore)), append(committed, float64(written()-writtenBefore))
+		}
+	})
+	if len(sent) == measuredWrites {
+		of := fmt.Sprintf("writes of %d bytes to region %d", measuredBytes, regions[0].ID)
+		r.measured(costWritten, median(committed)/measuredBytes/float64(r.cfg.Replicas), of)
+		r.measured(costSent, median(sent)/measuredBytes/float64(r.cfg.Replicas-1), of)
+	}
+}

@@ -1,0 +1,71 @@
+package simtest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+)
+
+func shortRun(t *testing.T, stores int) *run {
+	r := newRun(Config{Workload: "register", Seed: 2, Duration: 200 * time.Millisecond, Stores: stores, Replicas: 3, Regions: 3,
+		Clients: 2}, nil)
+	r.tune = func(k *knobs) { k.tick = tickMin }
+	t.Cleanup(r.close)
+	require.NoError(t, r.prepare())
+	return r
+}
+
+func TestCostsBeyondTheirBoundsFail(t *testing.T) {
+	for _, c := range Costs {
+		bound := costBounds[c.Name]
+		require.Positive(t, bound, "costs.txt lacks %s: see docs/TESTING.md", c.Name)
+		r := shortRun(t, 3)
+		r.measured(c, bound, "it")
+		require.Equal(t, checker.OK, r.Verdict(), c.Name)
+		r.cfg.Clients = boundedClients + 1
+		r.measured(c, bound+1, "it")
+		require.Equal(t, checker.OK, r.Verdict(), "%s of a run that is unlike those of the table", c.Name)
+		r.cfg.Clients = boundedClients
+		r.measured(c, bound+1, "it")
+		require.Equal(t, c.check.Title, r.Failures()[0].Check)
+	}
+}
+
+func TestRegionsOfSeveralMiB(t *testing.T) {
+	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
+		Clients: 2, Nemesis: []string{"split"}}, nil)
+	r.bulk, r.tune = true, func(k *knobs) { k.useProduction(production{all: true}) }
+	t.Cleanup(r.close)
+	require.NoError(t, r.prepare())
+	r.play()
+	require.Empty(t, r.Failures())
+	require.Positive(t, r.checkCounts[checkBulk])
+	require.Contains(t, r.costs, costDiskBulk.Name)
+}
+
+func TestRunsEndSoonAfterAViolation(t *testing.T) {
+	r := shortRun(t, 3)
+	r.cfg.Duration, r.Duration = time.Minute, time.Minute
+	r.w.After(time.Second, func() { r.violate(checkServes, "it does not") })
+	r.play()
+	require.True(t, r.cut)
+	require.Less(t, r.w.Now().Sub(r.seen), 2*consequencesWithin)
+}
+
+// TestShortages has as many stores as replicas, so that PD has none to spare.
+func TestShortages(t *testing.T) {
+	for _, s := range shortages {
+		r := shortRun(t, 3)
+		r.shortage = &s
+		r.play()
+		sum, err := r.finish()
+		require.NoError(t, err)
+		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.what, sum.Reasons)
+		require.Positive(t, r.checkCounts[checkShortage], s.what)
+		require.Contains(t, sum.Costs, costOperators.Name, s.what)
+		require.Greater(t, sum.VirtualS, (shortageTicks * tickMin).Seconds(), s.what)
+	}
+}

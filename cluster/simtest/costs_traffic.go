@@ -1,0 +1,187 @@
+package simtest
+
+import (
+	"fmt"
+	"math"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// A retry without a pause, or an answer that is answered, changes no result. It shows in the traffic of a cluster that has
+// nothing to do, or that waits for the end of a shortage.
+
+// traffic is a kind of it, with its costs in these two states.
+type traffic struct {
+	idle, shortage *Cost
+	toPD, bytes    bool
+}
+
+var traffics = []traffic{
+	trafficCosts("packets", "packets in a tick from one shard to a store", "stores exchange too many messages",
+		"store (transport)", "system/store/transport.go:onPacket", traffic{}),
+	trafficCosts("bytes", "hundreds of bytes in a tick from one store to another, for each peer", "stores exchange too many bytes",
+		inReplicas, "system/store/snapsend.go:pump", traffic{bytes: true}),
+	trafficCosts("pd-calls", "messages in ten ticks from a store to PD, for each peer", "a store calls PD too often",
+		"store (requests to the placement driver)", "system/store/tick.go:tickPeer", traffic{toPD: true}),
+}
+
+func trafficCosts(name, unit, title, component, file string, t traffic) traffic {
+	const margin = 2.5
+	t.idle = cost("idle-"+name, unit, margin, title+" while idle", component, file)
+	t.shortage = cost("shortage-"+name, unit, margin, title+" during a shortage", component, file)
+	return t
+}
+
+// trafficMeter finds the busiest link of each kind in the quietest of some windows: what is wrong goes on in all of them.
+type trafficMeter struct {
+	r     *run
+	began world.Time
+	// before is what links had carried when the window began.
+	before []map[[2]world.NodeID]uint64
+	least  []float64
+	where  []string
+}
+
+func (r *run) meterTraffic() *trafficMeter {
+	m := &trafficMeter{r: r, began: r.w.Now(), where: make([]string, len(traffics))}
+	for range traffics {
+		m.before, m.least = append(m.before, map[[2]world.NodeID]uint64{}), append(m.least, math.Inf(1))
+	}
+	m.endWindow()
+	return m
+}
+
+// endWindow begins the next one.
+func (m *trafficMeter) endWindow() {
+	r, peers := m.r, map[world.NodeID]float64{}
+	ticks := float64(r.w.Now().Sub(m.began)) / float64(r.knobs.tick)
+	m.began = r.w.Now()
+	for _, p := range r.cluster.Peers(nil) {
+		peers[p.Store]++
+	}
+	for i, t := range traffics {
+		most, where, targets := 0.0, "", r.cluster.Stores()
+		if t.toPD {
+			targets = r.cluster.PDs()
+		}
+		for _, from := range r.cluster.Stores() {
+			for _, to := range targets {
+				n, bytes := r.w.Sent(from, to)
+				per := float64(r.knobs.shards)
+				if t.bytes {
+					n, per = bytes, 100*(peers[from]+per)
+				} else if t.toPD {
+					per = (peers[from] + per) / 10
+				}
+				if rate := float64(n-m.before[i][[2]world.NodeID{from, to}]) / per / ticks; rate > most {
+					most, where = rate, fmt.Sprintf("from store %d to node %d", from, to)
+				}
+				m.before[i][[2]world.NodeID{from, to}] = n
+			}
+		}
+		if ticks >= 1 && most < m.least[i] {
+			m.least[i], m.where[i] = most, where
+		}
+	}
+}
+
+// record records the costs that of chooses, if there was a window.
+func (m *trafficMeter) record(of func(traffic) *Cost) {
+	for i, t := range traffics {
+		if !math.IsInf(m.least[i], 1) {
+			m.r.measured(of(t), m.least[i], m.where[i])
+		}
+	}
+}
+
+// smallOps is how many puts and gets are measured.
+const smallOps = 21
+
+// measureSmallOps records what a put and a get take in a healthy cluster, for a client that has used all regions before.
+// Work that waits for the next tick, or a cache that forgets, shows only here.
+func (r *run) measureSmallOps() {
+	if !r.cfg.Bounded() || r.Load.Transactions {
+		return
+	}
+	regions := r.cluster.Regions()
+	var calls, puts, gets []float64
+	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+		kv := r.cluster.KV(p, kvclient.Leader)
+		for i := range len(regions) + smallOps {
+			key, before, began := r.cluster.FirstKey(regions[i%len(regions)]), r.callsFrom(cluster.SetupNode), p.Now()
+			if kv.Put(key, writtenNow(p)) != nil {
+				return
+			}
+			written := p.Now()
+			if _, err := kv.Get(key); err != nil {
+				return
+			}
+			if i >= len(regions) {
+				hop := quietNet().LatencyMax + r.knobs.turn
+				calls = append(calls, float64(r.callsFrom(cluster.SetupNode)-before)/2)
+				puts = append(puts, ratio(written.Sub(began), 4*hop+r.knobs.disk.SyncMax))
+				gets = append(gets, ratio(p.Now().Sub(written), 4*hop))
+			}
+		}
+	})
+	if len(calls) == smallOps {
+		r.measured(costCalls, median(calls), "a client that knows all regions")
+		r.measured(costPut, median(puts), "small puts")
+		r.measured(costGet, median(gets), "small gets")
+	}
+}
+
+// measureTimestamps records what PD writes for timestamps that are some milliseconds apart. The cheaper of two rounds counts.
+func (r *run) measureTimestamps() {
+	const timestamps, apart = 20, 5 * time.Millisecond
+	if !r.cfg.Bounded() {
+		return
+	}
+	var rounds []uint64
+	r.do("costs", harness.RecoverMax, func(p world.Proc) {
+		for cl := r.cluster.Client(p); len(rounds) < 2; {
+			before := r.commits(r.cluster.PDs())
+			for range timestamps {
+				_, _ = cl.Timestamp() // one that fails costs no more
+				p.Sleep(apart)
+			}
+			rounds = append(rounds, r.commits(r.cluster.PDs())-before)
+		}
+	})
+	if len(rounds) == 2 {
+		r.measured(costTSO, float64(slices.Min(rounds))/float64(len(r.cluster.PDs())), "one client")
+	}
+}
+
+func (r *run) callsFrom(client world.NodeID) (sum uint64) {
+	for _, to := range slices.Concat(r.cluster.Stores(), r.cluster.PDs()) {
+		n, _ := r.w.Sent(client, to)
+		sum += n
+	}
+	return sum
+}
+
+// bytesSent is what stores and PD have sent to each other.
+func (r *run) bytesSent() (sum uint64) {
+	nodes := slices.Concat(r.cluster.Stores(), r.cluster.PDs())
+	for _, from := range nodes {
+		for _, to := range nodes {
+			_, bytes := r.w.Sent(from, to)
+			sum += bytes
+		}
+	}
+	return sum
+}
+
+func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
+
+// median leaves out an operation that met a snapshot or an election.
+func median(values []float64) float64 {
+	slices.Sort(values)
+	return values[len(values)/2]
+}

@@ -1,0 +1,3 @@
+package simtest
+
+func (c Config) Draws() uint64 { return c.draws() }

@@ -1,0 +1,37 @@
+package simtest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+// TestHibernatingRegionReachesPD splits a region and lets both parts hibernate while PD is cut off. PD must have the new region
+// soon after it is back, not only with the next report of a hibernating leader, which comes once a minute.
+func TestHibernatingRegionReachesPD(t *testing.T) {
+	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: KnobGroups()}, nil)
+	r.tune = func(k *knobs) {
+		k.tick, k.hibernate = 100*time.Millisecond, hibernateKnobs{ticks: 2, reportTicks: 6000}
+	}
+	defer r.close()
+	require.NoError(t, r.prepare())
+	require.NoError(t, r.start())
+	pdNode := r.cluster.PDs()[0]
+	r.watch.stores.Proposed.On(func(event.Proposed) { // the split has its ids
+		r.w.RunAfterStep(func() {
+			for _, n := range r.cluster.Stores() {
+				r.cluster.Cut(n, pdNode)
+			}
+		})
+	})
+	r.do("split", time.Minute, func(p world.Proc) { require.NoError(t, r.cluster.Split(p, []byte("k00/cut"))) })
+	r.awaitHibernation()
+	require.Len(t, r.cluster.PD().Regions(), 2)
+	r.cluster.HealNetwork()
+	r.advance(5 * time.Second)
+	require.Len(t, r.cluster.PD().Regions(), 3)
+}

@@ -1,0 +1,52 @@
+package simtest
+
+import (
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/cluster/simrpc"
+)
+
+func TestFrontIsDrawn(t *testing.T) {
+	t.Parallel()
+	drawn := 0
+	for seed := range uint64(300) {
+		cfg := Config{Seed: seed, Clients: 8, Regions: 4, Defaults: []string{drawnValue}}
+		drawn += min(drawKnobs(cfg).front.clients, 1)
+		cfg.Defaults = append(cfg.Defaults, "front")
+		require.Zero(t, drawKnobs(cfg).front)
+	}
+	require.InDelta(t, 100, drawn, 25)
+}
+
+// TestStreamsBreak: without any other fault, writes end unknown because their streams break. The run is fine, and repeats.
+func TestStreamsBreak(t *testing.T) {
+	t.Parallel()
+	for _, workload := range []string{"batch", "txn"} {
+		var hashes []string
+		for range 2 {
+			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4}, nil)
+			defer r.close()
+			r.tune = func(k *knobs) {
+				k.front = frontKnobs{4, simrpc.Faults{BreakEvery: breakEveryMin, SlowEvery: slowEveryMin, SlowMax: slowMin}}
+			}
+			require.NoError(t, r.prepare())
+			r.play()
+			s, err := r.finish()
+			require.NoError(t, err)
+			require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
+			hashes = append(hashes, s.TraceHash)
+			if workload == "batch" { // transactions repeat their commands
+				require.True(t, slices.ContainsFunc(r.History().Ops, func(o checker.Op) bool {
+					return o.Outcome == checker.Unknown && strings.Contains(o.Err, "the stream broke")
+				}))
+			}
+		}
+		require.Equal(t, hashes[0], hashes[1])
+	}
+}

@@ -1,0 +1,184 @@
+package simtest
+
+import (
+	"bytes"
+	"slices"
+	"time"
+
+	"ordeal/cluster/invariants"
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// Clients never ask a region for a key outside its range, and stop using an old epoch as soon as a store refuses it.
+// A store that checks neither would look healthy. So probers also send each region's leader requests that it must
+// refuse.
+
+const (
+	// misdirectedTimeout is the timeout of such a request.
+	misdirectedTimeout = time.Second
+	// misdirectedMax bounds the regions of one prober.
+	misdirectedMax = 16
+	// farFuture is beyond any version or peer id of a run.
+	farFuture = 1 << 30
+)
+
+// misdirected is a request that no store may execute.
+type misdirected struct {
+	why string
+	req *ordealpb.Request
+}
+
+// misdirections returns requests that r's leader must refuse.
+func misdirections(r nemesis.Region) (all []misdirected) {
+	now := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version}
+	inside := append(append([]byte{}, r.Start...), 0)
+	refuse := func(why string, reqs ...*ordealpb.Request) {
+		for _, req := range reqs {
+			all = append(all, misdirected{why, req})
+		}
+	}
+	if len(r.End) > 0 {
+		beyond := append(append([]byte{}, r.End...), 0)
+		refuse("for the first key behind the region", naming(contextOf(r, now), inside, r.End)...)
+		refuse("for a range that ends behind the region", ranging(contextOf(r, now), inside, beyond, true)...)
+	}
+	if n := len(r.Start); n > 1 {
+		refuse("for a key in front of the region", naming(contextOf(r, now), inside, r.Start[:n-1])...)
+		refuse("for a range that begins in front of the region", ranging(contextOf(r, now), r.Start[:n-1], inside,
+			false)...)
+	}
+	refuse("for the empty key", naming(contextOf(r, now), inside, nil)...)
+	refuse("for a key that is too long", naming(contextOf(r, now), inside, append(bytes.Clone(inside),
+		make([]byte, region.MaxKeySize)...))...)
+	older, newer := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version - 1},
+		&metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version + farFuture}
+	for _, then := range []struct {
+		epoch *metapb.RegionEpoch
+		why   string
+	}{{older, "with an old epoch"}, {newer, "with a future epoch"}} {
+		refuse(then.why, naming(contextOf(r, then.epoch), inside, inside)...)
+		refuse(then.why, ranging(contextOf(r, then.epoch), inside, append(bytes.Clone(inside), 0), false)...)
+	}
+	stranger := contextOf(r, now)
+	stranger.Peer.Id += farFuture
+	refuse("for a peer that the store does not have", naming(stranger, inside, inside)...)
+	return append(all, misdirectedOrders(r)...)
+}
+
+// naming returns requests of all kinds for key, together with inside if they take two keys.
+func naming(ctx *kvrpcpb.Context, inside, key []byte) []*ordealpb.Request {
+	return []*ordealpb.Request{
+		{Body: &ordealpb.Request_Get{Get: &kvrpcpb.RawGetRequest{Context: ctx, Key: key}}},
+		{Body: &ordealpb.Request_BatchGet{BatchGet: &kvrpcpb.RawBatchGetRequest{Context: ctx,
+			Keys: [][]byte{inside, key}}}},
+		{Body: &ordealpb.Request_Put{Put: &kvrpcpb.RawPutRequest{Context: ctx, Key: key}}},
+		{Body: &ordealpb.Request_BatchPut{BatchPut: &kvrpcpb.RawBatchPutRequest{Context: ctx,
+			Pairs: []*kvrpcpb.KvPair{{Key: inside}, {Key: key}}}}},
+		{Body: &ordealpb.Request_Delete{Delete: &kvrpcpb.RawDeleteRequest{Context: ctx, Key: key}}},
+		{Body: &ordealpb.Request_Cas{Cas: &kvrpcpb.RawCASRequest{Context: ctx, Key: key, PreviousNotExist: true}}},
+	}
+}
+
+// ranging returns requests of all kinds for [start, end). A scan need only begin in the region, so a reverse one
+// begins at the end.
+func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []*ordealpb.Request {
+	from, to := start, end
+	if back {
+		from, to = end, start
+	}
+	return []*ordealpb.Request{
+		{Body: &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: from, EndKey: to,
+			Limit: 1, Reverse: back}}},
+		{Body: &ordealpb.Request_DeleteRange{DeleteRange: &kvrpcpb.RawDeleteRangeRequest{Context: ctx,
+			StartKey: start, EndKey: end}}},
+	}
+}
+
+// misdirectedOrders returns admin requests that r's leader must refuse.
+func misdirectedOrders(r nemesis.Region) (all []misdirected) {
+	now := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version}
+	older, fewer := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version - 1},
+		&metapb.RegionEpoch{ConfVer: r.ConfVer - 1, Version: r.Version}
+	order := func(epoch *metapb.RegionEpoch, why string, a *ordealpb.AdminRequest) {
+		a.Context = contextOf(r, epoch)
+		all = append(all, misdirected{why, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: a}}})
+	}
+	split := func(key []byte) *ordealpb.AdminRequest {
+		req := &ordealpb.SplitRequest{SplitKeys: [][]byte{key}}
+		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{Split: req}}
+	}
+	order(older, "to split the region as it was before its range changed", split(append(append([]byte{}, r.Start...),
+		0)))
+	order(fewer, "to split the region as it was before its members changed",
+		split(append(append([]byte{}, r.Start...), 0)))
+	order(now, "to split the region at its first key", split(r.Start))
+	if len(r.End) > 0 {
+		order(now, "to split the region at the first key behind it", split(r.End))
+	}
+	hand := func(to *metapb.Peer) *ordealpb.AdminRequest {
+		req := &ordealpb.TransferLeaderRequest{Peer: to}
+		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_TransferLeader{TransferLeader: req}}
+	}
+	self := contextOf(r, now).GetPeer()
+	order(now, "to hand leadership to nobody", hand(&metapb.Peer{Id: self.GetId() + farFuture,
+		StoreId: self.GetStoreId()}))
+	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
+		remove := &ordealpb.ChangePeerRequest{
+			ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: &metapb.Peer{Id: r.Peers[i].ID,
+				StoreId: uint64(r.Peers[i].Store)},
+		}
+		why := "to remove a peer as of before the region's members changed"
+		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: remove}})
+		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{
+			ChangePeerV2: &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}},
+		}})
+	}
+	return all
+}
+
+func contextOf(r nemesis.Region, epoch *metapb.RegionEpoch) *kvrpcpb.Context {
+	ctx := &kvrpcpb.Context{RegionId: r.ID, RegionEpoch: epoch, Peer: &metapb.Peer{}}
+	for _, p := range r.Peers {
+		if p.Store == r.Leader {
+			ctx.Peer = &metapb.Peer{Id: p.ID, StoreId: uint64(p.Store)}
+		}
+	}
+	return ctx
+}
+
+// refused says whether a store has rejected a request.
+func refused(resp *ordealpb.Response) bool {
+	m := resp.ProtoReflect()
+	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
+	if kind == nil || resp.GetError() != "" {
+		return true
+	}
+	answer := m.Get(kind).Message().Interface()
+	if a, ok := answer.(interface{ GetError() string }); ok && a.GetError() != "" {
+		return true
+	}
+	return answer.(interface{ GetRegionError() *errorpb.Error }).GetRegionError() != nil
+}
+
+// misdirect sends regions' leaders requests that they must refuse. No answer is no proof that a request was executed.
+func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
+	for _, r := range regions[:min(len(regions), misdirectedMax)] {
+		for _, m := range misdirections(r) {
+			reply, err := p.Call(world.Addr{Node: r.Leader}, wire.MarshalRequest(m.req), misdirectedTimeout)
+			if err != nil {
+				continue
+			}
+			if resp, err := wire.UnmarshalResponse(reply); err == nil && !refused(resp) {
+				inv.Misdirected(r.Leader, r.ID, m.why)
+			}
+		}
+	}
+}

@@ -1,0 +1,82 @@
+package simtest
+
+import (
+	"fmt"
+
+	"ordeal/internal/proto/region"
+	"ordeal/pd/core"
+	"ordeal/pd/schedule"
+)
+
+// planned is what running operators will add to a store.
+type planned struct{ weight, leaders int64 }
+
+// overshoots says why an operator for balance would have to be undone, "" if not: when all running operators are
+// done, this one included, the source store must not have less than the target. A scheduler that ignores running
+// operators repeats the same moves until their effect shows.
+func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
+	var from, to uint64
+	for _, step := range o.Steps {
+		switch step := step.(type) {
+		case schedule.AddPeer:
+			to = step.Store
+		case schedule.RemovePeer:
+			from = step.Store
+		case schedule.TransferLeader:
+			if o.Kind == schedule.KindBalanceLeader {
+				from, to = step.From, step.To
+			}
+		}
+	}
+	gives, takes := s.Store(from), s.Store(to)
+	if gives == nil || takes == nil {
+		return ""
+	}
+	will := map[uint64]planned{}
+	for _, x := range all {
+		if r := s.Region(x.Region); r != nil {
+			addPlanned(will, x, r)
+		}
+	}
+	what, kept, there := "MiB", gives.Counts.Weight+will[from].weight, takes.Counts.Weight+will[to].weight
+	if o.Kind == schedule.KindBalanceLeader {
+		what, kept, there = "leaders", int64(gives.Counts.Leaders)+will[from].leaders,
+			int64(takes.Counts.Leaders)+will[to].leaders
+	}
+	if kept >= there {
+		return ""
+	}
+	return fmt.Sprintf("when all running operators are done, store %d would have %d %s and store %d %d", from, kept,
+		what, to, there)
+}
+
+// addPlanned adds what an operator will change of region r, as far as r does not show it yet.
+func addPlanned(will map[uint64]planned, o *schedule.Operator, r *core.RegionInfo) {
+	add := func(store uint64, weight, leaders int64) {
+		w := will[store]
+		will[store] = planned{w.weight + weight, w.leaders + leaders}
+	}
+	has := func(peer uint64) bool { return region.FindPeerByID(r.Region, peer) != nil }
+	weight := core.Weight(r.ApproximateSize)
+	for _, step := range o.Steps {
+		switch step := step.(type) {
+		case schedule.AddPeer:
+			if !has(step.PeerID) {
+				add(step.Store, weight, 0)
+			}
+		case schedule.AddLearner:
+			if !has(step.PeerID) {
+				add(step.Store, weight, 0)
+			}
+		case schedule.RemovePeer:
+			if has(step.PeerID) {
+				add(step.Store, -weight, 0)
+			}
+		case schedule.TransferLeader:
+			if r.LeaderStore() == step.From {
+				add(step.From, 0, -1)
+				add(step.To, 0, 1)
+			}
+		}
+	}
+}

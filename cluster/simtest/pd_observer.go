@@ -1,0 +1,226 @@
+package simtest
+
+import (
+	"fmt"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/checker"
+	"ordeal/cluster"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/pd"
+	"ordeal/pd/schedule"
+	"ordeal/world"
+)
+
+var (
+	checkIDs = phaseCheck("PD allocates an id twice", inPD+" (ids)", "pd/ids.go:take",
+		"Ids only rise, and are reserved in the log before they are allocated.")
+	checkTimestamps = phaseCheck("PD's timestamps go back", inPD+" (timestamps)", "pd/tso.go:take",
+		"Timestamps only rise, and are reserved in the log before they are allocated.")
+	checkTimestampsAhead = phaseCheck("PD's timestamps run ahead of the clock", inPD+" (timestamps)", "pd/tso.go:take",
+		"Timestamps follow the clock: locks and safe points expire by them.").countedAs(checkTimestamps)
+	checkPDView = phaseCheck("PD's view of a region goes back", inPD+" (heartbeats)", "pd/core/heartbeat.go:ProcessHeartbeat",
+		"An older heartbeat does not replace a newer one.")
+	checkPDOverlap = phaseCheck("two regions overlap in PD's view", inPD+" (heartbeats)", "pd/core/heartbeat.go:ProcessHeartbeat",
+		"A key belongs to one region in PD's view.").countedAs(checkPDView)
+	checkOperatorEnds = phaseCheck("an operator of PD does not end", inOperators, "pd/schedule/controller.go:Sweep",
+		"Every operator ends, at the latest when it times out.").countedAs(checkSafeOperators)
+	checkOperatorCounts = phaseCheck("PD counts operators that do not run", inOperators, "pd/schedule/controller.go:Sweep",
+		"Only running operators count against the limits.").countedAs(checkPDView)
+)
+
+// What PD guarantees, and how long it may take.
+const (
+	// observeEvery is the time between two observations, observeTimeout the timeout of a call.
+	observeEvery, observeTimeout = 50 * time.Millisecond, 300 * time.Millisecond
+	// observeIDs and observeTimestamps are how many the observer asks for at a time.
+	observeIDs, observeTimestamps = 3, 50
+	// overdueMax is by how much an operator may exceed its timeout: PD checks them once a tick.
+	overdueMax = time.Second
+	// idleFor is how long a healed cluster must need no operator to be at rest, idleMax how long it may take until
+	// then, beside the time for snapshots.
+	idleFor, idleMax = 3 * time.Second, 180 * time.Second
+	// aheadMax is more than all faults of a run move clocks.
+	aheadMax = 365 * 24 * time.Hour
+	// idleStep is the time between two checks.
+	idleStep = 500 * time.Millisecond
+)
+
+// pdObserver checks PD's guarantees during a run: ids and timestamps only rise, whatever faults strike; a leader's
+// view of a region never goes back and has no two regions with one key; and every operator ends.
+type pdObserver struct {
+	// saw counts what there was to check.
+	saw func(c *check, n int)
+	// member returns a running PD member, nil if it is down.
+	member func(world.NodeID) *pd.Member
+	// taken is called with every id that the observer gets.
+	taken             func(id uint64)
+	id                uint64
+	physical, logical int64
+	// life and term identify the PD leader whose view is known.
+	life  *pd.Member
+	term  uint64
+	known map[uint64]pdRegion
+}
+
+// pdRegion is what PD knew of a region: its epoch, and the Raft term of its leader.
+type pdRegion struct {
+	epoch checker.Epoch
+	term  uint64
+}
+
+// observePD starts the observer, which runs until the clients are told to end.
+func (r *run) observePD() {
+	r.Busy(cluster.ProbeNode, pdObserverProc, func(p world.Proc) {
+		w := &pdObserver{saw: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
+		for !r.Stopped() {
+			bad := w.numbers(p, r.cluster.PDs())
+			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.began - time.Duration(p.Now()); bad.check == nil &&
+				w.physical > 0 && ahead > aheadMax {
+				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the time", w.physical, ahead)
+			}
+			if bad.check == nil {
+				bad = w.look(r.cluster.PD(), r.cfg.Regions <= manyRegions)
+			}
+			if miscounted := r.cluster.PD().Miscounted(); bad.check == nil && miscounted != "" {
+				bad = checkOperatorCounts.found("PD counts %s", miscounted)
+			}
+			// A member that is down, was stalled, or whose clock has jumped had no time to check.
+			if bad.check == nil && r.cluster.PDLeader() != 0 && r.cluster.Healthy() {
+				bad = overdueOperator(r.cluster.PD(), r.knobs.operatorTimeout())
+			}
+			if bad.check != nil {
+				r.violate(bad.check, "%s", bad.why)
+				return
+			}
+			p.Sleep(observeEvery)
+		}
+	})
+}
+
+// operatorTimeout is the timeout of PD's operators.
+func (k *knobs) operatorTimeout() time.Duration { return k.pd.operatorTimeout }
+
+// numbers asks every member for ids and timestamps, whether it leads, believes that it does, or neither. Each call
+// begins after the last one has ended, so each answer must be higher.
+func (w *pdObserver) numbers(p world.Proc, members []world.NodeID) finding {
+	for _, n := range members {
+		if bad := w.numbersOf(p, n); bad.check != nil {
+			return bad
+		}
+	}
+	return finding{}
+}
+
+func (w *pdObserver) numbersOf(p world.Proc, member world.NodeID) finding {
+	life := w.member(member)
+	req := &pdpb.AllocIDRequest{Count: observeIDs}
+	ids := w.ask(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
+	if last := ids.GetId(); last != 0 {
+		first := last - uint64(ids.GetCount()) + 1
+		w.saw(checkIDs, int(ids.GetCount()))
+		if first <= w.id {
+			return checkIDs.found("id %d was allocated after id %d", first, w.id)
+		}
+		if promised, _, known := w.reserved(member, life); known && last > promised {
+			return checkIDs.found("id %d was allocated, but its log reserves none above %d", last, promised)
+		}
+		for id := first; id <= last; id++ {
+			w.taken(id)
+		}
+		w.id = last
+	}
+	// Twice, so that often both are of one millisecond.
+	if bad := w.timestamps(p, member, life); bad.check != nil {
+		return bad
+	}
+	return w.timestamps(p, member, life)
+}
+
+func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Member) finding {
+	tso := w.ask(p, member,
+		&ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: observeTimestamps}}}).GetTso()
+	if ts := tso.GetTimestamp(); ts != nil {
+		first := ts.GetLogical() - int64(tso.GetCount()) + 1
+		w.saw(checkTimestamps, int(tso.GetCount()))
+		if ts.GetPhysical() < w.physical || ts.GetPhysical() == w.physical && first <= w.logical {
+			return checkTimestamps.found("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, w.physical,
+				w.logical)
+		}
+		if _, promised, known := w.reserved(member, life); known && ts.GetPhysical() > promised {
+			return checkTimestamps.found("timestamp %d.%d was allocated, but its log reserves none above %d", ts.GetPhysical(),
+				first, promised)
+		}
+		w.physical, w.logical = ts.GetPhysical(), ts.GetLogical()
+	}
+	return finding{}
+}
+
+// reserved is what the log of a member that has just answered reserves: the next leader may hand out all above it
+// again. It is not known if the member has restarted since it was asked.
+func (w *pdObserver) reserved(member world.NodeID, life *pd.Member) (id uint64, ms int64, known bool) {
+	if life == nil || w.member(member) != life {
+		return 0, 0, false
+	}
+	id, ms = life.Reserved()
+	return id, ms, true
+}
+
+// ask returns an answer, or nil: the member may be down or no leader, and the network may lose a message.
+func (w *pdObserver) ask(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
+	payload := wire.Marshal(req)
+	reply, err := p.Call(world.Addr{Node: member}, payload, observeTimeout)
+	if err != nil {
+		return nil
+	}
+	resp := &ordealpb.PDResponse{}
+	if err := proto.Unmarshal(reply, resp); err != nil {
+		panic(fmt.Sprintf("workloads: the placement driver's answer is unreadable: %v", err))
+	}
+	return resp
+}
+
+// overdueOperator says which operator has exceeded its timeout, or has one that is too long.
+func overdueOperator(m *pd.Member, usual time.Duration) finding {
+	if o, by := m.Overdue(); by > overdueMax {
+		return checkOperatorEnds.found("an operator has exceeded its timeout by %v: %s", by, o)
+	}
+	for _, o := range m.Operators() {
+		if most := schedule.TimeoutFactorMax * usual; o.Timeout > most {
+			return checkOperatorEnds.found("an operator has a timeout of %v, above the limit of %v: %s", o.Timeout, most, o)
+		}
+	}
+	return finding{}
+}
+
+// look compares PD's view with its earlier one, region by region if there are few enough.
+func (w *pdObserver) look(m *pd.Member, regions bool) finding {
+	if !regions {
+		return finding{}
+	}
+	w.saw(checkPDView, 1)
+	if m != w.life || m.Term() != w.term {
+		w.life, w.term, w.known = m, m.Term(), map[uint64]pdRegion{}
+	}
+	var before *metapb.Region
+	for _, r := range m.Regions() {
+		e := checker.Epoch{ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
+			Version: r.Region.GetRegionEpoch().GetVersion()}
+		if last := w.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
+			return checkPDView.found("PD's view of a region went back to %s from %s of term %d", r, last.epoch, last.term)
+		}
+		w.known[r.ID()] = pdRegion{e, r.Term}
+		if before != nil && (len(before.GetEndKey()) == 0 ||
+			string(before.GetEndKey()) > string(r.Region.GetStartKey())) {
+			return checkPDOverlap.found("two regions of PD's view overlap: %s and %s", region.Format(before), r)
+		}
+		before = r.Region
+	}
+	return finding{}
+}

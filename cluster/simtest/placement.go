@@ -1,0 +1,325 @@
+package simtest
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/pd/core"
+	"ordeal/pd/schedule"
+	"ordeal/world"
+)
+
+var (
+	checkSafeOperators = phaseCheck("unsafe operator of PD", inOperators, "pd/schedule/operator.go:newOperator",
+		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
+	checkMovesBack = phaseCheck("PD moves a region back and forth", inOperators, "pd/schedule/balance.go:uneven",
+		"A move for balance is not undone.").countedAs(checkSafeOperators)
+	checkTombstones = phaseCheck("a store with peers becomes a tombstone", inPDPolicy, "pd/store_state.go:tombstoneEmptied",
+		"A tombstone may be wiped: no region has a peer on it.").countedAs(checkSafeOperators)
+	checkNewPDLeader = phaseCheck("a new PD leader takes a store for down", inPD+" (stores)", "pd/leadership.go:followLeadership",
+		"A store's silence counts only from when the member could hear it.")
+)
+
+// placement tracks who moves peers: what PD schedules, and what the memberships that stores apply make of it. It
+// tells moves for balance, which must be few and never go back and forth, from all others.
+type placement struct {
+	now func() world.Time
+	// regions is the newest membership of each region that any store applied.
+	regions map[uint64]*membership
+	// comes and goes are the operators that add or remove a peer, by the peer's id.
+	comes, goes map[uint64]plan
+	// open are the running operators for balance, of the current PD leader.
+	open map[*schedule.Operator]bool
+	// since is when counting began.
+	since world.Time
+	// left is when an operator was begun that moves a region off a store for balance, by region and store.
+	left map[[2]uint64]world.Time
+	// moves counts peers moved for balance; unfinished the operators for balance that failed, or whose PD leader did;
+	// others the changes of members and regions made by somebody else, the last at disturbed.
+	moves, unfinished, others int
+	disturbed                 world.Time
+	// broken are PD's mistakes, brokenAt is the time of the first.
+	broken   []finding
+	brokenAt world.Time
+	// leaders counts how often a PD member began to lead.
+	leaders int
+	// plans counts operators by kind.
+	plans map[schedule.Kind]int
+}
+
+// membership is a region's epoch and where its peers are.
+type membership struct {
+	confVer, version uint64
+	peers            []*metapb.Peer
+}
+
+// plan is an operator, nil for none, and when it began: its own times are those of its member's clock.
+type plan struct {
+	*schedule.Operator
+	at world.Time
+}
+
+func newPlacement(now func() world.Time) *placement {
+	return &placement{
+		now: now, regions: map[uint64]*membership{}, comes: map[uint64]plan{}, goes: map[uint64]plan{},
+		left: map[[2]uint64]world.Time{}, since: -1, plans: map[schedule.Kind]int{},
+		open: map[*schedule.Operator]bool{},
+	}
+}
+
+// operators is how many PD has started.
+func (p *placement) operators() (sum int) {
+	//tidy:maporder they are added up
+	for _, n := range p.plans {
+		sum += n
+	}
+	return sum
+}
+
+// begin starts counting moves: stores are about to join.
+func (p *placement) begin() { p.since = p.now() }
+
+// counts says whether moves are counted.
+func (p *placement) counts() bool { return p.since >= 0 }
+
+// forBalance says whether an operator, nil for none, only improves balance.
+func forBalance(o *schedule.Operator) bool { return o != nil && o.Kind == schedule.KindBalanceRegion }
+
+// newsMax is how late PD may learn of a change: heartbeats may be lost, and PD may be down.
+const newsMax = 2 * time.Second
+
+func (p *placement) fail(f finding) {
+	if len(p.broken) == 0 {
+		p.brokenAt = p.now()
+	}
+	p.broken = append(p.broken, f)
+}
+
+// booted: a new PD leader has no operators. It has no heartbeats yet either, so it must not count any store as down.
+func (p *placement) booted(s *core.Snapshot) {
+	p.leaders++
+	p.unfinished += len(p.open)
+	clear(p.open)
+	for _, store := range s.Stores() {
+		if store.State == core.StoreDown {
+			p.fail(checkNewPDLeader.found("a new leader counts store %d as down before it could get a heartbeat", store.ID()))
+		}
+	}
+}
+
+func (p *placement) storeChanged(s core.StoreInfo) {
+	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
+		p.fail(checkTombstones.found("store %d has become a tombstone, and PD knows of %d peers on it", s.ID(), s.Counts.Regions))
+	}
+}
+
+// started records an operator, one of all that are running, and checks it against PD's own view of the cluster.
+func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
+	p.plans[o.Kind]++
+	if forBalance(o) {
+		p.open[o] = true
+	}
+	for _, step := range o.Steps {
+		switch step := step.(type) {
+		case schedule.AddPeer:
+			p.comes[step.PeerID] = plan{o, p.now()}
+		case schedule.AddLearner:
+			p.comes[step.PeerID] = plan{o, p.now()}
+		case schedule.RemovePeer:
+			p.goes[step.PeerID] = plan{o, p.now()}
+		}
+	}
+	why := unsafePlan(o, in.Snapshot)
+	if why == "" {
+		why = leadsEvictedStore(o, in.Rules.NoLeaders)
+	}
+	if r := in.Snapshot.Region(o.Region); why == "" && r != nil {
+		why = underReplicates(o, len(r.Region.GetPeers()), in.Replicas)
+	}
+	if why == "" && (forBalance(o) || o.Kind == schedule.KindBalanceLeader) {
+		why = overshoots(o, in.Snapshot, all)
+	}
+	if why != "" {
+		p.fail(checkSafeOperators.found("operator %s: %s", o, why))
+	}
+}
+
+func (p *placement) ended(e schedule.OperatorRecord) {
+	if !p.open[e.Operator] {
+		return // not for balance, or of a deposed leader
+	}
+	delete(p.open, e.Operator)
+	if e.Outcome != schedule.OutcomeFinished {
+		p.unfinished++
+	}
+}
+
+// changed records the membership of a region that a store has applied.
+func (p *placement) changed(r *metapb.Region) {
+	e := r.GetRegionEpoch()
+	known := p.regions[r.GetId()]
+	if known == nil {
+		p.regions[r.GetId()] = &membership{confVer: e.GetConfVer(), version: e.GetVersion(), peers: r.GetPeers()}
+		return
+	}
+	if e.GetVersion() > known.version {
+		known.version = e.GetVersion()
+		p.disturb() // it was split or merged
+	}
+	if e.GetConfVer() <= known.confVer {
+		return
+	}
+	before := known.peers
+	known.confVer, known.peers = e.GetConfVer(), r.GetPeers()
+	for _, m := range known.peers {
+		if !holds(before, m) {
+			p.came(r.GetId(), m)
+		}
+	}
+	for _, m := range before {
+		if !holds(known.peers, m) {
+			p.went(r.GetId(), m)
+		}
+	}
+}
+
+func holds(peers []*metapb.Peer, m *metapb.Peer) bool {
+	return slices.ContainsFunc(peers, func(q *metapb.Peer) bool { return q.GetId() == m.GetId() })
+}
+
+func (p *placement) disturb() {
+	if p.counts() {
+		p.others++
+	}
+	p.disturbed = p.now()
+}
+
+// merged: a region is part of another one, and nobody moves its peers any more.
+func (p *placement) merged(source uint64) { delete(p.regions, source) }
+
+func (p *placement) came(region uint64, m *metapb.Peer) {
+	planned := p.comes[m.GetId()]
+	delete(p.comes, m.GetId()) // no peer comes twice
+	if !forBalance(planned.Operator) {
+		p.disturb()
+		return
+	}
+	if !p.counts() {
+		return
+	}
+	p.moves++
+	left, was := p.left[[2]uint64{region, m.GetStoreId()}]
+	if was && left > p.disturbed.Add(newsMax) {
+		p.fail(checkMovesBack.found("region %d was moved off store %d by an operator of %v and came back, though nothing "+
+			"else has changed since %v", region, m.GetStoreId(), left, p.disturbed))
+	}
+}
+
+func (p *placement) went(region uint64, m *metapb.Peer) {
+	left := p.goes[m.GetId()]
+	delete(p.goes, m.GetId())
+	if !forBalance(left.Operator) {
+		p.disturb()
+		return
+	}
+	p.left[[2]uint64{region, m.GetStoreId()}] = left.at
+}
+
+// unsafePlan says why an operator is unsafe in PD's own view, "" if it is not: it must not rely on stores that are
+// not up, must not move an unhealthy region for balance, and must leave each region a healthy quorum.
+func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
+	r := s.Region(o.Region)
+	if r == nil {
+		return "the region is not known"
+	}
+	added, gone := 0, map[uint64]bool{}
+	for _, step := range o.Steps {
+		target := uint64(0)
+		switch step := step.(type) {
+		case schedule.AddPeer:
+			target = step.Store
+			added++
+		case schedule.AddLearner:
+			target = step.Store
+			added++
+		case schedule.TransferLeader:
+			target = step.To
+		case schedule.RemovePeer:
+			gone[step.PeerID] = true
+		}
+		if target == 0 {
+			continue
+		}
+		at := region.FindPeer(r.Region, target)
+		if store := s.Store(target); at == nil && (store == nil || store.State != core.StoreUp) {
+			return fmt.Sprintf("store %d is not up", target)
+		}
+		if store := s.Store(target); at == nil && forBalance(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
+			return fmt.Sprintf("store %d has reported a full disk", target)
+		}
+		if _, leads := step.(schedule.TransferLeader); leads && at != nil && !healthy(s, r, at) {
+			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
+		}
+	}
+	voters, well := added, added
+	for _, m := range r.Region.GetPeers() {
+		fine := healthy(s, r, m)
+		if forBalance(o) && !fine && !gone[m.GetId()] {
+			return fmt.Sprintf("peer %s is not healthy", region.FormatPeer(m))
+		}
+		if region.Votes(m) && !gone[m.GetId()] {
+			voters++
+			if fine {
+				well++
+			}
+		}
+	}
+	if len(gone) > 0 && well < voters/2+1 {
+		return fmt.Sprintf("only %d of %d voters would be healthy", well, voters)
+	}
+	return ""
+}
+
+// leadsEvictedStore says why an operator must not transfer a leader to a store whose leaders are being evicted, "" if
+// it does not. Where the leader's own peer moves another one has to lead, and there may be no other choice.
+func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
+	moves := slices.ContainsFunc(o.Steps,
+		func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
+	if moves || o.Kind != schedule.KindBalanceLeader && o.Kind != schedule.KindHotRegion &&
+		o.Kind != schedule.KindGrantLeader {
+		return ""
+	}
+	for _, step := range o.Steps {
+		if t, leads := step.(schedule.TransferLeader); leads && slices.Contains(relieved, t.To) {
+			return fmt.Sprintf("leaders are being evicted from store %d", t.To)
+		}
+	}
+	return ""
+}
+
+// underReplicates says which step leaves a region with fewer peers than it has and should have, "" for none: a new
+// peer is added before the one that it replaces is removed.
+func underReplicates(o *schedule.Operator, peers, wanted int) string {
+	least := min(peers, wanted)
+	for i, step := range o.Steps {
+		switch step.(type) {
+		case schedule.AddPeer, schedule.AddLearner:
+			peers++
+		case schedule.RemovePeer:
+			peers--
+		}
+		if peers < least {
+			return fmt.Sprintf("step %d, %s, leaves %d of %d peers", i+1, step, peers, least)
+		}
+	}
+	return ""
+}
+
+// healthy says whether a peer votes, is up and keeps up.
+func healthy(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
+	store := s.Store(m.GetStoreId())
+	return region.Votes(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
+}

@@ -1,0 +1,185 @@
+package simtest
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/region"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+var checkServes = phaseCheck("a region takes no requests after everything was healed", "store (requests)", "system/store/request.go:checkData",
+	"Every region serves reads and writes soon after all faults have ended.")
+
+const (
+	// probePause is the pause before an operation is tried again.
+	probePause = 50 * time.Millisecond
+	// probeShare is the least number of regions of one prober, probersMax bounds the probers.
+	probeShare, probersMax = 256, 64
+)
+
+// probers divides regions among probers that work at the same time; each has one time limit for all of its regions.
+func probers(regions []nemesis.Region) [][]nemesis.Region {
+	n := min(max(len(regions)/probeShare, 1), probersMax)
+	shares := make([][]nemesis.Region, n)
+	for i := range shares {
+		shares[i] = regions[i*len(regions)/n : (i+1)*len(regions)/n]
+	}
+	return shares
+}
+
+// probe writes and reads in every region of the healed cluster, which must answer within a time limit.
+func (r *run) probe() bool {
+	failed, wrong := "", finding{}
+	shares := probers(r.cluster.Regions())
+	probing := len(shares)
+	excused := time.Duration(0)
+	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
+		excused = r.snapshotsTake() // some runs send a few kB a second
+	}
+	limit := harness.RecoverMax + time.Duration(r.cfg.Regions)*recoverEach + excused
+	deadline := r.w.Now().Add(limit)
+	for _, share := range shares {
+		r.w.Go(cluster.ProbeNode, "probe", func(p world.Proc) {
+			r.countChecks(checkServes, len(share))
+			why := r.probeRegions(p, share, deadline)
+			if why == "" && !r.Load.Transactions {
+				r.countChecks(checkAnswers, min(len(share), comparedRegions))
+				found := compareWithMap(p, r.cluster.Client(p), share)
+				wrong = cmp.Or(wrong, found)
+			}
+			if why != "" {
+				failed = why
+			} else if wrong.check == nil {
+				misdirect(p, share, r.watch.inv)
+			}
+			probing--
+		})
+	}
+	if !r.Await(func() bool { return probing > 0 }, limit+compareMax+drainMax) {
+		failed = "not every region served reads and writes"
+	}
+	r.slowestProbe = max(0, r.slowestProbe-excused)
+	if failed != "" {
+		r.Fail("%v"+harness.AfterHealing+": %s", limit, failed)
+	} else if wrong.check != nil {
+		r.violate(wrong.check, "%v"+harness.AfterHealing+": %s", limit, wrong.why)
+	}
+	return failed == "" && wrong.check == nil
+}
+
+// quorumNeedsSnapshot says whether some leader can commit nothing before a voter has got a snapshot.
+func quorumNeedsSnapshot(peers []event.Peer) bool {
+	byID := map[uint64]event.Peer{}
+	for _, p := range peers {
+		byID[p.Peer] = p
+	}
+	return slices.ContainsFunc(peers, func(leader event.Peer) bool {
+		if !leader.Leader {
+			return false
+		}
+		current := 0
+		for _, m := range leader.Region.GetPeers() {
+			if p := byID[m.GetId()]; region.Votes(m) && p.Initialised && p.Last >= leader.Truncated {
+				current++
+			}
+		}
+		return 2*current <= region.Voters(leader.Region)
+	})
+}
+
+// probeRegions writes and reads a key of each region, and uses the keys at both of its ends, until deadline. It
+// returns what went wrong.
+func (r *run) probeRegions(p world.Proc, regions []nemesis.Region, deadline world.Time) string {
+	kv := r.cluster.KV(p, kvclient.Leader)
+	for _, g := range regions {
+		if why := r.probeRegion(p, kv, g, deadline); why != "" {
+			return why
+		}
+	}
+	return ""
+}
+
+// probeStep is one of the operations that a region must take.
+type probeStep struct {
+	what string
+	do   func() error
+}
+
+func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) string {
+	key, value, tries := r.cluster.FirstKey(g), "", 0
+	steps := []probeStep{
+		{"writes", func() error {
+			tries++
+			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
+			return kv.Put(key, value)
+		}},
+		{"reads", func() error {
+			got, err := kv.Get(key)
+			return mustBe(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)", value, got.Value, got.Found)
+		}},
+	}
+	if ranges, ok := kv.(workloads.Ranges); ok {
+		steps = append(steps, probeRanges(ranges, key, string(g.End))...)
+	}
+	for _, step := range steps {
+		began := p.Now()
+		// The steps are idempotent, so they are repeated after an unknown outcome too.
+		for err := step.do(); err != nil; err = step.do() {
+			if wrong := (*wrongAnswer)(nil); errors.As(err, &wrong) || p.Now() >= deadline {
+				return fmt.Sprintf("region %d does not take %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
+			}
+			p.Sleep(probePause)
+		}
+		r.slowestProbe = max(r.slowestProbe, p.Now().Sub(began))
+	}
+	return ""
+}
+
+// probeRanges are the steps that use the keys of a region from its first one to its end.
+func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
+	last := ""
+	return []probeStep{
+		{"scans from its first key", func() error {
+			kvs, err := kv.Scan(first, end, 1, false)
+			return mustBe(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
+		}},
+		{"scans back from its end", func() error {
+			kvs, err := kv.Scan(first, end, 1, true)
+			if err == nil && len(kvs) == 1 {
+				last = kvs[0].Key
+			}
+			return mustBe(err, last >= first, "got %q", kvs)
+		}},
+		{"deletions up to its end", func() error {
+			behind := last + "\x00" // nothing is there
+			if behind == end {
+				return nil
+			}
+			_, err := kv.DeleteRange(behind, end)
+			return err
+		}},
+	}
+}
+
+// wrongAnswer is an error that a retry does not cure.
+type wrongAnswer struct{ text string }
+
+func (w *wrongAnswer) Error() string { return w.text }
+
+// mustBe returns err, or a wrongAnswer if the answer is not right.
+func mustBe(err error, right bool, format string, args ...any) error {
+	if err != nil || right {
+		return err
+	}
+	return &wrongAnswer{fmt.Sprintf(format, args...)}
+}

@@ -1,0 +1,59 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"os"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker/report"
+	"ordeal/world"
+)
+
+// CommandVariable is the environment variable that says how the user has called this program.
+const CommandVariable = "ORDEAL_COMMAND"
+
+// page returns the data of the run's report.
+func (r *run) page(s *Summary) report.Data {
+	d := r.Page()
+	d.Seed, d.Flags, d.Events, d.TraceHash = s.Seed, strings.Join(r.cfg.Args(), " ")+d.Flags, s.Events, s.TraceHash
+	d.Replay = cmp.Or(os.Getenv(CommandVariable), "go run ./cmd/ordeal") + " replay " + r.cfg.Out
+	d.Wall = time.Duration(s.WallS * float64(time.Second))
+	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,
+		r.watch.timeline.dropped
+	d.Logs = r.logs()
+	for _, n := range r.rests {
+		d.Asleep = append(d.Asleep, fmt.Sprintf("%d of %d peers (%s)", n.Asleep, n.Peers, n.When))
+	}
+	d.Leaders = r.leaders()
+	for _, g := range r.cluster.Regions() {
+		v := report.Region{
+			ID: g.ID, Start: g.Start, End: g.End, ConfVer: g.ConfVer, Version: g.Version, Leader: g.Leader,
+			Term: g.Term,
+		}
+		for _, p := range g.Peers {
+			v.Peers = append(v.Peers, world.NodeID(p.Store))
+		}
+		d.Regions = append(d.Regions, v)
+	}
+	return d
+}
+
+// leaders says who led which region since when, sorted by region and time.
+func (r *run) leaders() []report.Leader {
+	all := make([]report.Leader, 0, len(r.watch.leaders))
+	for _, l := range r.watch.leaders {
+		all = append(all, report.Leader{Region: l.region, Store: l.store, From: l.at, Term: l.term})
+	}
+	slices.SortStableFunc(all, func(a, b report.Leader) int {
+		return cmp.Or(cmp.Compare(a.Region, b.Region), cmp.Compare(a.From, b.From))
+	})
+	return all
+}
+
+// TestLine is the `go test` command that repeats the run.
+func (c Config) TestLine() string {
+	return fmt.Sprintf("go test ./cluster/simtest -run 'TestNemesis' %s", strings.Join(c.Args(), " "))
+}

@@ -1,0 +1,226 @@
+package simtest
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster"
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Faults end within seconds. In production a store is missing, full or slow until an operator comes. So some runs end with
+// such a shortage, which lasts longer than all timeouts of stores and PD, and check what must work meanwhile.
+
+var (
+	checkShortage = phaseCheck("a region stops serving during a lasting shortage", inFlow, "system/store/flow_control.go:admit",
+		"While one store is cut off or slow, or PD is away, regions serve. While a disk is full, they serve reads and deletes.")
+	checkReserve = phaseCheck("a store with a full disk takes writes", inFlow, "system/store/operations.go:grows",
+		"A leader that has reached the reserve of its disk refuses all that adds data.").countedAs(checkShortage)
+	checkFullGetsNone = phaseCheck("PD moves a replica to a store with a full disk", inOperators, "pd/core/store.go:LowSpace",
+		"A store that reports a full disk gets no replicas.").countedAs(checkShortage)
+	checkNoMerges = phaseCheck("regions are merged without a bound for it", "store (sizes of regions)", "system/store/merge_check.go:check",
+		"Without a bound for merges, regions stay as they were split.").countedAs(checkShortage)
+	checkAfterShortage = phaseCheck("a region takes no writes after a lasting shortage", inFlow, "system/store/flow_control.go:admit",
+		"Nothing that waited or was refused during a shortage is in the way after it.").countedAs(checkShortage)
+)
+
+const (
+	// shortageOdds: one run of so many has a shortage.
+	shortageOdds = 5
+	// shortageTicks is how long it lasts: two minutes with the default tick. Clients come back shortageRounds times.
+	shortageTicks, shortageRounds = 1200, 6
+)
+
+// shortage is what a cluster lacks. g is a region of the store that leads most.
+type shortage struct {
+	what  string
+	begin func(r *run, g nemesis.Region) error
+	// full says that the store refuses writes, silent that it does not answer, fatal that regions may not serve.
+	full, silent, fatal bool
+}
+
+var shortages = []shortage{
+	{what: "is cut off", silent: true, begin: func(r *run, g nemesis.Region) error {
+		r.isolate(g.Leader)
+		return nil
+	}},
+	{what: "has a full disk", full: true, begin: func(r *run, g nemesis.Region) error {
+		return r.cluster.InjectDiskFault(g.Leader, nemesis.DiskFault{Low: true})
+	}},
+	{what: "has a slow disk", begin: func(r *run, g nemesis.Region) error {
+		// Clients that give up on each write before its sync would see no success.
+		patience := min(r.knobs.callTimeout, cmp.Or(r.knobs.opTimeout, r.knobs.callTimeout))
+		return r.cluster.InjectDiskFault(g.Leader, nemesis.DiskFault{Slow: min(r.knobs.elections(1), patience) / 8})
+	}},
+	{what: "gets a new neighbour with a full disk", begin: func(r *run, _ nemesis.Region) error {
+		n, err := r.cluster.Extend()
+		if err != nil {
+			return err
+		}
+		return r.cluster.InjectDiskFault(n, nemesis.DiskFault{Low: true})
+	}},
+	{what: "has lost its followers", fatal: true, begin: func(r *run, g nemesis.Region) error {
+		for _, m := range g.Peers {
+			if m.Store != g.Leader {
+				r.isolate(m.Store)
+			}
+		}
+		return nil
+	}},
+	{what: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) error {
+		for _, n := range r.cluster.PDs() {
+			for _, s := range r.cluster.Stores() {
+				r.cluster.Cut(n, s)
+				r.cluster.Cut(s, n)
+			}
+		}
+		return nil
+	}},
+}
+
+// isolate cuts a store off from all nodes and from the clients of a shortage.
+func (r *run) isolate(on world.NodeID) {
+	for _, n := range append(r.cluster.Nodes(), nemesis.Node{ID: cluster.SetupNode}) {
+		if n.ID != on {
+			r.cluster.Cut(on, n.ID)
+			r.cluster.Cut(n.ID, on)
+		}
+	}
+}
+
+// lastingShortage lets the store that leads most regions suffer one. Where there are as many stores as replicas, PD has
+// no store to spare.
+func (r *run) lastingShortage() {
+	rng := rand.New(rand.NewPCG(r.cfg.draws(), 0x5407))
+	if rng.IntN(shortageOdds) > 0 && r.shortage == nil {
+		return
+	}
+	r.advance(r.knobs.elections(1)) // a merge of the phases before may be under way
+	if why := r.cluster.WaitQuiescent(settleMax + r.snapshotsTake()); why != "" {
+		r.Fail("the cluster is not at rest before a shortage: %s", why)
+		return
+	}
+	// A store that is cut off has twice the odds.
+	s, led := cmp.Or(r.shortage, &shortages[rng.IntN(len(shortages)+1)%len(shortages)]), r.busiestLeaderRegions()
+	if len(led) == 0 {
+		return
+	}
+	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.watch.placement.operators()
+	about, lasts := fmt.Sprintf("store %d %s", led[0].Leader, s.what), shortageTicks*r.knobs.tick
+	timeouts, wrong := r.useDuring(s, led, lasts)
+	if r.countChecks(checkShortage, len(led)); wrong.check != nil {
+		r.violate(wrong.check, "%s: %s", about, wrong.why)
+	}
+	r.checkUnchanged(stores, regions, about)
+	if r.measured(costOperators, float64(r.watch.placement.operators()-operators)/float64(regions), about); s.silent {
+		r.measured(costTimeouts, float64(timeouts), about)
+	}
+	r.cluster.HealNetwork()
+	r.cluster.HealDisks()
+	r.untilViolated(func() {
+		if why := r.writeTo(led, 1, harness.RecoverMax+r.snapshotsTake()); why != "" {
+			r.violate(checkAfterShortage, "for %v %s, and then %s", lasts, about, why)
+		}
+	}, r.compare)
+}
+
+// checkUnchanged checks what so long a time must not change. stores and regions are those before the shortage.
+func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
+	if now := len(r.cluster.Regions()); now < regions && r.knobs.sizes.mergeBytes == 0 && r.knobs.pd.rules.MergeBytes == 0 {
+		r.violate(checkNoMerges, "%d regions have become %d", regions, now)
+	}
+	for _, p := range r.cluster.Peers(nil) {
+		if !slices.Contains(stores, p.Store) {
+			r.violate(checkFullGetsNone, "%s, and that has got a peer of region %d", about, p.Region.GetId())
+			return
+		}
+	}
+}
+
+// useDuring begins a shortage, and has two clients use some regions, round after round: one writes, one reads. Both know the
+// regions from before. It returns how many calls timed out after the first round.
+func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Duration) (timeouts int, wrong finding) {
+	r.do("shortage", lasts+(shortageRounds+2)*(harness.RecoverMax+drainMax), func(p world.Proc) {
+		var began world.Time
+		round := -1 // comes before the shortage, and fills the caches of the clients
+		connect := func() workloads.KV {
+			if r.Load.Transactions {
+				return r.cluster.KV(p, kvclient.Leader)
+			}
+			return cluster.NewWatchedKV(r.cluster.Client(p), func(o kvclient.OpStats) { timeouts += min(max(round, 0), 1) * o.Timeouts })
+		}
+		writer, reader, meter := connect(), connect(), r.meterTraffic()
+		defer meter.record(func(t traffic) *Cost { return t.shortage })
+		for ; round <= shortageRounds && wrong.check == nil; round++ {
+			if round == 0 {
+				began = p.Now()
+				if err := s.begin(r, regions[0]); err != nil {
+					r.Fail("begin a shortage: %v", err)
+					return
+				}
+			}
+			p.Sleep(max(0, began.Add(lasts*time.Duration(round)/shortageRounds).Sub(p.Now())))
+			if round > 0 {
+				meter.endWindow()
+			}
+			for end, i := p.Now().Add(harness.RecoverMax), 0; i < len(regions) && wrong.check == nil; i++ {
+				g, key := regions[i], r.cluster.FirstKey(regions[i])
+				if s.fatal {
+					_ = writer.Put(key, writtenNow(p)) // it is to wait in the store
+					break
+				}
+				if err := r.useRegion(p, writer, reader, s, key, end); err != nil {
+					wrong = checkShortage.found("in round %d region %d does not serve: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
+					if r.useRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
+						wrong = costTimeouts.check.found("region %d serves new clients, but not one that knew it before: %v", g.ID, err)
+					}
+				} else if s.full && round > 0 {
+					wrong = tryToGrow(p, writer, key, regions[0].Leader)
+				}
+			}
+		}
+	})
+	return timeouts, wrong
+}
+
+// useRegion does what a region must serve during a shortage, until that succeeds or end has come.
+func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, key string, end world.Time) error {
+	return until(p, end, func() (err error) {
+		switch {
+		case !s.full:
+			err = writer.Put(key, writtenNow(p))
+		case !r.Load.Transactions: // in a transaction a delete takes room too
+			err = writer.Delete(key)
+		}
+		if err == nil {
+			_, err = reader.Get(key)
+		}
+		return err
+	})
+}
+
+// tryToGrow tries each kind of raw write on a key that is absent. The store whose disk is full must answer none with success.
+func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
+	raw, ok := kv.(*cluster.KV)
+	if !ok {
+		return finding{}
+	}
+	for _, write := range []probeStep{
+		{"compare-and-swap", func() error { _, err := raw.CompareAndSwap(key, workloads.Value{}, writtenNow(p)); return err }},
+		{"put", func() error { return raw.Put(key, writtenNow(p)) }},
+		{"batch put", func() error { return raw.BatchPut([]checker.KV{{Key: key, Value: writtenNow(p)}}) }},
+	} {
+		if write.do() == nil && slices.ContainsFunc(raw.Places(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
+			return checkReserve.found("it has taken a %s", write.what)
+		}
+	}
+	return finding{}
+}

@@ -1,0 +1,45 @@
+package simtest
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+)
+
+// traceOf makes a run that must be OK and returns a line for each of its events.
+func traceOf(t *testing.T, cfg Config) (*Summary, []byte) {
+	cfg.Trace = filepath.Join(t.TempDir(), "trace")
+	s, err := Run(cfg, nil)
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
+	b, err := os.ReadFile(cfg.Trace)
+	require.NoError(t, err)
+	return s, b
+}
+
+// TestTraceIsWhole: the file that two runs are compared by has a line for every event, to the last.
+func TestTraceIsWhole(t *testing.T) {
+	t.Parallel()
+	s, trace := traceOf(t, Config{Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2})
+	require.EqualValues(t, s.Events, bytes.Count(trace, []byte("\n")))
+}
+
+// TestUnhealedIsTheBeginning: a failure that shows before a cluster is healed shows as well if it never is.
+func TestUnhealedIsTheBeginning(t *testing.T) {
+	t.Parallel()
+	cfg := Config{
+		Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2, Nemesis: []string{"kill", "split"},
+	}
+	_, whole := traceOf(t, cfg)
+	cfg.Unhealed = true
+	s, trace := traceOf(t, cfg)
+	require.True(t, bytes.HasPrefix(whole, trace))
+	require.Less(t, len(trace), len(whole)/2)
+	require.NotEmpty(t, s.Faults)
+}

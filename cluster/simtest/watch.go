@@ -1,0 +1,167 @@
+package simtest
+
+import (
+	"fmt"
+	"strconv"
+	"strings"
+
+	"ordeal/cluster"
+	"ordeal/cluster/invariants"
+	"ordeal/internal/coverage"
+	"ordeal/internal/event"
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// A report gets at most leadersMax changes of leadership, and leadersPerRegion more for each region at the start:
+// each is led by one peer first and by another one once leaders are spread.
+const (
+	leadersMax       = 5000
+	leadersPerRegion = 2
+)
+
+// observer observes a running cluster: it has the invariants checked, and records what the report shows beside the
+// history.
+type observer struct {
+	w      *sim.World
+	stores *event.Bus
+	pds    *pd.Events
+	inv    *invariants.Observer
+	// members are the invariants of PD's own Raft group.
+	members *invariants.Observer
+
+	leaders []leadership
+	// leadersMax bounds leaders.
+	leadersMax int
+	// waiting counts the client calls that wait in each shard.
+	waiting map[shardOf]uint64
+	// placement tracks who moves peers, timeline records what the report shows of it.
+	placement *placement
+	timeline  *timeline
+	// reached counts how often the run came to each declared state.
+	reached coverage.Counts
+	notes   []string
+	// hibernations counts how often a peer began to hibernate.
+	hibernations int
+}
+
+// leadership is one peer becoming leader.
+type leadership struct {
+	at     world.Time
+	region uint64
+	store  world.NodeID
+	term   uint64
+}
+
+// pdGroup has the invariants speak of PD's own Raft group, in which members are stores.
+var pdGroup = invariants.Groups{Component: inPD, File: "pd/replica.go:work", Rename: func(text string) string {
+	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
+	return storeNamed.ReplaceAllStringFunc(text, func(store string) string {
+		id, _ := strconv.Atoi(storeNamed.FindStringSubmatch(store)[1]) // it has digits only
+		return cluster.PDName(world.NodeID(id))
+	})
+}}
+
+func newWatch(w *sim.World, regions int) *observer {
+	v := &observer{
+		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: coverage.NewCounts(cluster.States()),
+		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[shardOf]uint64{},
+		leadersMax: leadersMax + leadersPerRegion*regions,
+	}
+	v.inv = invariants.New(w.Now, v.stores)
+	v.inv.WatchDisks(w.Commits)
+	v.members = v.inv.Of(pdGroup, &v.pds.Bus)
+	v.listen()
+	return v
+}
+
+func (v *observer) note(format string, args ...any) {
+	v.notes = append(v.notes, fmt.Sprintf(format, args...))
+}
+
+// follow has a cluster watched that runs with the observer's events.
+func (v *observer) follow(c *cluster.Sim, l invariants.Limits) {
+	v.inv.View, v.members.View, v.inv.Limits = c, c, l
+}
+
+// listen records what the report shows, and what phases of the run ask for.
+func (v *observer) listen() {
+	v.pds.RegionHeartbeat.On(v.stores.RegionReported.Tell)
+	v.stores.Elected.On(func(e event.Elected) {
+		if len(v.leaders) < v.leadersMax {
+			v.leaders = append(v.leaders, leadership{v.w.Now(), e.Region, e.Store, e.Term})
+		}
+	})
+	v.stores.Hibernated.On(func(event.Hibernated) { v.hibernations++ })
+	v.stores.Load.On(func(e event.Load) { v.waiting[shardOf{e.Store, e.Shard}] = e.Requests })
+	reached := func(e event.Reached) { v.reached.Reached(e.State) }
+	v.stores.Reached.On(reached)
+	v.pds.Reached.On(reached)
+
+	v.stores.RegionChanged.On(func(e event.RegionChanged) {
+		if v.inv.MergeTarget(e.Region.GetId()) == 0 {
+			v.placement.changed(e.Region)
+		}
+		v.timeline.region(e.Region)
+	})
+	v.stores.Split.On(func(e event.Split) {
+		for _, r := range e.Parts {
+			v.timeline.region(r)
+		}
+	})
+	v.stores.MergeCommitted.On(func(e event.MergeCommitted) {
+		v.ended(e.Source.GetId())
+		v.timeline.region(e.Region)
+	})
+	v.stores.MergeHistory.On(func(e event.MergeHistory) {
+		for _, m := range e.Merged.GetRegions() {
+			v.ended(m.GetId())
+		}
+	})
+	v.pds.TookOver.On(func(s *core.Snapshot) {
+		v.placement.booted(s)
+		v.timeline.booted()
+	})
+	v.pds.StoreChanged.On(v.placement.storeChanged)
+	v.pds.OperatorStarted.On(func(e pd.OperatorStarted) {
+		v.placement.started(e.Operator, e.Input, e.Running)
+		v.timeline.started(e.Operator)
+	})
+	v.pds.OperatorEnded.On(func(e pd.OperatorEnded) {
+		v.placement.ended(e.OperatorRecord)
+		v.timeline.stopped(e.OperatorRecord)
+	})
+}
+
+// ended takes note that a region is part of another one.
+func (v *observer) ended(region uint64) {
+	v.timeline.merged(region)
+	v.placement.merged(region)
+}
+
+// compareReplicas checks the data of a cluster at rest.
+func (v *observer) compareReplicas(replicas []cluster.Replica) {
+	hashes := make([]invariants.ReplicaHash, 0, len(replicas))
+	for _, r := range replicas {
+		hashes = append(hashes, invariants.ReplicaHash(r))
+	}
+	v.inv.CheckHashes(hashes)
+}
+
+// comparePDMembers checks that PD members with the same applied index hold the same data.
+func (v *observer) comparePDMembers(c *cluster.Sim) {
+	if len(c.Regions()) > manyRegions {
+		return // a snapshot may leave out some regions
+	}
+	var hashes []invariants.ReplicaHash
+	for _, n := range c.PDs() {
+		if m := c.PDMember(n); m != nil && !c.Barred(n) {
+			applied, hash, pairs := m.Data()
+			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Applied: applied, Hash: hash,
+				Pairs: pairs})
+		}
+	}
+	v.members.CheckHashes(hashes)
+}

@@ -1,0 +1,127 @@
+package ctl
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"ordeal/internal/proto/pdpb"
+	"ordeal/system/backup"
+	"ordeal/system/kvclient"
+)
+
+// pageMax is how long the cluster may take for one page of a backup, and pageTries how often that fits into an operation.
+const (
+	pageMax   = 5 * time.Second
+	pageTries = 4
+)
+
+const (
+	// barrierMax is for how long versions are kept for a backup that has stopped, and barrierEvery how often a backup says that
+	// it goes on.
+	barrierMax, barrierEvery = 10 * time.Minute, time.Minute
+)
+
+// job is a backup or a restore that tells how far it is.
+func (s *session) job(dir string) (*backup.Job, error) {
+	began := time.Now()
+	c := s.client(kvclient.Options{CallTimeout: pageMax, OpTimeout: pageTries * pageMax})
+	j := &backup.Job{Proc: s.p, Client: c, Dir: dir, Now: time.Now, Tell: func(t backup.Total, at []byte) {
+		fmt.Fprintf(s.Progress, "%s after %v, at %s\n", amount(t), time.Since(began).Round(time.Second), text(at))
+	}}
+	txn, err := s.takesTxn()
+	j.Cluster, j.ClusterNamed = s.c.ClusterID(), s.Cluster != 0
+	if txn {
+		j.Client = c.Txn()
+	}
+	return j, err
+}
+
+// freeze has a backup of a cluster for transactions read everything as of now. release lets go of the old versions.
+func (s *session) freeze(j *backup.Job) (release func(), err error) {
+	c, txn := j.Client.(*kvclient.TxnClient)
+	if !txn {
+		return func() {}, nil
+	}
+	now, err := s.c.Timestamp()
+	if err != nil {
+		return nil, err
+	}
+	barrier := &pdpb.GCBarrierInfo{
+		BarrierId: fmt.Sprintf("backup %d", now), BarrierTs: now, TtlSeconds: int64(barrierMax.Seconds()),
+	}
+	if _, err := s.c.SafePoints(nil, barrier); err != nil {
+		return nil, err
+	}
+	tell, last := j.Tell, time.Now()
+	j.Client, j.Tell = c.At(now), func(t backup.Total, at []byte) {
+		tell(t, at)
+		if time.Since(last) > barrierEvery {
+			last = time.Now()
+			_, _ = s.c.SafePoints(nil, barrier) // it is tried again, and reads fail if versions are gone
+		}
+	}
+	return func() { _, _ = s.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // else it expires
+}
+
+func amount(t backup.Total) string {
+	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
+}
+
+// resumes says of a command that was interrupted what to do.
+func resumes(err error) error {
+	if errors.Is(err, context.Canceled) {
+		return errors.New("interrupted: say the same again, and it goes on")
+	}
+	return err
+}
+
+func backUp(s *session, args []string) error {
+	var within [2][]byte
+	for i, key := range args[1:] {
+		within[i] = []byte(key)
+	}
+	j, err := s.job(args[0])
+	if err != nil {
+		return err
+	}
+	release, err := s.freeze(j)
+	if err != nil {
+		return err
+	}
+	defer release()
+	m, err := j.Backup(s.ctx, within[0], within[1])
+	if err != nil {
+		return resumes(err)
+	}
+	return s.print(m, func() { fmt.Fprintf(s.Out, "backed up: %s, in %s\n", amount(m.Total), args[0]) })
+}
+
+func restore(s *session, args []string) error {
+	replace := len(args) > 1
+	if replace && args[1] != "replace" {
+		return &usageError{fmt.Sprintf("%q: want nothing, or replace", args[1])}
+	}
+	j, err := s.job(args[0])
+	if err != nil {
+		return err
+	}
+	m, err := j.Restore(s.ctx, replace)
+	if err != nil {
+		return resumes(err)
+	}
+	return s.print(m, func() { fmt.Fprintf(s.Out, "restored: %s\n", amount(m.Total)) })
+}
+
+func verify(s *session, args []string) error {
+	m, err := backup.Verify(args[0])
+	if err != nil {
+		return err
+	}
+	return s.print(m, func() {
+		fmt.Fprintf(s.Out, "all is well: %s, from %s to %s\n", amount(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+	})
+}

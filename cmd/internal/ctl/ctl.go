@@ -1,0 +1,217 @@
+// Package ctl is the command line of a running cluster: it reads and writes keys, shows regions and stores, and gives
+// orders. It talks to the nodes as any client does, so what it can't do, nobody can.
+package ctl
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+	"ordeal/world/real"
+	"ordeal/world/secure"
+)
+
+// callMax bounds one request of an operation, so that a node that stands still does not take all of its time. A write is
+// not sent again, so it may take all.
+const callMax = 500 * time.Millisecond
+
+// endMax is how long a command may take to end in order when it is interrupted.
+const endMax = time.Second
+
+// Options say which cluster is asked, and how.
+type Options struct {
+	Places daemon.Topology
+	// Cluster is the id of the cluster that the caller has named, or 0.
+	Cluster uint64
+	// Identity is what the nodes are shown; nil if nothing is encrypted.
+	Identity *secure.Identity
+	// Timeout bounds one operation.
+	Timeout time.Duration
+	// JSON prints for programs.
+	JSON bool
+	Out  io.Writer
+	// Progress gets how far a long command is.
+	Progress io.Writer
+}
+
+// ErrNo says that the answer is no: there is no such key, or the value was not swapped.
+var ErrNo = errors.New("no")
+
+// usageError is a mistake in the arguments.
+type usageError struct{ text string }
+
+func (e *usageError) Error() string { return e.text }
+
+// IsUsage says whether err is a mistake in the arguments.
+func IsUsage(err error) bool {
+	var u *usageError
+	return errors.As(err, &u)
+}
+
+// verb is one thing to ask for.
+type verb struct {
+	name, args, about string
+	// least and most are how many arguments there may be.
+	least, most int
+	run         func(*session, []string) error
+}
+
+// verbs in the order of the help.
+var verbs = []verb{
+	{"get", "KEY", "print a value", 1, 1, onKeys(get)},
+	{"put", "KEY VALUE", "write a value", 2, 2, onKeys(put)},
+	{"delete", "KEY", "delete a key", 1, 1, onKeys(remove)},
+	{"scan", "[FROM [TO]]", "print pairs from FROM on, before TO, " + fmt.Sprint(scanMax) + " at most", 0, 2, onKeys(scan)},
+	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; - for OLD stands for no value", 3, 3, onKeys(cas)},
+	{"backup", "DIR [FROM [TO]]", "write the pairs from FROM on, before TO, to files in DIR", 1, 3, backUp},
+	{"restore", "DIR [replace]", "write a backup into the cluster, after deleting all in its range if you say so", 1, 2, restore},
+	{verifyVerb, "DIR", "read a backup, and say whether it is whole; this needs no cluster", 1, 1, verify},
+	{"regions", "", "show regions, their leaders and replicas", 0, 0, regions},
+	{"region", "KEY", "show the region that holds KEY", 1, 1, regionOf},
+	{"stores", "", "show stores", 0, 0, stores},
+	{"operators", "", "show what the placement driver does, and has done", 0, 0, operators},
+	{"doctor", "", "say what is wrong with the cluster", 0, 0, doctor},
+	{"members", "", "show the members of the placement driver", 0, 0, members},
+	{"remove-member", "MEMBER", "remove a member of the placement driver, for good", 1, 1, removeMember},
+	{"split", "KEY", "cut a region in two at KEY", 1, 1, split},
+	{"merge", "REGION INTO", "make a region part of its neighbour INTO", 2, 2, merge},
+	{"transfer-leader", "REGION STORE", "have a region led by its replica on STORE", 2, 2, transferLeader},
+	{"add-peer", "REGION STORE", "give a region a replica on STORE; one too many is soon removed", 2, 2, addPeer},
+	{"remove-peer", "REGION STORE", "take its replica off STORE; a missing one is soon made anew", 2, 2, removePeer},
+	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, movePeer},
+	{"decommission", "STORE", "empty a store, which then never comes back", 1, 1, decommission},
+	{"recommission", "STORE", "end that, as long as the store is not empty", 1, 1, recommission},
+	{"schedulers", "[add|remove NAME]", "show or change what the placement driver balances by", 0, 2, schedulers},
+}
+
+// Verbs explains what can be asked for, a line each.
+func Verbs() string {
+	var b strings.Builder
+	for _, v := range verbs {
+		fmt.Fprintf(&b, "  %-32s %s\n", strings.TrimSpace(v.name+" "+v.args), v.about)
+	}
+	return b.String()
+}
+
+// session is one command under way.
+type session struct {
+	Options
+	ctx   context.Context
+	w     *real.World
+	p     world.Proc
+	c     *kvclient.Client
+	asker *daemon.StatusClient
+}
+
+// Run does what args say. It fails with ErrNo, or with an error that says what became of it.
+func Run(ctx context.Context, o Options, args []string) error {
+	v, err := find(args)
+	if err != nil {
+		return err
+	}
+	if o.Identity != nil && o.Identity.Role() < secure.Administer {
+		return fmt.Errorf("the certificate has the role %s, and ctl needs the organizational unit (OU) administer", o.Identity.Role())
+	}
+	net := daemon.World(o.Identity)
+	refused := make(chan error, 1)
+	net.Listen, net.Refused = o.Places.Listen(), allRefuse(o.Places.PDs(), refused)
+	w := real.New(net)
+	w.SetClusterID(cmp.Or(o.Cluster, o.Places.Cluster))
+	ended := make(chan error, 1)
+	if !Alone(args) {
+		w.Go(cluster.ProbeNode, "reach", o.reach(w))
+	}
+	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
+		s := &session{Options: o, ctx: ctx, w: w, p: p, asker: daemon.NewAsker(o.Identity)}
+		if !Alone(args) {
+			s.c = s.client(kvclient.Options{CallTimeout: min(callMax, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
+		}
+		ended <- v.run(s, args[1:])
+	})
+	select {
+	case err = <-ended:
+	case err = <-refused:
+	case <-ctx.Done():
+		select {
+		case err = <-ended:
+		case <-time.After(endMax):
+			err = errors.New("interrupted: what was sent may have taken effect, or may yet do so")
+		}
+	}
+	return errors.Join(err, w.Shutdown())
+}
+
+// allRefuse returns a real.Config.Refused that reports when all members of PD have refused: waiting won't help then.
+func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, error) {
+	var mu sync.Mutex
+	return func(to world.NodeID, err error) {
+		mu.Lock()
+		defer mu.Unlock()
+		if len(members) == 0 {
+			return
+		}
+		if members = slices.DeleteFunc(members, func(a world.Addr) bool { return a.Node == to }); len(members) == 0 {
+			report <- fmt.Errorf("the placement driver refuses ctl; check -data, -at and -cluster: %w", err)
+		}
+	}
+}
+
+// client returns a client that finds PD members which joined later.
+func (s *session) client(o kvclient.Options) *kvclient.Client {
+	o.PDChanged = s.learnMembers
+	return kvclient.New(s.p, s.Places.PDs(), o)
+}
+
+// verifyVerb is what needs no cluster.
+const verifyVerb = "verify"
+
+// Alone says whether args ask for something that needs no cluster.
+func Alone(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
+
+func find(args []string) (verb, error) {
+	if len(args) == 0 {
+		return verb{}, &usageError{"say what to do:\n" + Verbs()}
+	}
+	for _, v := range verbs {
+		if v.name != args[0] {
+			continue
+		}
+		if n := len(args) - 1; n < v.least || n > v.most {
+			return v, &usageError{fmt.Sprintf("want: ordeal ctl %s %s", v.name, v.args)}
+		}
+		return v, nil
+	}
+	return verb{}, &usageError{fmt.Sprintf("there is no %q; there are:\n%s", args[0], Verbs())}
+}
+
+// print prints v as JSON, or calls plain.
+func (s *session) print(v any, plain func()) error {
+	if !s.JSON {
+		plain()
+		return nil
+	}
+	return json.NewEncoder(s.Out).Encode(v)
+}
+
+// table prints rows, the first one as a header.
+func (s *session) table(rows ...table.Row) {
+	t := table.NewWriter()
+	t.SetStyle(table.StyleLight)
+	t.Style().Format.Header = 0
+	t.AppendHeader(rows[0])
+	t.AppendRows(rows[1:])
+	fmt.Fprintln(s.Out, t.Render())
+}

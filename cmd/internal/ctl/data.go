@@ -1,0 +1,144 @@
+package ctl
+
+import (
+	"fmt"
+	"slices"
+	"unicode"
+	"unicode/utf8"
+
+	"ordeal/cluster/daemon"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/mvcc"
+)
+
+// scanMax is how many pairs a scan prints.
+const scanMax = 100
+
+// pair is a key with its value, as JSON has it: in base64.
+type pair struct {
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
+// text is how people read bytes: as they are if they can be printed, else quoted.
+func text(b []byte) string {
+	printable := utf8.Valid(b) && len(b) > 0
+	for _, r := range string(b) {
+		printable = printable && unicode.IsPrint(r)
+	}
+	if printable {
+		return string(b)
+	}
+	return fmt.Sprintf("%q", b)
+}
+
+// keys reads and writes single keys: a client.Client, or a client.TxnClient.
+type keys interface {
+	Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error)
+	Put(key, value []byte) (*ordealpb.ServedAt, error)
+	Delete(key []byte) (*ordealpb.ServedAt, error)
+	Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error)
+	CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
+		swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error)
+}
+
+// takesTxn says whether the cluster takes transactional calls instead of raw ones.
+func (s *session) takesTxn() (bool, error) {
+	all, err := s.c.Stores()
+	return slices.ContainsFunc(all, daemon.TakesTxn), err
+}
+
+// regionKey is a key as the borders of regions have it: encoded, in a cluster for transactions.
+func (s *session) regionKey(key string) ([]byte, error) {
+	txn, err := s.takesTxn()
+	if txn {
+		return mvcc.Encode([]byte(key)), err
+	}
+	return []byte(key), err
+}
+
+// onKeys has a command run with the client for the calls that the cluster takes.
+func onKeys(run func(*session, keys, []string) error) func(*session, []string) error {
+	return func(s *session, args []string) error {
+		txn, err := s.takesTxn()
+		if err != nil {
+			return err
+		}
+		if txn {
+			return run(s, s.c.Txn(), args)
+		}
+		return run(s, s.c, args)
+	}
+}
+
+func get(s *session, c keys, args []string) error {
+	value, found, _, err := c.Get([]byte(args[0]))
+	if err != nil {
+		return err
+	}
+	if !found {
+		return fmt.Errorf("%w: there is no key %s", ErrNo, text([]byte(args[0])))
+	}
+	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
+}
+
+func put(s *session, c keys, args []string) error {
+	if _, err := c.Put([]byte(args[0]), []byte(args[1])); err != nil {
+		return err
+	}
+	return s.done()
+}
+
+func remove(s *session, c keys, args []string) error {
+	if _, err := c.Delete([]byte(args[0])); err != nil {
+		return err
+	}
+	return s.done()
+}
+
+// done says that an order was carried out.
+func (s *session) done() error {
+	return s.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(s.Out, "OK") })
+}
+
+func scan(s *session, c keys, args []string) error {
+	from, to := []byte(nil), []byte(nil)
+	if len(args) > 0 {
+		from = []byte(args[0])
+	}
+	if len(args) > 1 {
+		to = []byte(args[1])
+	}
+	found, _, err := c.Scan(from, to, scanMax)
+	if err != nil {
+		return err
+	}
+	pairs := make([]pair, len(found))
+	for i, kv := range found {
+		pairs[i] = pair{kv.GetKey(), kv.GetValue()}
+	}
+	return s.print(pairs, func() {
+		for _, kv := range pairs {
+			fmt.Fprintf(s.Out, "%s\t%s\n", text(kv.Key), text(kv.Value))
+		}
+		if len(pairs) == scanMax {
+			fmt.Fprintf(s.Out, "(%d pairs; there may be more behind %s)\n", scanMax, text(pairs[scanMax-1].Key))
+		}
+	})
+}
+
+func cas(s *session, c keys, args []string) error {
+	absent := args[1] == "-"
+	swapped, seen, found, _, err := c.CompareAndSwap([]byte(args[0]), []byte(args[1]), absent, []byte(args[2]))
+	if err != nil {
+		return err
+	}
+	if swapped {
+		return s.done()
+	}
+	if !found {
+		return fmt.Errorf("%w: there is no key %s", ErrNo, text([]byte(args[0])))
+	}
+	return fmt.Errorf("%w: the value is %s", ErrNo, text(seen))
+}

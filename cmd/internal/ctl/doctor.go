@@ -1,0 +1,81 @@
+package ctl
+
+import (
+	"fmt"
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+func operators(s *session, _ []string) error {
+	v, err := s.asker.View(s.ctx, s.Places.PD, "")
+	if err != nil {
+		return err
+	}
+	return s.print(map[string][]daemon.OperatorView{"running": v.Operators, "ended": v.Ended}, func() {
+		if len(v.Operators) == 0 {
+			fmt.Fprintln(s.Out, "nothing is under way")
+		}
+		for _, o := range v.Operators {
+			fmt.Fprintln(s.Out, "running:", o)
+		}
+		for _, o := range v.Ended {
+			fmt.Fprintln(s.Out, "ended:  ", o)
+		}
+	})
+}
+
+// doctor says what is wrong with the cluster, the worst first.
+func doctor(s *session, _ []string) error {
+	found, v := s.asker.Diagnose(s.ctx, s.Places, s.probe)
+	if err := s.print(map[string][]string{"wrong": found}, func() {
+		for _, one := range found {
+			fmt.Fprintln(s.Out, "-", one)
+		}
+		if len(found) == 0 {
+			fmt.Fprintf(s.Out, "all is well: %d regions on %d stores, in cluster %d\n", len(v.Regions), len(v.Stores), s.c.ClusterID())
+		}
+	}); err != nil {
+		return err
+	}
+	if len(found) > 0 {
+		return ErrNo
+	}
+	return nil
+}
+
+// probesMax is how many regions are read at a time.
+const probesMax = 64
+
+// probe reads in each region, and returns the errors by region. A proc stops at its first error, which has taken the whole
+// timeout: regions that no proc has come to have daemon.ErrNotProbed.
+func (s *session) probe(regions []daemon.RegionView) map[uint64]error {
+	txn, _ := s.takesTxn() // without an answer of PD the reads fail, and say so
+	errs, next := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions)), atomic.Int64{}
+	var probes sync.WaitGroup
+	for range min(probesMax, len(regions)) {
+		probes.Add(1)
+		s.w.Go(cluster.FirstClient, "probe", func(p world.Proc) {
+			defer probes.Done()
+			c := kvclient.New(p, s.Places.PDs(), kvclient.Options{CallTimeout: min(callMax, s.Timeout), OpTimeout: s.Timeout})
+			for i := next.Add(1) - 1; i < int64(len(regions)); i = next.Add(1) - 1 {
+				if errs[i] = c.Probe(regions[i].Start, txn); errs[i] != nil {
+					return
+				}
+			}
+		})
+	}
+	probes.Wait()
+	unread := map[uint64]error{}
+	for i, err := range errs {
+		if err != nil {
+			unread[regions[i].ID] = err
+		}
+	}
+	return unread
+}

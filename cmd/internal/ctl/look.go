@@ -1,0 +1,138 @@
+package ctl
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+)
+
+// regionView is a region as JSON has it.
+type regionView struct {
+	ID       uint64   `json:"id"`
+	Start    []byte   `json:"start"`
+	End      []byte   `json:"end"`
+	Leader   uint64   `json:"leader_store"`
+	Voters   []uint64 `json:"voters"`
+	Learners []uint64 `json:"learners,omitempty"`
+	Down     []uint64 `json:"down,omitempty"`
+	ConfVer  uint64   `json:"conf_ver"`
+	Version  uint64   `json:"version"`
+}
+
+func viewOf(r *pdpb.Region) regionView {
+	m := r.GetRegion()
+	v := regionView{ID: m.GetId(), Start: m.GetStartKey(), End: m.GetEndKey(), Leader: r.GetLeader().GetStoreId(),
+		Voters: []uint64{}, ConfVer: m.GetRegionEpoch().GetConfVer(), Version: m.GetRegionEpoch().GetVersion()}
+	for _, p := range m.GetPeers() {
+		if p.GetRole() == metapb.PeerRole_Learner {
+			v.Learners = append(v.Learners, p.GetStoreId())
+		} else {
+			v.Voters = append(v.Voters, p.GetStoreId())
+		}
+	}
+	for _, p := range r.GetDownPeers() {
+		v.Down = append(v.Down, p.GetPeer().GetStoreId())
+	}
+	slices.Sort(v.Voters)
+	return v
+}
+
+func (s *session) showRegions(all []regionView) error {
+	return s.print(all, func() {
+		rows := []table.Row{{"region", "from", "to", "leader", "replicas", "epoch"}}
+		for _, v := range all {
+			to, replicas := text(v.End), names(v.Voters)
+			if len(v.End) == 0 {
+				to = "the end"
+			}
+			if len(v.Learners) > 0 {
+				replicas += ", learner " + names(v.Learners)
+			}
+			if len(v.Down) > 0 {
+				replicas += ", silent: " + names(v.Down)
+			}
+			from := text(v.Start)
+			if len(v.Start) == 0 {
+				from = "the beginning"
+			}
+			rows = append(rows, table.Row{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas,
+				fmt.Sprintf("%d.%d", v.ConfVer, v.Version)})
+		}
+		s.table(rows...)
+	})
+}
+
+func names(stores []uint64) string {
+	words := make([]string, len(stores))
+	for i, id := range stores {
+		words[i] = fmt.Sprint(id)
+	}
+	return strings.Join(words, " ")
+}
+
+func regions(s *session, _ []string) error {
+	all, err := s.c.Regions()
+	if err != nil {
+		return err
+	}
+	views := make([]regionView, len(all))
+	for i, r := range all {
+		views[i] = viewOf(r)
+	}
+	return s.showRegions(views)
+}
+
+func regionOf(s *session, args []string) error {
+	key, err := s.regionKey(args[0])
+	if err != nil {
+		return err
+	}
+	r, leader, err := s.c.LocateRegion(key)
+	if err != nil {
+		return err
+	}
+	return s.showRegions([]regionView{viewOf(&pdpb.Region{Region: r, Leader: leader})})
+}
+
+// storeView is a store as JSON has it.
+type storeView struct {
+	ID       uint64 `json:"id"`
+	State    string `json:"state"`
+	Leaders  int    `json:"leaders"`
+	Replicas int    `json:"replicas"`
+}
+
+func stores(s *session, _ []string) error {
+	all, err := s.c.Stores()
+	if err != nil {
+		return err
+	}
+	held, err := s.c.Regions()
+	if err != nil {
+		return err
+	}
+	views := make([]storeView, len(all))
+	for i, st := range all {
+		views[i] = storeView{ID: st.GetId(), State: strings.ToLower(st.GetState().String())}
+		for _, r := range held {
+			if r.GetLeader().GetStoreId() == st.GetId() {
+				views[i].Leaders++
+			}
+			if slices.ContainsFunc(r.GetRegion().GetPeers(), func(p *metapb.Peer) bool { return p.GetStoreId() == st.GetId() }) {
+				views[i].Replicas++
+			}
+		}
+	}
+	return s.print(views, func() {
+		rows := []table.Row{{"store", "state", "leaders", "replicas"}}
+		for _, v := range views {
+			rows = append(rows, table.Row{v.ID, v.State, v.Leaders, v.Replicas})
+		}
+		s.table(rows...)
+	})
+}

@@ -1,0 +1,97 @@
+package ctl
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/jedib0t/go-pretty/v6/table"
+
+	"ordeal/cluster/daemon"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/world/real"
+)
+
+// memberView is a PD member as JSON has it.
+type memberView struct {
+	ID     uint64 `json:"id"`
+	Leader bool   `json:"leader"`
+	// Learner says that it has no vote yet, since it has not caught up.
+	Learner bool   `json:"learner"`
+	Peers   string `json:"peers"`
+	Clients string `json:"clients"`
+}
+
+func (v memberView) role() string {
+	switch {
+	case v.Leader:
+		return "leader"
+	case v.Learner:
+		return "joining"
+	}
+	return "follower"
+}
+
+func members(s *session, _ []string) error {
+	all, leader, err := s.c.PDMembers()
+	if err != nil {
+		return err
+	}
+	learners := map[uint64]bool{}
+	for _, m := range s.c.ChangedPD().GetMembers() {
+		learners[m.GetId()] = m.GetLearner()
+	}
+	views := make([]memberView, len(all))
+	for i, node := range all {
+		views[i] = memberView{ID: daemon.PDMemberID(node), Leader: node == leader, Learner: learners[node]}
+		for _, at := range s.Places.PD {
+			if at.ID == views[i].ID {
+				views[i].Peers, views[i].Clients = at.Peers, at.Clients
+			}
+		}
+	}
+	return s.print(views, func() {
+		rows := []table.Row{{"member", "role", "clients", "nodes"}}
+		for _, v := range views {
+			rows = append(rows, table.Row{memberName(v.ID), v.role(), v.Clients, v.Peers})
+		}
+		s.table(rows...)
+	})
+}
+
+func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
+
+// removeMember takes the name of a member, such as pd3, or its number.
+func removeMember(s *session, args []string) error {
+	id, err := number("member", strings.TrimPrefix(args[0], string(daemon.RolePD)))
+	if err != nil {
+		return err
+	}
+	all, _, err := s.c.PDMembers()
+	if err != nil {
+		return err
+	}
+	node := uint64(daemon.PDNode(id))
+	for _, one := range all {
+		if one == node {
+			if err := s.c.RemovePDMember(node); err != nil {
+				return err
+			}
+			return s.done()
+		}
+	}
+	return fmt.Errorf("%w: there is no member %s", ErrNo, memberName(id))
+}
+
+// learnMembers notes where the members are that PD has now.
+func (s *session) learnMembers(list *ordealpb.PDMembers) {
+	s.Places = s.Options.reachMembers(s.w, list)
+}
+
+// reachMembers has the world reach new members, and returns the places with them.
+func (o Options) reachMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
+	p := o.Places.WithMembers(list, o.Places.PD)
+	for _, at := range p.PD {
+		w.Reach(daemon.PDNode(at.ID), at.Peers)
+	}
+	return p
+}

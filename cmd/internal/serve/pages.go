@@ -1,0 +1,70 @@
+package serve
+
+import (
+	"bytes"
+	"fmt"
+	"html"
+	"io"
+	"io/fs"
+	"net/url"
+	"path"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/cluster/simtest"
+	"ordeal/harness"
+)
+
+// headMax is how much of a page is read for its title, in bytes.
+const headMax = 4 << 10
+
+// readPage returns what the page of a folder says of a history that `ordeal check` has judged. alone is false if it is
+// not that: the pages of our own runs have a summary beside them.
+func readPage(dir fs.FS, name string) (run Run, alone bool) {
+	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
+		return Run{}, false
+	}
+	f, err := dir.Open(path.Join(name, harness.ReportFile))
+	if err != nil {
+		return Run{}, false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return Run{}, false
+	}
+	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // a page that can't be read has no title
+	_, title, _ := strings.Cut(string(head), "<title>")
+	title, _, _ = strings.Cut(title, "</title>")
+	// The title is: verdict · what it was judged as · the file · Ordeal.
+	parts := strings.Split(html.UnescapeString(title), " · ")
+	if len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
+		return Run{}, false
+	}
+	s := &simtest.Summary{}
+	s.Verdict, s.Workload = checker.Verdict(parts[0]), parts[1]
+	s.Reasons = []string{"history " + strings.Join(parts[2:len(parts)-1], " · ")}
+	return Run{Summary: s, Path: name, At: info.ModTime(), HasReport: true, Recorded: true}, true
+}
+
+// brand is what a report has where the pages of this server have their links.
+const brand = `<p class="brand">Ordeal</p>`
+
+// linkReport adds links to a run's report: to the list, and to comparisons with the run that it was made from, and with
+// smaller and repeated ones.
+func linkReport(dir fs.FS, run string, page []byte) []byte {
+	near, err := fs.Glob(dir, path.Join(run, "*", harness.SummaryFile))
+	if err != nil {
+		near = nil // a folder with such a name has no links
+	}
+	var links strings.Builder
+	links.WriteString(`<p class="brand"><a href="/">Ordeal</a></p>`)
+	for _, summary := range append(near, path.Join(path.Dir(run), harness.SummaryFile)) {
+		other := path.Dir(summary)
+		if _, err := fs.Stat(dir, summary); err == nil && other != run {
+			fmt.Fprintf(&links, `<p class="soft"><a href="/compare?%s">Compare with %s</a></p>`,
+				html.EscapeString(url.Values{"run": {run, other}}.Encode()), html.EscapeString(other))
+		}
+	}
+	return bytes.Replace(page, []byte(brand), []byte(links.String()), 1)
+}

@@ -1,0 +1,24 @@
+#!/bin/bash -eu
+# OSS-Fuzz and ClusterFuzzLite build the fuzz targets with this: a package, a target of it, and a name for the fuzzer.
+compile_native_go_fuzzer_v2 ordeal/checker FuzzHistory checker_history
+compile_native_go_fuzzer_v2 ordeal/checker FuzzJSONL checker_jsonl
+compile_native_go_fuzzer_v2 ordeal/checker/formats FuzzEDN checker_formats_edn
+compile_native_go_fuzzer_v2 ordeal/nemesis FuzzParseSchedule nemesis_parse_schedule
+compile_native_go_fuzzer_v2 ordeal/pd FuzzStep pd_step
+compile_native_go_fuzzer_v2 ordeal/internal/proto/wire FuzzWire wire
+compile_native_go_fuzzer_v2 ordeal/raft FuzzMessage raft_message
+compile_native_go_fuzzer_v2 ordeal/system/backup FuzzFile backup_file
+compile_native_go_fuzzer_v2 ordeal/system/backup FuzzPairs backup_pairs
+compile_native_go_fuzzer_v2 ordeal/internal/engine FuzzKeys engine_keys
+compile_native_go_fuzzer_v2 ordeal/internal/engine/wal FuzzTurnLog engine_turnlog
+compile_native_go_fuzzer_v2 ordeal/internal/proto/region FuzzKeys region_keys
+compile_native_go_fuzzer_v2 ordeal/system/store FuzzPacket store_packet
+compile_native_go_fuzzer_v2 ordeal/system/store FuzzRequest store_request
+compile_native_go_fuzzer_v2 ordeal/harness/adapters/etcd FuzzRefusals etcd_refusals
+compile_native_go_fuzzer_v2 ordeal/harness/adapters/nats FuzzMessages nats_messages
+compile_native_go_fuzzer_v2 ordeal/harness/adapters/redis FuzzReplies redis_replies
+compile_native_go_fuzzer_v2 ordeal/harness/adapters/zookeeper FuzzFrames zookeeper_frames
+compile_native_go_fuzzer_v2 ordeal/system/mvcc FuzzEncode store_mvcc_encode
+compile_native_go_fuzzer_v2 ordeal/system/tikvrpc FuzzBatch server_batch
+compile_native_go_fuzzer_v2 ordeal/cluster/simtest FuzzSchedule runs_schedule
+compile_native_go_fuzzer_v2 ordeal/cluster/simtest FuzzSummary runs_summary

@@ -1,0 +1,89 @@
+# A night on a CI with a matrix; copy it to .github/workflows. Each shard has seeds of its own and leaves its page and failures as an artifact.
+# The fuzz targets are Go's own; what they find of interest goes on from night to night through the cache, and an input that
+# fails is in the artifact, to be committed to testdata/fuzz with the fix.
+name: nightly
+on:
+  schedule:
+    - cron: "0 20 * * *"
+  workflow_dispatch:
+permissions:
+  contents: read
+jobs:
+  seeds:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    strategy:
+      fail-fast: false
+      matrix:
+        shard: [0, 1, 2, 3, 4, 5, 6, 7, 8, 9]
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go run ./cmd/ordeal nightly -for=5h -shard=${{ matrix.shard }}/10
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: nightly-${{ matrix.shard }}
+          path: out/nightly
+  bugs:
+    runs-on: ubuntu-latest
+    timeout-minutes: 350
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: SEED=$(date +%Y%m%d)00000 bash tools/bug-bench.sh
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: bug-bench
+          path: out/bug-bench
+  fuzz:
+    runs-on: ubuntu-latest
+    timeout-minutes: 90
+    strategy:
+      fail-fast: false
+      matrix:
+        include:
+          - {package: ./checker, target: FuzzHistory}
+          - {package: ./checker, target: FuzzJSONL}
+          - {package: ./checker/formats, target: FuzzEDN}
+          - {package: ./nemesis, target: FuzzParseSchedule}
+          - {package: ./pd, target: FuzzStep}
+          - {package: ./internal/proto/wire, target: FuzzWire}
+          - {package: ./raft, target: FuzzMessage}
+          - {package: ./internal/engine, target: FuzzKeys}
+          - {package: ./internal/engine/wal, target: FuzzTurnLog}
+          - {package: ./internal/proto/region, target: FuzzKeys}
+          - {package: ./system/store, target: FuzzPacket}
+          - {package: ./system/store, target: FuzzRequest}
+          - {package: ./harness/adapters/etcd, target: FuzzRefusals}
+          - {package: ./harness/adapters/nats, target: FuzzMessages}
+          - {package: ./harness/adapters/redis, target: FuzzReplies}
+          - {package: ./harness/adapters/zookeeper, target: FuzzFrames}
+          - {package: ./system/mvcc, target: FuzzEncode}
+          - {package: ./system/tikvrpc, target: FuzzBatch}
+          - {package: ./system/backup, target: FuzzFile}
+          - {package: ./system/backup, target: FuzzPairs}
+          - {package: ./cluster/simtest, target: FuzzSchedule}
+          - {package: ./cluster/simtest, target: FuzzSummary}
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+          cache: false
+      - uses: actions/cache@v4
+        with:
+          path: ~/.cache/go-build/fuzz
+          key: fuzz-${{ matrix.package }}-${{ matrix.target }}-${{ github.run_id }}
+          restore-keys: fuzz-${{ matrix.package }}-${{ matrix.target }}-
+      - run: go test ${{ matrix.package }} -run=^$ -fuzz=^${{ matrix.target }}$ -fuzztime=1h -fuzzminimizetime=10x
+      - uses: actions/upload-artifact@v4
+        if: failure()
+        with:
+          name: fuzz-${{ matrix.target }}-${{ strategy.job-index }}
+          path: ${{ matrix.package }}/testdata/fuzz

@@ -1,0 +1,128 @@
+package adaptertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// abilities tries the optional interfaces that two clients of different nodes have. After an error it begins anew with
+// another name.
+func abilities(t *testing.T, c, other process.Client) {
+	tries := 0
+	try := func(f func(ctx context.Context, name string) error) {
+		succeeds(t, func(context.Context) (err error) {
+			tries++
+			within(readyWithin, func(ctx context.Context) { err = f(ctx, fmt.Sprint("ability-", tries)) })
+			return err
+		})
+	}
+	if r, ok := c.(process.Ranges); ok {
+		try(func(ctx context.Context, name string) error { return scans(ctx, t, c, r, name) })
+	}
+	if q, ok := c.(process.Queues); ok {
+		try(func(ctx context.Context, name string) error { return redelivers(ctx, t, q, name) })
+	}
+	if s, ok := c.(process.Streams); ok {
+		try(func(ctx context.Context, name string) error {
+			return delivers(ctx, t, s.Append, other.(process.Streams).Read, name)
+		})
+	}
+	if w, ok := c.(process.Watches); ok {
+		try(func(ctx context.Context, name string) error {
+			return delivers(ctx, t, w.Change, other.(process.Watches).Watch, name)
+		})
+	}
+	if l, ok := c.(process.Locks); ok {
+		try(func(ctx context.Context, name string) error { return excludes(ctx, t, l, other.(process.Locks), name) })
+	}
+}
+
+func scans(ctx context.Context, t *testing.T, c process.Client, r process.Ranges, name string) error {
+	var pairs []checker.KV
+	for _, suffix := range []string{"/a", "/b", "/c", "/d"} {
+		pairs = append(pairs, checker.KV{Key: name + suffix, Value: suffix})
+		if err := c.Put(ctx, name+suffix, suffix); err != nil {
+			return err
+		}
+	}
+	if err := r.DeleteRange(ctx, name+"/b", name+"/c"); err != nil {
+		return err
+	}
+	up, err := r.Scan(ctx, name+"/", name+"/d", 4, false)
+	down, errDown := r.Scan(ctx, name+"/", name+"/~", 2, true)
+	if err = errors.Join(err, errDown); err == nil {
+		require.Equal(t, []checker.KV{pairs[0], pairs[2]}, up)
+		require.Equal(t, []checker.KV{pairs[3], pairs[2]}, down)
+	}
+	return err
+}
+
+// redelivers takes a message twice, since it is not acknowledged at first.
+func redelivers(ctx context.Context, t *testing.T, q process.Queues, name string) error {
+	err := q.Enqueue(ctx, name, "job")
+	var m workloads.Message
+	for taken := 0; err == nil && taken < 2; time.Sleep(pollEvery) {
+		if m, err = q.Take(ctx, name, time.Second); m.Found {
+			require.Equal(t, "job", m.Value)
+			taken++
+		}
+	}
+	if err == nil {
+		err = q.Acknowledge(ctx, name, m)
+	}
+	for left := 1; err == nil && left > 0; time.Sleep(pollEvery) {
+		left, err = q.Backlog(ctx, name)
+	}
+	return err
+}
+
+// delivers sends records one by one, each while the reader waits for it.
+func delivers(ctx context.Context, t *testing.T, send func(context.Context, string, string) (int64, error),
+	poll func(context.Context, string, int64, int) ([]workloads.Record, error), name string) error {
+	after := int64(0)
+	for _, value := range odd {
+		offset, err := send(ctx, name, value)
+		var got []workloads.Record
+		for err == nil && len(got) == 0 && ctx.Err() == nil {
+			got, err = poll(ctx, name, after, 2)
+		}
+		if err != nil {
+			return err
+		}
+		require.Equal(t, []workloads.Record{{Offset: offset, Value: value}}, got)
+		require.Greater(t, offset, after)
+		after = offset
+	}
+	return nil
+}
+
+// excludes passes a lock from one client to another.
+func excludes(ctx context.Context, t *testing.T, first, second process.Locks, name string) error {
+	const ttl = 3 * time.Second
+	began := time.Now()
+	fence, err := first.Lock(ctx, name, ttl)
+	if err != nil {
+		return err
+	}
+	if _, err := second.Lock(ctx, name, ttl); time.Since(began) < ttl {
+		require.Error(t, err, "the lock is held")
+	}
+	if err := errors.Join(first.Renew(ctx, name, ttl), first.Unlock(ctx, name)); err != nil {
+		return err
+	}
+	require.Error(t, first.Renew(ctx, name, ttl), "the lock was given back")
+	next, err := second.Lock(ctx, name, ttl)
+	if err == nil && fence != 0 {
+		require.Greater(t, next, fence)
+	}
+	return err
+}

@@ -1,0 +1,82 @@
+package adaptertest
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+)
+
+// operates tries what the adapter can do beside the usual calls. What was written before must be there after each.
+func operates(t *testing.T, c *trial) {
+	client := c.dial(c.nodes[0])
+	succeeds(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
+	kept := func() { holds(t, client, "kept", "yes") }
+	if a, ok := c.adapter.(process.Reads); ok {
+		reads(t, c, a)
+	}
+	if a, ok := c.adapter.(process.Maintenance); ok {
+		for _, command := range a.AdminCommands() {
+			for _, n := range c.nodes {
+				within(readyWithin, func(ctx context.Context) { require.NoError(t, a.Do(ctx, n, command), "%s of %s", command, n.Name) })
+			}
+			kept()
+		}
+	}
+	if a, ok := c.adapter.(process.Transfer); ok {
+		transfers(t, c, a)
+		kept()
+	}
+	if a, ok := c.adapter.(process.Members); ok {
+		members(t, c, a)
+		kept()
+	}
+}
+
+func reads(t *testing.T, c *trial, a process.Reads) {
+	for _, way := range a.Reads() {
+		require.NotEmpty(t, way.About)
+		for _, n := range c.nodes {
+			as := *n
+			as.Settings.Read = way.Name
+			holds(t, c.dial(&as), "kept", "yes")
+		}
+	}
+}
+
+// transfers makes each node the leader once.
+func transfers(t *testing.T, c *trial, a process.Transfer) {
+	for _, to := range c.nodes {
+		succeeds(t, func(ctx context.Context) error {
+			from := leaderOf(t, c)
+			if from == to {
+				return nil
+			}
+			err := a.Transfer(ctx, from, to)
+			if now := leaderOf(t, c); now != to {
+				return fmt.Errorf("%s leads and not %s: %v", now.Name, to.Name, err)
+			}
+			return nil
+		})
+	}
+}
+
+// members lets a node in and out.
+func members(t *testing.T, c *trial, a process.Members) {
+	id, first := len(c.nodes)+1, c.nodes[0]
+	added := *first
+	added.ID, added.Name, added.Joins = id, fmt.Sprintf("n%d", id), true
+	added.Dir = filepath.Join(filepath.Dir(first.Dir), added.Name)
+	require.NoError(t, os.Mkdir(added.Dir, 0o755))
+	// A system may refuse for a while, until it is sure that its present members are well.
+	succeeds(t, func(ctx context.Context) error { return a.Add(ctx, first, &added) })
+	c.startNode(&added)
+	c.ready(&added)
+	holds(t, c.dial(&added), "kept", "yes")
+	succeeds(t, func(ctx context.Context) error { return a.Remove(ctx, first, &added) })
+}

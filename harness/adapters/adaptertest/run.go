@@ -1,0 +1,223 @@
+package adaptertest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// nodes is the size of the cluster: the smallest that survives the loss of one.
+const nodes = 3
+
+// Run tries an adapter with three nodes of its system. It skips if the system's program is not there. It takes as long
+// as four starts, and some seconds.
+func Run(t *testing.T, a process.Adapter, s process.Settings) {
+	program(t, a, s)
+	t.Run("calls", func(t *testing.T) {
+		t.Parallel()
+		c := newTrial(t, a, s, nodes, false)
+		c.start()
+		for _, n := range c.nodes {
+			calls(t, c.dial(n), n.Name)
+		}
+		abilities(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
+		if _, ok := a.(process.Leads); ok {
+			leaderOf(t, c)
+		}
+		operates(t, c)
+		paused(t, c)
+		refused(t, c)
+	})
+	t.Run("killed", func(t *testing.T) {
+		t.Parallel()
+		killed(t, newTrial(t, a, s, 1, false)) // a single node: what other nodes lose is not the client's fault
+	})
+	t.Run("addresses", func(t *testing.T) {
+		t.Parallel()
+		// Where namespaces are refused, nodes listen on other addresses than those that others know.
+		c := newTrial(t, a, s, nodes, true)
+		c.start()
+		for _, n := range c.nodes {
+			calls(t, c.dial(n), n.Name)
+		}
+	})
+}
+
+func within(d time.Duration, f func(context.Context)) {
+	ctx, cancel := context.WithTimeout(context.Background(), d)
+	defer cancel()
+	f(ctx)
+}
+
+// leaderOf waits until exactly one node says that it leads.
+func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
+	asks, ok := c.adapter.(process.Leads)
+	require.True(t, ok, "the adapter can't tell who leads")
+	succeeds(t, func(context.Context) error {
+		leaders := 0
+		for _, n := range c.nodes {
+			within(callWithin, func(ctx context.Context) {
+				if leads, err := asks.Leads(ctx, n); err == nil && leads {
+					leader = n
+					leaders++
+				}
+			})
+		}
+		if leaders != 1 {
+			return fmt.Errorf("%d nodes lead", leaders)
+		}
+		return nil
+	})
+	return leader
+}
+
+// Calls have to end soon after their deadline.
+const (
+	deadline = 300 * time.Millisecond
+	grace    = 2 * time.Second
+)
+
+// paused holds all nodes: no call may outlast its deadline, the client must recover afterwards, and a write that was
+// said to have no effect must have none, though the nodes find it waiting when they go on.
+func paused(t *testing.T, c *trial) {
+	clients := []process.Client{c.dial(c.nodes[0]), c.dial(c.nodes[0])}
+	succeeds(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
+	may := may{workloads.Some("before"): true}
+	c.signal(syscall.SIGSTOP)
+	for i, client := range clients {
+		for try := range 2 {
+			ends := func(call func(context.Context) error) {
+				within(deadline, func(ctx context.Context) {
+					begin := time.Now()
+					require.Error(t, call(ctx), "nobody was there")
+					require.Less(t, time.Since(begin), deadline+grace, "a call must keep the deadline of its context")
+				})
+			}
+			value := fmt.Sprintf("client %d, try %d", i, try)
+			ends(func(ctx context.Context) error { return may.wrote(value, client.Put(ctx, "paused", value)) })
+			ends(func(ctx context.Context) error {
+				_, err := client.Get(ctx, "paused")
+				return err
+			})
+		}
+	}
+	c.signal(syscall.SIGCONT)
+	for _, client := range clients {
+		may.check(t, eventually(t, client, "paused"))
+	}
+}
+
+// may has what a key may hold, after what a client was told of its writes.
+type may map[workloads.Value]bool
+
+func (m may) wrote(value string, err error) error {
+	switch {
+	case err == nil:
+		clear(m)
+		m[workloads.Some(value)] = true
+	case !errors.Is(err, workloads.ErrNoEffect):
+		m[workloads.Some(value)] = true
+	}
+	return err
+}
+
+func (m may) check(t *testing.T, got workloads.Value) {
+	t.Helper()
+	require.True(t, m[got], "after what was said of the writes, the key may hold only %+v, and not %+v",
+		slices.Collect(maps.Keys(m)), got)
+}
+
+// refused asks where nobody listens: that certainly has no effect.
+func refused(t *testing.T, c *trial) {
+	client := c.dial(c.nodes[0])
+	c.kill()
+	within(callWithin, func(ctx context.Context) {
+		require.Error(t, client.Put(ctx, "refused", "x"), "nobody is there")
+		require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
+		require.ErrorIs(t, client.Delete(ctx, "refused"), workloads.ErrNoEffect, "delete")
+		_, err := client.CompareAndSwap(ctx, "refused", workloads.Value{}, "x")
+		require.ErrorIs(t, err, workloads.ErrNoEffect, "compare and swap")
+	})
+}
+
+const (
+	killings = 2
+	writers  = 8
+	// writing is how long the writers work between the start and the kill.
+	writing = 500 * time.Millisecond
+)
+
+// killed ends the node while clients count up, each on a key of its own. What they were told must be true after the
+// next start.
+func killed(t *testing.T, c *trial) {
+	keys := make([]may, writers)
+	for i := range keys {
+		keys[i] = may{}
+	}
+	for round := range killings + 1 {
+		c.start()
+		for i, m := range keys {
+			last := eventually(t, c.dial(c.nodes[0]), fmt.Sprint("count/", i))
+			if round > 0 {
+				m.check(t, last)
+			}
+			clear(m)
+			m[last] = true
+		}
+		if round < killings {
+			count(c, keys, round)
+		}
+	}
+}
+
+// count has all clients write until the node is killed under them.
+func count(c *trial, keys []may, round int) {
+	var all sync.WaitGroup
+	for i, m := range keys {
+		client := c.dial(c.nodes[0])
+		all.Go(func() {
+			for n, failed := 0, false; !failed; n++ {
+				value := fmt.Sprintf("%d.%d", round, n)
+				within(callWithin, func(ctx context.Context) {
+					failed = m.wrote(value, client.Put(ctx, fmt.Sprint("count/", i), value)) != nil
+				})
+			}
+		})
+	}
+	time.Sleep(writing)
+	c.kill()
+	all.Wait()
+}
+
+// eventually returns what the key holds, once that can be read.
+func eventually(t *testing.T, client process.Client, key string) (v workloads.Value) {
+	t.Helper()
+	succeeds(t, func(ctx context.Context) (err error) {
+		v, err = client.Get(ctx, key)
+		return err
+	})
+	return v
+}
+
+// holds waits until a key holds a value: a system that reads what is old is not the adapter's fault.
+func holds(t *testing.T, client process.Client, key, value string) {
+	t.Helper()
+	succeeds(t, func(ctx context.Context) error {
+		got, err := client.Get(ctx, key)
+		if err == nil && got != workloads.Some(value) {
+			err = fmt.Errorf("%s holds %+v instead of %q", key, got, value)
+		}
+		return err
+	})
+}

@@ -1,0 +1,231 @@
+package etcd
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptrace"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// client asks one member. It keeps one connection, and makes a new one after any failure.
+type client struct {
+	addr         string
+	http         http.Client
+	serializable bool
+	held         heldLock
+	watch        *watch
+}
+
+func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
+
+func dial(n *process.Node) *client {
+	return &client{addr: n.Addr(clientPort), serializable: n.Settings.Read == serializable,
+		http: http.Client{Transport: &http.Transport{MaxIdleConnsPerHost: 1, DisableCompression: true}}}
+}
+
+func (c *client) Close() {
+	c.closeWatch()
+	c.http.CloseIdleConnections()
+}
+
+// Bytes travel in base64, as encoding/json has them.
+type (
+	pair struct {
+		Key   []byte `json:"key"`
+		Value []byte `json:"value"`
+	}
+	keyOnly struct {
+		Key          []byte `json:"key"`
+		Serializable bool   `json:"serializable,omitempty"`
+	}
+	stored struct {
+		pair
+		ModRevision int64 `json:"mod_revision,string"`
+	}
+	found struct {
+		Kvs []stored `json:"kvs"`
+	}
+	compare struct {
+		Key    []byte `json:"key"`
+		Target string `json:"target"`
+		// One of these, as Target says. A key that never was, or was deleted, was created and changed at revision 0.
+		Value          *[]byte `json:"value,omitempty"`
+		CreateRevision *int64  `json:"create_revision,omitempty,string"`
+		ModRevision    *int64  `json:"mod_revision,omitempty,string"`
+	}
+	operation struct {
+		Put    *pair    `json:"request_put,omitempty"`
+		Delete *keyOnly `json:"request_delete_range,omitempty"`
+		Range  *keyOnly `json:"request_range,omitempty"`
+	}
+	txn struct {
+		Compare []compare   `json:"compare"`
+		Success []operation `json:"success"`
+		Failure []operation `json:"failure"`
+	}
+	txnAnswer struct {
+		Succeeded bool `json:"succeeded"`
+		Responses []struct {
+			Range found `json:"response_range"`
+		} `json:"responses"`
+	}
+)
+
+func (f found) value() workloads.Value {
+	if len(f.Kvs) == 0 {
+		return workloads.Value{}
+	}
+	return workloads.Some(string(f.Kvs[0].Value))
+}
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	var a found
+	err := c.call(ctx, "kv/range", keyOnly{Key: []byte(key), Serializable: c.serializable}, &a)
+	return a.value(), err
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	return c.call(ctx, "kv/put", pair{[]byte(key), []byte(value)}, nil)
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	return c.call(ctx, "kv/deleterange", keyOnly{Key: []byte(key)}, nil)
+}
+
+func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	return c.swap(ctx, key, old, operation{Put: &pair{[]byte(key), []byte(value)}})
+}
+
+// CompareAndDelete deletes the key if it holds old.
+func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
+	return c.swap(ctx, key, workloads.Some(old), operation{Delete: &keyOnly{Key: []byte(key)}})
+}
+
+func (c *client) swap(ctx context.Context, key string, old workloads.Value, do operation) (workloads.Swap, error) {
+	is := compare{Key: []byte(key), Target: "CREATE", CreateRevision: new(int64)}
+	if old.Found {
+		value := []byte(old.Value)
+		is = compare{Key: []byte(key), Target: "VALUE", Value: &value}
+	}
+	var a txnAnswer
+	err := c.call(ctx, "kv/txn", txn{Compare: []compare{is}, Success: []operation{do},
+		Failure: []operation{{Range: &keyOnly{Key: []byte(key)}}}}, &a)
+	if err != nil || a.Succeeded {
+		return workloads.Swap{Swapped: a.Succeeded}, err
+	}
+	if len(a.Responses) != 1 {
+		return workloads.Swap{}, fmt.Errorf("etcd answered a transaction of one read with %d results", len(a.Responses))
+	}
+	seen := a.Responses[0].Range.value()
+	return workloads.Swap{Seen: &seen}, nil
+}
+
+// Transact reads all keys at one revision, and writes if none of them has changed since.
+func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+	var read, write txn
+	for _, key := range keys {
+		read.Success = append(read.Success, operation{Range: &keyOnly{Key: []byte(key), Serializable: c.serializable}})
+	}
+	var a, done txnAnswer
+	if err := c.call(ctx, "kv/txn", read, &a); err != nil {
+		return nil, workloads.NoEffect(err)
+	}
+	if len(a.Responses) != len(keys) {
+		return nil, workloads.NoEffect(fmt.Errorf("etcd answered a transaction of %d reads with %d results", len(keys), len(a.Responses)))
+	}
+	seen := make([]workloads.Value, len(keys))
+	for i, key := range keys {
+		is := compare{Key: []byte(key), Target: "MOD", ModRevision: new(int64)}
+		if kvs := a.Responses[i].Range.Kvs; len(kvs) > 0 {
+			is.ModRevision = &kvs[0].ModRevision
+		}
+		seen[i], write.Compare = a.Responses[i].Range.value(), append(write.Compare, is)
+	}
+	if change == nil {
+		return seen, nil
+	}
+	for _, w := range change(seen) {
+		write.Success = append(write.Success, operation{Put: &pair{[]byte(w.Key), []byte(w.Value)}})
+	}
+	err := c.call(ctx, "kv/txn", write, &done)
+	if err == nil && !done.Succeeded {
+		err = workloads.NoEffect(errors.New("another transaction has changed a key"))
+	}
+	return seen, err
+}
+
+// call sends one request, once. The standard client sends a POST again only if not one byte of it had left.
+func (c *client) call(ctx context.Context, path string, in, out any) error {
+	body, err := json.Marshal(in)
+	if err != nil {
+		return workloads.NoEffect(err)
+	}
+	sent := false
+	ctx = httptrace.WithClientTrace(ctx, &httptrace.ClientTrace{GotConn: func(httptrace.GotConnInfo) { sent = true }})
+	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+c.addr+"/v3/"+path, bytes.NewReader(body))
+	if err != nil {
+		return workloads.NoEffect(err)
+	}
+	resp, err := c.http.Do(req)
+	if err != nil {
+		if !sent {
+			return workloads.NoEffect(err) // there never was a connection: refused, or no answer to the first packet
+		}
+		return err
+	}
+	defer func() { _ = resp.Body.Close() }() // it was read
+	answer, err := io.ReadAll(resp.Body)
+	if err != nil {
+		return err
+	}
+	if resp.StatusCode != http.StatusOK {
+		return refusal(resp.Status, answer)
+	}
+	if out == nil {
+		return nil
+	}
+	return json.Unmarshal(answer, out)
+}
+
+// withoutEffect has the errors after which a write certainly has no effect, by the code of etcd's server
+// (processInternalRaftRequestOnce and the appliers): these are found before the request is given to Raft, or are Raft's
+// word that it did not take it.
+//
+// All others leave it open, and some only seem to be a refusal:
+//   - "request timed out", with or without a reason, "server stopped", "request canceled", "context deadline exceeded":
+//     the entry may be in the log and be committed later;
+//   - "database space exceeded": the member that fills the space up applies the write, and then answers with this;
+//   - "leader changed" belongs to reads; a write that comes with it is not understood.
+var withoutEffect = []string{
+	"etcdserver: request is too large",
+	"etcdserver: too many requests",
+	"raft proposal dropped",
+	"etcdserver: rpc not supported for learner",
+	"etcdserver: not capable",
+	"etcdserver: key is not provided",
+}
+
+func refusal(status string, answer []byte) error {
+	var a struct {
+		Message string `json:"message"`
+	}
+	if json.Unmarshal(answer, &a) != nil || a.Message == "" {
+		return fmt.Errorf("etcd answered %s: %q", status, answer)
+	}
+	err := fmt.Errorf("etcd: %s", strings.TrimPrefix(a.Message, "etcdserver: "))
+	for _, m := range withoutEffect {
+		if a.Message == m {
+			return workloads.NoEffect(err)
+		}
+	}
+	return err
+}

@@ -1,0 +1,12 @@
+package etcd
+
+import "ordeal/harness/process"
+
+// Documented implements process.Documents.
+func (*adapter) Documented(f process.Failure) string {
+	if f.IsStaleRead() && f.Settings.Read == serializable {
+		return "a member answers serializable reads from its own copy (https://etcd.io/docs/v3.5/learning/api_guarantees/); " +
+			"-read=linearizable prevents it"
+	}
+	return ""
+}

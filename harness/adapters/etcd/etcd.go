@@ -1,0 +1,101 @@
+// Package etcd tries etcd from version 3.5 on. It speaks the HTTP and JSON of etcd's gateway, so that no module of etcd
+// gets into the build, and any version can be fetched and built beside it.
+package etcd
+
+import (
+	"fmt"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"sync"
+
+	"ordeal/harness/process"
+)
+
+// The ports that a member usually has.
+const (
+	clientPort = 2379
+	peerPort   = 2380
+)
+
+// New returns the adapter.
+func New() process.Adapter { return &adapter{joins: make(map[int]string)} }
+
+type adapter struct {
+	mu sync.Mutex
+	// joins has what -initial-cluster must say for members that were added later, by the ids of their nodes.
+	joins map[int]string
+}
+
+func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	bin := n.Settings.Bin
+	if bin == "" {
+		found, err := exec.LookPath("etcd")
+		if err != nil {
+			return nil, fmt.Errorf("there is no etcd in PATH: name a version, as in etcd@%s, or its path with -bin", newest)
+		}
+		bin = found
+	}
+	state, cluster := "new", ""
+	if n.Joins {
+		a.mu.Lock()
+		state, cluster = "existing", a.joins[n.ID]
+		a.mu.Unlock()
+	} else {
+		var all []string
+		for _, m := range n.All {
+			all = append(all, m.Name+"="+peerURL(m))
+		}
+		cluster = strings.Join(all, ",")
+	}
+	return exec.Command(bin, append([]string{
+		"--name", n.Name, "--data-dir", filepath.Join(n.Dir, "data"),
+		"--listen-client-urls", "http://" + n.Listen(clientPort),
+		"--advertise-client-urls", "http://" + n.Addr(clientPort),
+		"--listen-peer-urls", "http://" + n.Listen(peerPort),
+		"--initial-advertise-peer-urls", peerURL(n),
+		"--initial-cluster", cluster, "--initial-cluster-state", state,
+	}, n.Settings.Args...)...), nil
+}
+
+func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
+
+// Reads returns the two ways to read.
+func (*adapter) Reads() []process.Read {
+	return []process.Read{
+		{Name: "linearizable", About: "the usual one: it sees every write that was acknowledged before"},
+		{Name: serializable, About: "what the node itself has: it may be old, and may go back if another node is asked"},
+	}
+}
+
+const serializable = "serializable"
+
+// newest is the newest release that is known to build.
+const newest = "v3.7.4"
+
+// Newest is the version that is taken if none is named.
+func (*adapter) Newest() string { return newest }
+
+var versions = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
+
+// Program is built from etcd's module.
+func (*adapter) Program(version string) (process.GoProgram, error) {
+	if !versions.MatchString(version) {
+		return process.GoProgram{}, fmt.Errorf("%q is no version of etcd that can be built: they are called v3.5.0 and up", version)
+	}
+	return process.GoProgram{
+		Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: version, Package: "etcdmain", Main: mainSource,
+	}, nil
+}
+
+const mainSource = `package main
+
+import (
+	"os"
+
+	"go.etcd.io/etcd/server/v3/etcdmain"
+)
+
+func main() { etcdmain.Main(os.Args) }
+`

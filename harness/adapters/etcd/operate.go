@@ -1,0 +1,148 @@
+package etcd
+
+import (
+	"context"
+	"encoding/json"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/cespare/xxhash/v2"
+
+	"ordeal/harness/process"
+)
+
+// Numbers of 64 bits travel as strings, so that JavaScript does not round them.
+type (
+	header struct {
+		Member   string `json:"member_id"`
+		Revision int64  `json:"revision,string"`
+		Term     string `json:"raft_term"`
+	}
+	status struct {
+		Header header `json:"header"`
+		Leader string `json:"leader"`
+	}
+	member struct {
+		ID    string   `json:"ID"`
+		Name  string   `json:"name"`
+		Peers []string `json:"peerURLs"`
+	}
+	members struct {
+		Members []member `json:"members"`
+	}
+)
+
+// once makes one call with a connection of its own.
+func once(ctx context.Context, n *process.Node, path string, in, out any) error {
+	c := dial(n)
+	defer c.Close()
+	return c.call(ctx, path, in, out)
+}
+
+func statusOf(ctx context.Context, n *process.Node) (s status, err error) {
+	return s, once(ctx, n, "maintenance/status", struct{}{}, &s)
+}
+
+// Digest is the revision of a member, with a hash of all keys as it has them.
+func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
+	var all struct {
+		Header header          `json:"header"`
+		Kvs    json.RawMessage `json:"kvs"`
+	}
+	every := []byte{0}
+	err := once(ctx, n, "kv/range", map[string]any{"key": every, "range_end": every, "serializable": true}, &all)
+	return fmt.Sprintf("revision %d with hash %016x", all.Header.Revision, xxhash.Sum64(all.Kvs)), err
+}
+
+// Leads says whether the node believes that it leads.
+func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	s, err := statusOf(ctx, n)
+	return err == nil && s.Leader != "" && s.Leader == s.Header.Member, err
+}
+
+// Transfer has from, which must lead, hand over to to.
+func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
+	s, err := statusOf(ctx, to)
+	if err != nil {
+		return fmt.Errorf("%s does not say who it is: %w", to.Name, err)
+	}
+	return once(ctx, from, "maintenance/transfer-leadership", map[string]string{"targetID": s.Header.Member}, nil)
+}
+
+// Remove takes the member with n's address out.
+func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
+	var now members
+	if err := once(ctx, via, "cluster/member/list", map[string]bool{"linearizable": true}, &now); err != nil {
+		return err
+	}
+	for _, m := range now.Members {
+		if slices.Contains(m.Peers, peerURL(n)) {
+			return once(ctx, via, "cluster/member/remove", map[string]string{"ID": m.ID}, nil)
+		}
+	}
+	return fmt.Errorf("%s is no member: there is none at %s", n.Name, peerURL(n))
+}
+
+// Add announces n, and keeps what n has to be told of the others when it starts.
+func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
+	var now members
+	if err := once(ctx, via, "cluster/member/list", struct{}{}, &now); err != nil {
+		return err
+	}
+	// An earlier try may have come through although nobody heard of it.
+	known := slices.ContainsFunc(now.Members, func(m member) bool { return slices.Contains(m.Peers, peerURL(n)) })
+	if !known {
+		now = members{}
+		if err := once(ctx, via, "cluster/member/add", map[string][]string{"peerURLs": {peerURL(n)}}, &now); err != nil {
+			return err
+		}
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.joins[n.ID] = initialCluster(now.Members, n)
+	return nil
+}
+
+// initialCluster names all members as -initial-cluster has them. One that never started has no name yet; etcd compares
+// addresses, and needs a name only for the node itself.
+func initialCluster(now []member, n *process.Node) string {
+	var all []string
+	for i, m := range now {
+		name := m.Name
+		if name == "" {
+			name = fmt.Sprintf("unnamed-%d", i)
+		}
+		for _, url := range m.Peers {
+			if url == peerURL(n) {
+				name = n.Name
+			}
+			all = append(all, name+"="+url)
+		}
+	}
+	return strings.Join(all, ",")
+}
+
+// AdminCommands returns what operators do now and then.
+func (*adapter) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
+
+// Do has a member do one of them.
+func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
+	switch command {
+	case "compact":
+		s, err := statusOf(ctx, n)
+		if err != nil {
+			return err
+		}
+		err = once(ctx, n, "kv/compaction", map[string]any{"revision": s.Header.Revision, "physical": true}, nil)
+		if err != nil && strings.Contains(err.Error(), "has been compacted") {
+			return nil // nothing was written since the last time
+		}
+		return err
+	case "defragment":
+		return once(ctx, n, "maintenance/defragment", struct{}{}, nil)
+	case "snapshot":
+		return once(ctx, n, "maintenance/snapshot", struct{}{}, nil)
+	}
+	return fmt.Errorf("etcd has no admin command %q", command)
+}

@@ -1,0 +1,96 @@
+// Package nats tries the key-value store of NATS JetStream, from version 2.10 on: a bucket with three replicas in files.
+//
+// NATS confirms a write before it is on the disks, and syncs every two minutes, unless its configuration says otherwise.
+// Power loss is known to take acknowledged writes then. Who wants to know what its strictest setting holds gives the
+// argument sync_interval=always.
+package nats
+
+import (
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+
+	"ordeal/harness/process"
+)
+
+// The ports that a server usually has: for clients, and for other servers.
+const (
+	clientPort = 4222
+	routePort  = 6222
+)
+
+// New returns the adapter.
+func New() process.Adapter { return adapter{} }
+
+type adapter struct{}
+
+// Command starts a server. Arguments like name=value are settings of JetStream, the others are for the program.
+func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	bin := n.Settings.Bin
+	if bin == "" {
+		found, err := exec.LookPath("nats-server")
+		if err != nil {
+			return nil, fmt.Errorf("there is no nats-server in PATH: name a version, as in nats@%s, or give its path with -bin",
+				newest)
+		}
+		bin = found
+	}
+	var settings, flags []string
+	for _, arg := range n.Settings.Args {
+		if name, value, ok := strings.Cut(arg, "="); ok && !strings.HasPrefix(arg, "-") {
+			settings = append(settings, "  "+name+": "+value)
+		} else {
+			flags = append(flags, arg)
+		}
+	}
+	path := filepath.Join(n.Dir, "nats.conf")
+	if err := os.WriteFile(path, []byte(config(n, settings)), 0o644); err != nil {
+		return nil, err
+	}
+	return exec.Command(bin, append([]string{"-c", path}, flags...)...), nil
+}
+
+func config(n *process.Node, settings []string) string {
+	c := fmt.Sprintf("server_name: %s\nlisten: %q\njetstream {\n  store_dir: %q\n%s\n}\n",
+		n.Name, n.Listen(clientPort), n.Dir, strings.Join(settings, "\n"))
+	if len(n.All) == 1 {
+		return c // a cluster of one would wait for others
+	}
+	c += fmt.Sprintf("cluster {\n  name: ordeal\n  listen: %q\n  cluster_advertise: %q\n  routes: [\n",
+		n.Listen(routePort), n.Addr(routePort))
+	for _, m := range n.All {
+		if m.ID != n.ID {
+			c += fmt.Sprintf("    \"nats://%s\"\n", m.Addr(routePort))
+		}
+	}
+	return c + "  ]\n}\n"
+}
+
+// Reads returns the two ways to read.
+func (adapter) Reads() []process.Read {
+	return []process.Read{
+		{Name: "leader", About: "the usual one: from the stream's leader; one that lost its office may not know it yet"},
+		{Name: direct, About: "from any replica, as NATS's own clients do by default: the value may be old"},
+	}
+}
+
+const direct = "direct"
+
+// newest is the newest release that is known to build.
+const newest = "v2.15.3"
+
+// Newest is the version that is taken if none is named.
+func (adapter) Newest() string { return newest }
+
+var versions = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
+
+// Program is built from the module of NATS.
+func (adapter) Program(version string) (process.GoProgram, error) {
+	if !versions.MatchString(version) {
+		return process.GoProgram{}, fmt.Errorf("%q is no version of NATS that can be tried: they are called v2.10.0 and up", version)
+	}
+	return process.GoProgram{Name: "nats-server", Module: "github.com/nats-io/nats-server/v2", Version: version}, nil
+}

@@ -1,0 +1,52 @@
+package nats
+
+import (
+	"context"
+
+	"ordeal/harness/process"
+)
+
+// once makes one request with a connection of its own.
+func once(ctx context.Context, n *process.Node, to string, in, out any) error {
+	c := dial(n)
+	defer c.close()
+	return c.askJSON(ctx, to+"."+stream, in, out)
+}
+
+// Ready makes the bucket, if it is not there, and reads from it.
+func (adapter) Ready(ctx context.Context, n *process.Node) error {
+	// This is what NATS's own clients make of a bucket.
+	err := once(ctx, n, "STREAM.CREATE", map[string]any{
+		"name": stream, "subjects": []string{subject + ">"}, "storage": "file", "num_replicas": min(replicas, len(n.All)),
+		"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
+	}, nil)
+	if err != nil {
+		return err
+	}
+	c := dial(n)
+	defer c.close()
+	_, err = c.Get(ctx, "ready")
+	return err
+}
+
+// leader returns the name of the node that leads the bucket's stream, as that node says itself.
+func leader(ctx context.Context, via *process.Node) (string, error) {
+	var a struct {
+		Cluster struct {
+			Leader string `json:"leader"`
+		} `json:"cluster"`
+	}
+	err := once(ctx, via, "STREAM.INFO", struct{}{}, &a)
+	return a.Cluster.Leader, err
+}
+
+// Leads says whether the node leads the stream, as far as it can be reached from there.
+func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	name, err := leader(ctx, n)
+	return name == n.Name, err
+}
+
+// Transfer has the stream's leader hand over to to. Versions before 2.11 choose themselves.
+func (adapter) Transfer(ctx context.Context, from, to *process.Node) error {
+	return once(ctx, from, "STREAM.LEADER.STEPDOWN", map[string]any{"placement": map[string]string{"preferred": to.Name}}, nil)
+}

@@ -1,0 +1,195 @@
+package nats
+
+import (
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+	"time"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// store is a stream of JetStream beside the bucket. Each stream, queue or watched key of a workload is a subject in one.
+type store struct{ name, prefix, retention string }
+
+var (
+	logs   = store{"LOGS", "logs.", "limits"}
+	queues = store{"QUEUES", "queues.", "workqueue"}
+	// watched is a bucket that keeps all values of a key, so that a watcher must get each.
+	watched = store{"KV_watched", "$KV.watched.", "limits"}
+)
+
+// askJSON is ask for a request of JetStream's API.
+func (c *client) askJSON(ctx context.Context, to string, in, out any) error {
+	data, err := json.Marshal(in)
+	if err != nil {
+		return workloads.NoEffect(err)
+	}
+	return c.ask(ctx, api+to, "", string(data), out)
+}
+
+// ensure creates a stream or a durable consumer, once for each client. One that exists stays as it is.
+func (c *client) ensure(ctx context.Context, to string, config map[string]any) error {
+	if c.created[to] {
+		return nil
+	}
+	err := c.askJSON(ctx, to, config, nil)
+	c.created[to] = err == nil
+	return workloads.NoEffect(err)
+}
+
+func (c *client) ensureStore(ctx context.Context, s store) error {
+	return c.ensure(ctx, "STREAM.CREATE."+s.name, map[string]any{
+		"name": s.name, "subjects": []string{s.prefix + ">"}, "retention": s.retention, "storage": "file", "num_replicas": c.replicas})
+}
+
+// add publishes a message and returns its sequence.
+func (c *client) add(ctx context.Context, s store, key, value string) (int64, error) {
+	if err := c.ensureStore(ctx, s); err != nil {
+		return 0, err
+	}
+	var a struct {
+		Sequence int64 `json:"seq"`
+	}
+	err := c.ask(ctx, s.prefix+token(key), "", value, &a)
+	return a.Sequence, err
+}
+
+// Append implements process.Streams.
+func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
+	return c.add(ctx, logs, stream, value)
+}
+
+// Read implements process.Streams.
+func (c *client) Read(ctx context.Context, stream string, after int64, limit int) ([]workloads.Record, error) {
+	return c.consume(ctx, logs, stream, after, limit)
+}
+
+// Change implements process.Watches.
+func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
+	return c.add(ctx, watched, key, value)
+}
+
+// Watch implements process.Watches.
+func (c *client) Watch(ctx context.Context, key string, after int64, limit int) ([]workloads.Record, error) {
+	return c.consume(ctx, watched, key, after, limit)
+}
+
+// Compact implements process.Watches. It does nothing: a consumer skips purged messages and does not say so.
+func (*client) Compact(context.Context, int64) error { return nil }
+
+// ordered is an ordered consumer, as NATS's clients use for reading streams and watching keys: it lives in the memory of
+// one server, needs no acknowledgements, and is replaced after an error or a gap in its own sequence.
+type ordered struct {
+	name, subject    string
+	after, delivered int64
+}
+
+// orderedIdleMax is how long a server keeps an ordered consumer that is not asked.
+const orderedIdleMax = 5 * time.Second
+
+func (c *client) consume(ctx context.Context, s store, key string, after int64, limit int) (records []workloads.Record, err error) {
+	o := c.ordered
+	c.ordered = ordered{} // until all went well
+	if subject := s.prefix + token(key); o.subject != subject || o.after != after {
+		o = ordered{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
+		if err := c.ensureStore(ctx, s); err != nil {
+			return nil, err
+		}
+		if err := c.askJSON(ctx, "CONSUMER.CREATE."+s.name+"."+o.name, map[string]any{"stream_name": s.name, "config": map[string]any{
+			"name": o.name, "filter_subject": subject, "deliver_policy": "by_start_sequence", "opt_start_seq": after + 1,
+			"ack_policy": "none", "num_replicas": 1, "mem_storage": true, "inactive_threshold": orderedIdleMax}}, nil); err != nil {
+			return nil, err
+		}
+	}
+	messages, err := c.pull(ctx, s, o.name, limit)
+	if err != nil {
+		return nil, err
+	}
+	for _, m := range messages {
+		var times, delivered int64
+		place := strings.TrimPrefix(m.reply, ackPrefix+s.name+"."+o.name+".")
+		if _, err := fmt.Sscanf(place, "%d.%d.%d.", &times, &o.after, &delivered); err != nil {
+			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.reply, err)
+		}
+		if o.delivered++; delivered != o.delivered {
+			return nil, errors.New("nats: a delivery was lost on its way")
+		}
+		records = append(records, workloads.Record{Offset: o.after, Value: m.data})
+	}
+	c.ordered = o
+	return records, nil
+}
+
+// pull asks a consumer for up to limit messages. The server ends a shorter batch with a status.
+func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []message, err error) {
+	ask := fmt.Sprintf(`{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
+	m, err := c.request(ctx, api+nextMessages+s.name+"."+consumer, "", ask)
+	for err == nil && m.delivered() {
+		if messages = append(messages, m); len(messages) == limit {
+			return messages, nil
+		}
+		m, err = c.answer(true)
+	}
+	if err == nil && !strings.HasPrefix(m.head, "NATS/1.0 404") && !strings.HasPrefix(m.head, "NATS/1.0 408") {
+		err = fmt.Errorf("nats answered a pull with %q", strings.TrimSpace(m.head))
+	}
+	if err != nil {
+		c.close() // the rest of the batch may still come
+	}
+	return messages, err
+}
+
+// Enqueue implements process.Queues.
+func (c *client) Enqueue(ctx context.Context, queue, value string) error {
+	_, err := c.add(ctx, queues, queue, value)
+	return err
+}
+
+// Take implements process.Queues, with a durable consumer that all clients share.
+func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
+	name := strings.ReplaceAll(token(queue), "/", "=2f")
+	err := c.ensureStore(ctx, queues)
+	if err == nil {
+		err = c.ensure(ctx, "CONSUMER.CREATE."+queues.name+"."+name, map[string]any{"stream_name": queues.name, "config": map[string]any{
+			"durable_name": name, "filter_subject": queues.prefix + token(queue), "ack_policy": "explicit", "ack_wait": redeliverAfter}})
+	}
+	if err != nil {
+		return workloads.Message{}, err
+	}
+	messages, err := c.pull(ctx, queues, name, 1)
+	// A deposed leader may have answered an earlier pull for another queue.
+	if err != nil || len(messages) == 0 || messages[0].subject != queues.prefix+token(queue) {
+		return workloads.Message{}, err
+	}
+	return workloads.Message{Found: true, Value: messages[0].data, Receipt: messages[0].reply}, nil
+}
+
+// Acknowledge implements process.Queues. It waits for the server's confirmation.
+func (c *client) Acknowledge(ctx context.Context, _ string, m workloads.Message) error {
+	_, err := c.request(ctx, m.Receipt, "", "+ACK")
+	return err
+}
+
+// Backlog implements process.Queues. A work queue removes a message when it is acknowledged.
+func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
+	var a struct {
+		State struct {
+			Subjects map[string]int `json:"subjects"`
+		} `json:"state"`
+		Cluster struct {
+			Leader string `json:"leader"`
+		} `json:"cluster"`
+	}
+	subject := queues.prefix + token(queue)
+	err := c.askJSON(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject}, &a)
+	if err == nil && c.replicas > 1 && a.Cluster.Leader == "" {
+		err = errors.New("nats: the stream has no leader")
+	}
+	return a.State.Subjects[subject], err
+}

@@ -1,0 +1,107 @@
+package redis
+
+import (
+	"context"
+	"fmt"
+
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// client belongs to a node, and does as clients of Sentinel do: it asks the node's sentinel who the master is, and then
+// talks to that server, which is mostly that of another node. So an answer says what the cluster holds in the eyes of
+// this node's sentinel. It asks again after any failure.
+type client struct {
+	master link
+	// reads is master, or the node's own server.
+	reads *link
+	// token is that of the lock that the client holds.
+	token string
+}
+
+func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	c := &client{master: link{where: func(ctx context.Context) (string, error) { return masterOf(ctx, n) }}}
+	c.reads = &c.master
+	if n.Settings.Read == replica {
+		c.reads = &link{where: fixed(n.Addr(serverPort))}
+	}
+	return c, nil
+}
+
+func masterOf(ctx context.Context, n *process.Node) (string, error) {
+	at, err := ask(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", group)
+	if err != nil {
+		return "", err
+	}
+	host, port := text(at, 0), text(at, 1)
+	if host == "" || port == "" {
+		return "", fmt.Errorf("the sentinel of %s knows no master", n.Name)
+	}
+	return host + ":" + port, nil
+}
+
+func (c *client) Close() {
+	c.master.close()
+	c.reads.close()
+}
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	answer, err := c.reads.do(ctx, "GET", key)
+	if answer == nil {
+		return workloads.Value{}, err
+	}
+	s, err := as[string](answer, err)
+	return workloads.Some(s), err
+}
+
+func value(answer any) workloads.Value {
+	s, found := answer.(string)
+	return workloads.Value{Found: found, Value: s}
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	return c.master.expect(ctx, "OK", "SET", key, value)
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	_, err := as[int64](c.master.do(ctx, "DEL", key))
+	return err
+}
+
+// Scripts run alone. The arguments are: 1 if a value is expected, that value, and what to write.
+const (
+	compare = `local v = redis.call('GET', KEYS[1])
+if (ARGV[1] == '1' and v ~= ARGV[2]) or (ARGV[1] == '0' and v) then return {0, v} end
+`
+	compareAndSwap   = compare + "redis.call('SET', KEYS[1], ARGV[3]) return {1}"
+	compareAndDelete = compare + "redis.call('DEL', KEYS[1]) return {1}"
+)
+
+func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	expected := "0"
+	if old.Found {
+		expected = "1"
+	}
+	return c.swap(ctx, compareAndSwap, key, expected, old.Value, value)
+}
+
+// CompareAndDelete deletes the key if it holds old.
+func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
+	return c.swap(ctx, compareAndDelete, key, "1", old)
+}
+
+func (c *client) swap(ctx context.Context, script, key string, args ...string) (workloads.Swap, error) {
+	answer, err := c.master.do(ctx, append([]string{"EVAL", script, "1", key}, args...)...)
+	if err != nil {
+		return workloads.Swap{}, err
+	}
+	parts, _ := answer.([]any)
+	switch {
+	case len(parts) == 1 && parts[0] == int64(1):
+		return workloads.Swap{Swapped: true}, nil
+	case len(parts) == 2 && parts[0] == int64(0):
+		seen := value(parts[1])
+		return workloads.Swap{Seen: &seen}, nil
+	}
+	return workloads.Swap{}, fmt.Errorf("redis answered a script with %v", answer)
+}

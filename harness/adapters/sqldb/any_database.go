@@ -1,0 +1,108 @@
+package sqldb
+
+import (
+	"cmp"
+	"context"
+	"database/sql"
+	"errors"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"slices"
+	"strconv"
+	"strings"
+
+	"ordeal/harness/process"
+)
+
+// usualPorts are those of the drivers that are built in.
+var usualPorts = map[string]int{"postgres": 5432, "mysql": 3306}
+
+// New returns the adapter of any SQL database. Its flags say how to start a node and how to connect to it.
+func New() process.Adapter {
+	a := &anyDatabase{database: database{create: createTable, isolation: "serializable"}}
+	a.dsn = func(n *process.Node) string {
+		host, port := apart(n.Addr(a.usualPort()))
+		return strings.NewReplacer("$HOST", host, "$PORT", port, "$ID", strconv.Itoa(n.ID)).Replace(a.template)
+	}
+	return a
+}
+
+type anyDatabase struct {
+	database
+	start, template string
+	port            int
+}
+
+func (a *anyDatabase) Flags(fs *flag.FlagSet) {
+	a.database.Flags(fs)
+	fs.StringVar(&a.start, "start", "", "shell `command` that runs a node in the foreground, at first and after each crash. It gets "+
+		"$DIR for its files, $HOST and $PORT to listen on, $ID from 1, and $HOSTS of all nodes, joined by commas")
+	fs.StringVar(&a.driver, "driver", "", "the driver of database/sql: "+strings.Join(sql.Drivers(), " or "))
+	fs.StringVar(&a.template, "dsn", "", "the driver's connection `string`, with $HOST and $PORT for those of a node")
+	fs.IntVar(&a.port, "port", 0, "the port for clients; 0 for the driver's usual one")
+	fs.StringVar(&a.create, "create", a.create, "the `statement` that makes the table")
+}
+
+// CheckFlags implements process.FlagChecker.
+func (a *anyDatabase) CheckFlags() error {
+	switch {
+	case a.start == "" || !strings.Contains(a.template, "$HOST"):
+		return errors.New(`want -start and a -dsn with $HOST, in single quotes: -driver=mysql -start=./node.sh ` +
+			`-dsn='root@tcp($HOST:$PORT)/test'`)
+	case !slices.Contains(sql.Drivers(), a.driver):
+		return fmt.Errorf("-driver=%s: want %s", a.driver, strings.Join(sql.Drivers(), " or "))
+	case a.usualPort() == 0:
+		return fmt.Errorf("-driver=%s needs -port", a.driver)
+	}
+	return nil
+}
+
+func (a *anyDatabase) usualPort() int { return cmp.Or(a.port, usualPorts[a.driver]) }
+
+// Command runs the start command in the user's folder, where its relative paths are meant.
+func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
+	var hosts []string
+	for _, m := range n.All {
+		host, _ := apart(m.Addr(a.usualPort()))
+		hosts = append(hosts, host)
+	}
+	host, port := apart(n.Listen(a.usualPort()))
+	cmd = exec.Command("/bin/sh", append([]string{"-c", execIfSimple(a.start) + ` "$@"`, "start"}, n.Settings.Args...)...)
+	cmd.Env = append(os.Environ(), "DIR="+n.Dir, "HOST="+host, "PORT="+port, "ID="+strconv.Itoa(n.ID),
+		"HOSTS="+strings.Join(hosts, ","))
+	cmd.Dir, err = os.Getwd()
+	return cmd, err
+}
+
+// execIfSimple puts exec before a single command: some shells would fork it, and clock jumps would not reach it.
+func execIfSimple(command string) string {
+	program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
+	if program == "exec" || strings.Contains(program, "=") || strings.ContainsAny(command, ";&|(\n") {
+		return command
+	}
+	return "exec " + command
+}
+
+// Dial returns a client that reads and writes at the node.
+func (a *anyDatabase) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	s := a.session(n)
+	return &client{writes: s, reads: s}, nil
+}
+
+// Documented implements process.Documents.
+func (a *anyDatabase) Documented(f process.Failure) string {
+	strict := slices.Contains(f.Settings.Args, "--innodb-snapshot-isolation")
+	if a.driver != "mysql" || a.isolation != "repeatable-read" || f.Name != "lost update" || strict {
+		return ""
+	}
+	return "the repeatable read of MySQL and MariaDB allows lost updates (https://jepsen.io/analyses/mysql-8.0.34); " +
+		"MariaDB's --innodb-snapshot-isolation prevents them"
+}
+
+func apart(addr string) (host, port string) {
+	host, port, _ = net.SplitHostPort(addr) // a network's addresses have both
+	return host, port
+}

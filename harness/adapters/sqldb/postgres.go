@@ -1,0 +1,161 @@
+package sqldb
+
+import (
+	"context"
+	"database/sql"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"slices"
+	"strings"
+
+	"ordeal/harness/process"
+)
+
+const postgresPort = 5432
+
+// NewPostgres returns the adapter of PostgreSQL from version 13 on. The first node is the primary, the others are standbys,
+// and a commit waits until one of them has it on disk. No standby is ever promoted: PostgreSQL leaves that to other tools.
+func NewPostgres() process.Adapter {
+	return &postgres{database{driver: "postgres", create: createTable, isolation: "serializable", dsn: postgresDSN}}
+}
+
+type postgres struct{ database }
+
+// postgresDSN suits standbys as well as clients.
+func postgresDSN(n *process.Node) string {
+	host, port := apart(n.Addr(postgresPort))
+	return fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable", host, port)
+}
+
+// postgresSettings make a server small, and quick to notice a connection that is cut. Its WAL stays for standbys that
+// were away. Conflicts aren't logged: they are in the history.
+var postgresSettings = []string{
+	"unix_socket_directories=", "shared_buffers=16MB", "dynamic_shared_memory_type=mmap", "wal_keep_size=1GB",
+	"wal_retrieve_retry_interval=200ms", "wal_receiver_timeout=3s", "wal_sender_timeout=3s", "deadlock_timeout=50ms",
+	"idle_in_transaction_session_timeout=3s", "max_connections=300", "log_min_error_statement=panic",
+	"log_error_verbosity=terse", "restart_after_crash=off",
+}
+
+func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
+	bin, err := findPostgres(n.Settings.Bin)
+	if err != nil {
+		return nil, err
+	}
+	primary := n.All[0]
+	if _, err := os.Stat(dataOf(n)); err != nil && n == primary {
+		if err := initCluster(filepath.Join(filepath.Dir(bin), "initdb"), n.All); err != nil {
+			return nil, err
+		}
+	}
+	host, port := apart(n.Listen(postgresPort))
+	settings := append([]string{"listen_addresses=" + host, "port=" + port}, postgresSettings...)
+	if n != primary {
+		settings = append(settings, "primary_conninfo="+postgresDSN(primary)+" connect_timeout=2")
+	} else if len(n.All) > 1 {
+		settings = append(settings, "synchronous_standby_names=ANY 1 (*)")
+	}
+	args := []string{"-D", dataOf(n)}
+	for _, s := range settings {
+		args = append(args, "-c", s)
+	}
+	return withoutRoot(exec.Command(bin, append(args, n.Settings.Args...)...)), nil
+}
+
+func dataOf(n *process.Node) string { return filepath.Join(n.Dir, "data") }
+
+// findPostgres returns the server's program, which has initdb beside it. Debian keeps both out of PATH.
+func findPostgres(bin string) (string, error) {
+	if bin == "" {
+		bin, _ = exec.LookPath("postgres") // "" if it isn't there
+	}
+	if debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); bin == "" && len(debian) > 0 { // the pattern is right
+		bin = slices.Max(debian)
+	}
+	if bin == "" {
+		return "", errors.New("there is no postgres: install it (Debian: apt install postgresql), or give its path with -bin")
+	}
+	return filepath.EvalSymlinks(bin)
+}
+
+// initCluster makes the primary's files, and copies them for the standbys. No node runs yet.
+func initCluster(initdb string, nodes []*process.Node) error {
+	first := dataOf(nodes[0])
+	cmd := exec.Command(initdb, "-D", first, "--username=postgres", "--auth=trust", "--no-sync", "--no-locale", "--wal-segsize=1")
+	if out, err := withoutRoot(cmd).CombinedOutput(); err != nil {
+		return fmt.Errorf("initdb (as root it needs user namespaces): %w: %s", err, strings.TrimSpace(string(out)))
+	}
+	const everyone = "host all all all trust\nhost replication all all trust\n"
+	err := os.WriteFile(filepath.Join(first, "pg_hba.conf"), []byte(everyone), 0o600)
+	for _, n := range nodes[1:] {
+		err = errors.Join(err, os.CopyFS(dataOf(n), os.DirFS(first)), os.Chmod(dataOf(n), 0o700),
+			os.WriteFile(filepath.Join(dataOf(n), "standby.signal"), nil, 0o600))
+	}
+	return err
+}
+
+const standby = "standby"
+
+// Reads returns the two ways to read.
+func (*postgres) Reads() []process.Read {
+	return []process.Read{
+		{Name: "primary", About: "the usual one: all transactions go to the primary"},
+		{Name: standby, About: "transactions that only read go to the client's own node, which may be a standby"},
+	}
+}
+
+// Dial returns a client that writes at the primary.
+func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	c := &client{writes: p.session(n.All[0])}
+	if c.reads = c.writes; n.Settings.Read == standby {
+		c.reads = p.reader(n)
+	}
+	return c, nil
+}
+
+// reader is a session with the node's own server. Standbys refuse serializable transactions.
+func (p *postgres) reader(n *process.Node) *session {
+	s := p.session(n)
+	if n != n.All[0] {
+		s.options = sql.TxOptions{Isolation: min(s.options.Isolation, sql.LevelRepeatableRead), ReadOnly: true}
+	}
+	return s
+}
+
+// Ready asks the node's own server for the table.
+func (p *postgres) Ready(ctx context.Context, n *process.Node) error { return ready(ctx, p.reader(n)) }
+
+// Leads is true of the primary while it serves.
+func (p *postgres) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	return n == n.All[0] && p.Ready(ctx, n) == nil, nil
+}
+
+// AdminCommands returns what operators do now and then.
+func (*postgres) AdminCommands() []string { return []string{"checkpoint", "vacuum"} }
+
+// Do has a server do one of them. Only the primary can vacuum.
+func (p *postgres) Do(ctx context.Context, n *process.Node, command string) error {
+	if command == "vacuum" {
+		n, command = n.All[0], "vacuum ordeal"
+	}
+	return p.execute(ctx, n, command)
+}
+
+// Documented implements process.Documents.
+func (p *postgres) Documented(f process.Failure) string {
+	const manual = "https://www.postgresql.org/docs/current/"
+	skew, standbys := f.Name == "write skew" || f.Name == "read-only anomaly", f.Settings.Read == standby && f.Nodes > 1
+	switch {
+	case skew && p.isolation != "serializable":
+		return "PostgreSQL's repeatable read is snapshot isolation (" + manual + "transaction-iso.html); " +
+			"-isolation=serializable prevents it"
+	case standbys && f.Name == "long fork":
+		return "the primary and its standbys make commits visible in different orders " +
+			"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4); -read=primary prevents it"
+	case standbys && (skew || f.IsStaleRead()):
+		return "standbys lag, and aren't serializable (" + manual + "hot-standby.html); -read=primary prevents it"
+	}
+	return ""
+}

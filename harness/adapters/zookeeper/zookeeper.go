@@ -1,0 +1,174 @@
+// Package zookeeper tries Apache ZooKeeper from version 3.5 on. Each server answers reads from what it has, so clients see
+// old values now and then, as ZooKeeper's documentation says; the way to read that is called sync shows hardly any.
+package zookeeper
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+
+	"ordeal/harness/process"
+)
+
+// The ports that a server usually has: for clients, for followers, and for elections.
+const (
+	clientPort   = 2181
+	followerPort = 2888
+	electionPort = 3888
+)
+
+// New returns the adapter.
+func New() process.Adapter { return adapter{} }
+
+type adapter struct{}
+
+// javaFlags make for a quick start and little memory. ZooKeeper reserves 64 MB for each log unless told otherwise.
+var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.preAllocSize=4096"}
+
+func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	home, script, err := find(n.Settings.Bin)
+	if err != nil {
+		return nil, err
+	}
+	config := filepath.Join(n.Dir, "zoo.cfg")
+	for name, text := range map[string]string{
+		"zoo.cfg": configOf(n), "data/myid": fmt.Sprint(n.ID), "log4j.properties": log4j, "logback.xml": logback,
+	} {
+		path := filepath.Join(n.Dir, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return nil, err
+		}
+		if err := os.WriteFile(path, []byte(text), 0o644); err != nil {
+			return nil, err
+		}
+	}
+	if script != "" {
+		return exec.Command(script, "start-foreground", config), nil
+	}
+	java, err := exec.LookPath("java")
+	if err != nil {
+		return nil, errors.New("ZooKeeper needs Java, and there is no java in PATH (Debian: apt install default-jre-headless)")
+	}
+	args := append([]string{"-cp", n.Dir + ":" + home}, javaFlags...)
+	args = append(append(args, n.Settings.Args...), "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
+	return exec.Command(java, args...), nil
+}
+
+// usual are the places where packages and archives put ZooKeeper.
+var usual = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeeper", "/opt/zookeeper", "/usr/local/zookeeper"}
+
+const debianLogs = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar"
+
+// find returns either a class path or a script that starts a server.
+func find(bin string) (classes, script string, err error) {
+	places := usual
+	if bin != "" {
+		places = []string{bin}
+	}
+	for _, place := range places {
+		if strings.HasSuffix(place, ".jar") && exists(place) {
+			return place + debianLogs, "", nil // Debian's names all others that it needs, but for logs
+		}
+		for _, dir := range []string{place, filepath.Join(place, "lib")} {
+			if jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")); len(jars) > 0 { // the pattern is right
+				return dir + "/*", "", nil
+			}
+		}
+		if info, err := os.Stat(place); err == nil && !info.IsDir() {
+			return "", place, nil
+		}
+	}
+	if bin != "" {
+		return "", "", fmt.Errorf("%s is neither a folder with ZooKeeper's jar files nor a script that starts it", bin)
+	}
+	return "", "", fmt.Errorf("there is no ZooKeeper in %s: install it (Debian: apt install zookeeper), or give the folder "+
+		"of its jar files with -bin", strings.Join(usual, ", "))
+}
+
+func exists(path string) bool {
+	_, err := os.Stat(path)
+	return err == nil
+}
+
+// configOf tells each server where it listens itself and how it reaches the others. Where these differ, a server still
+// tells others its own address for elections, so connections of that kind go past what stands between them.
+func configOf(n *process.Node) string {
+	var c strings.Builder
+	line := func(format string, args ...any) { fmt.Fprintf(&c, format+"\n", args...) }
+	line("dataDir=%s", filepath.Join(n.Dir, "data"))
+	line("tickTime=500\ninitLimit=20\nsyncLimit=4")
+	line("maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=srvr")
+	host, port := apart(n.Listen(clientPort))
+	line("clientPortAddress=%s\nclientPort=%s", host, port)
+	if len(n.All) == 1 {
+		return c.String()
+	}
+	for _, m := range n.All {
+		at := m.Addr
+		if m.ID == n.ID {
+			at = m.Listen
+		}
+		host, port := apart(at(followerPort))
+		_, elections := apart(at(electionPort))
+		line("server.%d=%s:%s:%s", m.ID, host, port, elections)
+	}
+	return c.String()
+}
+
+func apart(addr string) (host, port string) {
+	host, port, err := net.SplitHostPort(addr)
+	if err != nil {
+		panic("a network gave an address that is none: " + err.Error())
+	}
+	return host, port
+}
+
+// What the server logs goes to its output, by whichever of the two libraries it came with.
+const (
+	log4j = `log4j.rootLogger=INFO, OUT
+log4j.appender.OUT=org.apache.log4j.ConsoleAppender
+log4j.appender.OUT.layout=org.apache.log4j.PatternLayout
+log4j.appender.OUT.layout.ConversionPattern=%d{ISO8601} %-5p %m%n
+`
+	logback = `<configuration>
+  <appender name="OUT" class="ch.qos.logback.core.ConsoleAppender">
+    <encoder><pattern>%d{ISO8601} %-5p %m%n</pattern></encoder>
+  </appender>
+  <root level="INFO"><appender-ref ref="OUT"/></root>
+</configuration>
+`
+)
+
+// Leads says whether the node believes that it leads.
+func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
+	conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.Addr(clientPort))
+	if err != nil {
+		return false, err
+	}
+	defer func() { _ = conn.Close() }() // the answer was read
+	due, _ := ctx.Deadline()
+	if err := conn.SetDeadline(due); err != nil {
+		return false, err
+	}
+	if _, err := conn.Write([]byte("srvr")); err != nil {
+		return false, err
+	}
+	answer, err := io.ReadAll(conn)
+	return strings.Contains(string(answer), "Mode: leader"), err
+}
+
+// Reads returns the two ways to read.
+func (adapter) Reads() []process.Read {
+	return []process.Read{
+		{Name: "local", About: "the usual one: what the node itself has, which may be old"},
+		{Name: syncFirst, About: "the node first catches up with its leader (sync), then it reads"},
+	}
+}
+
+const syncFirst = "sync"

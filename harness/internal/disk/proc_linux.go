@@ -1,0 +1,151 @@
+//go:build amd64 || arm64
+
+package disk
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"unsafe"
+
+	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
+)
+
+// fdFile leads to the file that a thread has open under a number.
+func fdFile(tid, fd uint32) string {
+	return sandbox.ProcPath(int(tid), "fd/"+strconv.FormatUint(uint64(fd), 10))
+}
+
+func isOpen(tid, fd uint32) bool {
+	var st unix.Stat_t
+	return unix.Lstat(fdFile(tid, fd), &st) == nil
+}
+
+// position returns where a descriptor writes next, and its flags.
+func position(tid, fd uint32) (at int64, flags int, err error) {
+	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "fdinfo/"+strconv.FormatUint(uint64(fd), 10)))
+	if err != nil {
+		return 0, 0, err
+	}
+	if at, err = strconv.ParseInt(field(text, "pos:"), 10, 64); err != nil {
+		return 0, 0, err
+	}
+	f, err := strconv.ParseInt(field(text, "flags:"), 8, 64)
+	return at, int(f), err
+}
+
+// owner returns whom new files of a thread belong to, and what its umask takes from their mode.
+func owner(tid uint32) (uid, gid int, umask uint32, err error) {
+	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "status"))
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	m, err := strconv.ParseUint(field(text, "Umask:"), 8, 32)
+	if err != nil {
+		return 0, 0, 0, err
+	}
+	// Four numbers: real, effective, saved, and the one that file systems look at.
+	uids, gids := strings.Fields(field(text, "Uid:")), strings.Fields(field(text, "Gid:"))
+	if uid, err = strconv.Atoi(uids[len(uids)-1]); err != nil {
+		return 0, 0, 0, err
+	}
+	gid, err = strconv.Atoi(gids[len(gids)-1])
+	return uid, gid, uint32(m), err
+}
+
+// field returns what follows a name at the beginning of a line.
+func field(text []byte, name string) string {
+	for line := range bytes.Lines(text) {
+		if value, ok := bytes.CutPrefix(line, []byte(name)); ok {
+			return string(bytes.TrimSpace(value))
+		}
+	}
+	return ""
+}
+
+// read copies from a thread's memory, all or less.
+func read(tid uint32, at uint64, b []byte) int {
+	local := []unix.Iovec{{Base: &b[0], Len: uint64(len(b))}}
+	remote := []unix.RemoteIovec{{Base: uintptr(at), Len: len(b)}}
+	n, err := unix.ProcessVMReadv(int(tid), local, remote, 0)
+	if err == unix.EPERM || err == unix.ENOSYS {
+		return readFile(tid, at, b) // container engines refuse the call, and not the file
+	}
+	return max(n, 0)
+}
+
+func readFile(tid uint32, at uint64, b []byte) int {
+	memory, err := os.Open(sandbox.ProcPath(int(tid), "mem"))
+	if err != nil {
+		return 0
+	}
+	defer memory.Close()
+	n, _ := memory.ReadAt(b, int64(at))
+	return n
+}
+
+// readPath reads a name that ends with a zero byte.
+func readPath(tid uint32, at uint64) (string, bool) {
+	var b [unix.PathMax]byte
+	for n := 0; n < len(b); {
+		// Not beyond a page at a time: the next one may not be there.
+		end := min(len(b), n+pageSize-int((at+uint64(n))%pageSize))
+		got := read(tid, at+uint64(n), b[n:end])
+		if got == 0 {
+			return "", false
+		}
+		if i := bytes.IndexByte(b[n:n+got], 0); i >= 0 {
+			return string(b[:n+i]), true
+		}
+		n += got
+	}
+	return "", false
+}
+
+// readLength adds up the pieces of a vector.
+func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
+	if pieces == 0 || pieces > 1024 { // the kernel refuses more
+		return 0, pieces == 0
+	}
+	v := make([]unix.Iovec, pieces)
+	b := unsafe.Slice((*byte)(unsafe.Pointer(&v[0])), len(v)*int(unsafe.Sizeof(v[0])))
+	if read(tid, at, b) != len(b) {
+		return 0, false
+	}
+	for _, p := range v {
+		total += int64(p.Len)
+	}
+	return total, true
+}
+
+// path returns the true path of a name that a thread uses, if it lies below the data's folder.
+func (d *Disk) path(tid uint32, dir, name uint64) (string, bool) {
+	p, ok := readPath(tid, name)
+	if !ok || p == "" {
+		return "", false
+	}
+	if !filepath.IsAbs(p) {
+		from := sandbox.ProcPath(int(tid), "cwd")
+		if int32(dir) != unix.AT_FDCWD {
+			from = fdFile(tid, uint32(dir))
+		}
+		base, err := os.Readlink(from)
+		if err != nil {
+			return "", false
+		}
+		p = base + "/" + p
+	}
+	p = filepath.Clean(p)
+	for _, top := range []string{d.real, d.dir} {
+		if rest, ok := strings.CutPrefix(p, top+"/"); ok {
+			return d.real + "/" + rest, true
+		}
+	}
+	return "", false
+}
+
+func (d *Disk) holds(path string) bool { return strings.HasPrefix(path, d.real+"/") }

@@ -1,0 +1,123 @@
+package network
+
+import (
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"strconv"
+	"sync"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/internal/sandbox"
+)
+
+var here *sandbox.Sandbox
+
+// All tests run in a cell, so that they may build networks.
+func TestMain(m *testing.M) {
+	if at := os.Getenv(dialVariable); at != "" {
+		relay(at)
+		return
+	}
+	sandbox.Child()
+	var code int
+	var err error
+	if here, code, err = sandbox.Enter(); here == nil {
+		if err != nil {
+			fmt.Fprintln(os.Stderr, err)
+		}
+		os.Exit(code)
+	}
+	os.Exit(m.Run())
+}
+
+// spaces is one network for all tests, since a cell has room for one. Each test takes nodes of its own.
+var spaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(0, os.Getenv(bridgeVariable) == "") })
+
+// bridgeVariable is set for tests that are to run without a bridge.
+const bridgeVariable = "NETWORK_TEST_NO_BRIDGE"
+
+func useNamespaces(t *testing.T) *namespaces {
+	t.Helper()
+	if here.Allows.Namespaces != "" {
+		t.Skip("no namespaces: " + here.Allows.Namespaces)
+	}
+	n, err := spaces()
+	require.NoError(t, err)
+	return n
+}
+
+// serve has a node answer whatever comes with the same.
+func (n *namespaces) serve(t *testing.T, node int) string {
+	t.Helper()
+	at := n.Listen(node, 7)
+	var l net.Listener
+	require.NoError(t, n.visit(node, func() (err error) {
+		l, err = net.Listen("tcp", at)
+		return err
+	}))
+	echo(t, l)
+	return n.Addr(node, 7)
+}
+
+func echo(t *testing.T, l net.Listener) {
+	t.Cleanup(func() { l.Close() })
+	go func() {
+		for {
+			c, err := l.Accept()
+			if err != nil {
+				return
+			}
+			go func() {
+				defer c.Close()
+				io.Copy(c, c)
+			}()
+		}
+	}()
+}
+
+func (n *namespaces) dial(t *testing.T, from int, to string) net.Conn {
+	t.Helper()
+	var c net.Conn
+	dial := func() (err error) {
+		c, err = net.DialTimeout("tcp", to, 2*time.Second)
+		return err
+	}
+	if from == Clients {
+		require.NoError(t, dial())
+	} else {
+		require.NoError(t, n.visit(from, dial))
+	}
+	t.Cleanup(func() { c.Close() })
+	return c
+}
+
+func (n *namespaces) visit(node int, f func() error) error {
+	n.mu.Lock()
+	r, err := n.room(node)
+	n.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return r.visit(f)
+}
+
+// ask returns how long an answer took, or an error if none came in time.
+func ask(c net.Conn, within time.Duration) (time.Duration, error) {
+	began := time.Now()
+	word := []byte(strconv.FormatInt(began.UnixNano(), 10))
+	c.SetDeadline(began.Add(within))
+	if _, err := c.Write(word); err != nil {
+		return 0, err
+	}
+	answer := make([]byte, len(word))
+	_, err := io.ReadFull(c, answer)
+	if err == nil && string(answer) != string(word) {
+		err = fmt.Errorf("%s came back as %s", word, answer)
+	}
+	return time.Since(began), err
+}

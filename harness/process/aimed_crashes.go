@@ -1,0 +1,205 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"math"
+	"math/rand/v2"
+	"regexp"
+	"sync"
+	"syscall"
+	"time"
+
+	"ordeal/harness/internal/disk"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// aimedCrashes implements nemesis.AimedCrashes for processes in wall time, whose disks see their system calls.
+type aimedCrashes struct {
+	sys *System
+
+	mu      sync.Mutex
+	aims    []func()
+	crashes uint64
+	last    string
+}
+
+const (
+	// Syncs pass for a time between these bounds, drawn log-uniformly.
+	aimAfterMin, aimAfterMax = 300 * time.Millisecond, 900 * time.Millisecond
+	// One crash in recoveryOdds doesn't wait until the node serves, which it is asked every servesEvery.
+	recoveryOdds = 5
+	servesEvery  = 50 * time.Millisecond
+	// provokeEvery is the pause between admin commands while a crash waits for a rename or a snapshot.
+	provokeEvery = 200 * time.Millisecond
+	// A throttled node stands still for fallBehind at first and for throttleStop later, and runs for a time between the bounds.
+	fallBehind, throttleStop       = 500 * time.Millisecond, 100 * time.Millisecond
+	throttleRunMin, throttleRunMax = 100 * time.Microsecond, 2 * time.Millisecond
+)
+
+// newLeaderEvery is how often nodes are asked whether they lead while a crash waits for that.
+const newLeaderEvery = 10 * time.Millisecond
+
+// snapshotName matches the names that servers give to files with snapshots.
+var snapshotName = regexp.MustCompile(`(?i)snap|\.rdb|checkpoint`)
+
+// AimCrashes implements nemesis.AimedCrashes.
+func (a *aimedCrashes) AimCrashes(id world.NodeID, on nemesis.CrashEvent, powerLoss bool) {
+	stop := background(context.Background(), func(ctx context.Context) { a.crashLoop(ctx, a.sys.node(id), on, powerLoss) })
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	a.aims = append(a.aims, stop)
+}
+
+func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) {
+	if admin, ok := a.sys.cfg.Adapter.(Maintenance); ok && (on == nemesis.OnRename || on == nemesis.OnSnapshot) {
+		defer background(ctx, func(ctx context.Context) { provoke(ctx, admin, m.Node) })()
+	}
+	for {
+		where := a.aim(ctx, m, on, powerLoss)
+		if where == "" {
+			return
+		}
+		m.log.note("crash " + where)
+		if powerLoss {
+			a.sys.powerLost.Store(true)
+		}
+		if err := m.bounce(powerLoss); err != nil {
+			m.log.note(err.Error()) // the heal starts the node again, and reports what fails then
+		}
+		a.mu.Lock()
+		a.crashes, a.last = a.crashes+1, m.Name+" "+where
+		a.mu.Unlock()
+	}
+}
+
+// provoke gives a node its admin commands in turn. Most servers rename files and take snapshots only once in minutes,
+// unless they are told to compact, defragment or save.
+func provoke(ctx context.Context, admin Maintenance, n *Node) {
+	for names := admin.AdminCommands(); len(names) > 0 && sleep(ctx, provokeEvery); names = append(names[1:], names[0]) {
+		call, cancel := context.WithTimeout(ctx, adminCommandMax)
+		_ = admin.Do(call, n, names[0]) // the crash makes it fail
+		cancel()
+	}
+}
+
+// aim awaits an event. It mostly waits until the node serves; the other crashes hit its recovery. Syncs are frequent, so
+// some of them pass first, and a node that serves is throttled. That would keep a rename or a snapshot from ever coming.
+func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) (where string) {
+	if on == nemesis.OnNewLeader {
+		return a.awaitLeader(ctx, m)
+	}
+	if rand.IntN(recoveryOdds) > 0 {
+		for a.sys.serves(m) != nil && sleep(ctx, servesEvery) {
+		}
+		if on == nemesis.OnSync {
+			defer background(ctx, m.throttle)()
+			sleep(ctx, fallBehind)
+		}
+	}
+	if on == nemesis.OnSync {
+		sleep(ctx, logUniform(aimAfterMin, aimAfterMax))
+	}
+	if ctx.Err() != nil {
+		return ""
+	}
+	trap := disk.Trap{Syncs: on != nemesis.OnRename, Renames: on != nemesis.OnSync, CutsPower: powerLoss}
+	if on == nemesis.OnSnapshot {
+		trap.Name = snapshotName
+	}
+	if call := m.computer.(*localComputer).disk.Await(ctx, trap); call != "" {
+		return "at the " + call
+	}
+	return ""
+}
+
+// throttle lets the node run in short slices, as on an overloaded machine. Its timers then fire in the middle of its work,
+// so a periodic commit or checkpoint sees what is half done. On a fast machine it sees that once in hundreds of times.
+func (m *machine) throttle(ctx context.Context) {
+	for stop := fallBehind; ctx.Err() == nil; stop = throttleStop {
+		m.stutter(syscall.SIGSTOP)
+		sleep(ctx, stop)
+		m.stutter(syscall.SIGCONT)
+		sleep(ctx, logUniform(throttleRunMin, throttleRunMax))
+	}
+}
+
+// stutter sends a signal, unless another fault has paused the node.
+func (m *machine) stutter(s syscall.Signal) {
+	if !m.paused.Load() {
+		m.signal(s)
+	}
+}
+
+// background runs f until stop is called, which waits for it.
+func background(ctx context.Context, f func(context.Context)) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	var done sync.WaitGroup
+	done.Go(func() { f(ctx) })
+	return func() { cancel(); done.Wait() }
+}
+
+func logUniform(low, high time.Duration) time.Duration {
+	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rand.Float64()))
+}
+
+// awaitLeader returns "" if ctx ends before the node leads.
+func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
+	for sleep(ctx, newLeaderEvery) {
+		leads := false
+		err := asked(func(ctx context.Context) (err error) {
+			leads, err = a.sys.leaders.asks.Leads(ctx, m.Node)
+			return err
+		})
+		if err == nil && leads {
+			return "as the leader"
+		}
+	}
+	return ""
+}
+
+// EndAimedCrashes implements nemesis.AimedCrashes.
+func (a *aimedCrashes) EndAimedCrashes() (crashes uint64, last string) {
+	a.mu.Lock()
+	aims := a.aims
+	a.aims = nil
+	a.mu.Unlock()
+	for _, end := range aims {
+		end()
+	}
+	a.mu.Lock()
+	defer a.mu.Unlock()
+	crashes, a.crashes = a.crashes, 0
+	return crashes, a.last
+}
+
+// bounce crashes the node and starts it again, with no other fault in between.
+func (m *machine) bounce(powerLoss bool) error {
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	ran := m.runs()
+	if powerLoss {
+		m.computer.cutPower(nil, nil)
+	}
+	if err := m.end(); err != nil {
+		return err
+	}
+	if _, err := m.computer.settle(); err != nil {
+		return fmt.Errorf("%s: %w", m.Name, err)
+	}
+	if !ran { // another fault has taken it down
+		return nil
+	}
+	return m.launch()
+}
+
+// sleep returns false if ctx ends first.
+func sleep(ctx context.Context, d time.Duration) bool {
+	select {
+	case <-ctx.Done():
+		return false
+	case <-time.After(d):
+		return true
+	}
+}

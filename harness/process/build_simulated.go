@@ -1,0 +1,57 @@
+package process
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"io"
+	"os"
+	"path/filepath"
+	"runtime"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/simproc/toolchain"
+)
+
+// buildSelf builds this program for simulated time, from the folder with its source, and returns its path. That takes
+// seconds if the source has changed. In a cell it has been done.
+func buildSelf(status io.Writer) (string, error) {
+	dir, err := mainFolder()
+	if err != nil {
+		return "", err
+	}
+	programs, err := toolchain.CacheFolder("simulated")
+	if err != nil {
+		return "", err
+	}
+	hash := fnv.New64a()
+	hash.Write([]byte(dir))
+	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), hash.Sum64()))
+	if sandbox.Inside() || os.Getenv(harness.BuiltVariable) != "" {
+		return path, nil
+	}
+	fmt.Fprintln(status, "building this program for simulated time")
+	return path, toolchain.Build(context.Background(), toolchain.Options{Dir: dir, Package: ".", Out: path})
+}
+
+// mainFolder is where the source of this program's package main lies.
+func mainFolder() (string, error) {
+	callers := make([]uintptr, 100)
+	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
+	for {
+		frame, more := frames.Next()
+		if frame.Function == "main.main" || frame.Function == "main.TestMain" {
+			dir := filepath.Dir(frame.File)
+			if _, err := os.Stat(frame.File); err != nil || !filepath.IsAbs(dir) {
+				return "", fmt.Errorf("a simulated trial builds this program again, and its source is not in %s: run it with "+
+					"`go run` in its source", dir)
+			}
+			return dir, nil
+		}
+		if !more {
+			return "", errors.New("a simulated trial must be started by main")
+		}
+	}
+}

@@ -1,0 +1,70 @@
+package process
+
+import (
+	"fmt"
+	"strings"
+
+	"ordeal/harness/internal/network"
+	"ordeal/harness/internal/sandbox"
+)
+
+// The kinds of networks that can be asked for.
+const (
+	netAuto       = "auto"
+	netNamespaces = "namespaces"
+	netProxies    = "proxies"
+	netPlain      = "plain"
+)
+
+var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
+
+// nodesMax is how many nodes may keep data.
+const nodesMax = 15
+
+// choose takes what this machine allows, and says in one line what that is and what is missing.
+func (t *test) choose(a sandbox.Allows) {
+	var has, lacks []string
+	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }
+	kind := t.net
+	if kind == netAuto {
+		if kind = netNamespaces; a.Namespaces != "" {
+			kind = netProxies
+			missing("packets that are lost or overtaken", a.Namespaces)
+		}
+	}
+	t.Network = networkOf(kind, t.Nodes)
+	has = append(has, "network by "+kind)
+	switch {
+	case t.noDisk:
+		missing("disks", "-no-disk")
+	case t.strong && a.Root != "":
+		missing("disks", "-strong needs root: "+a.Root)
+	case t.strong:
+		t.Disks, t.Strong = true, true
+		has = append(has, "disks that lose what ext4 does")
+	case a.Seccomp != "":
+		missing("disks", a.Seccomp)
+	default:
+		t.Disks = true
+		has = append(has, "disks that lose what was not synced")
+	}
+	if t.Clocks = a.Ptrace == ""; t.Clocks {
+		has = append(has, "clocks that jump")
+	} else {
+		missing("clocks", a.Ptrace)
+	}
+	text := "this machine allows: " + strings.Join(has, ", ")
+	if len(lacks) > 0 {
+		text += "; not " + strings.Join(lacks, ", ")
+	}
+	fmt.Fprintln(t.status, text)
+}
+
+func networkOf(kind string, nodes int) func() (network.Network, error) {
+	if kind == netPlain {
+		return func() (network.Network, error) { return network.NewPlain() }
+	}
+	return func() (network.Network, error) {
+		return network.New(network.Options{Nodes: nodes, Proxies: kind == netProxies})
+	}
+}

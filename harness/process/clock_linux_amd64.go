@@ -1,0 +1,202 @@
+package process
+
+import (
+	"bytes"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"runtime"
+	"sync"
+	"syscall"
+	"time"
+
+	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
+	"ordeal/nemesis"
+)
+
+// wallClock is that of one process, whatever it was written in, and of those that it forks without another program. Only
+// the wall clock moves: programs that compute a deadline by one monotonic clock and wait for it by another would hang. It
+// is safe for concurrent use.
+type wallClock struct {
+	mu sync.Mutex
+	// memory is that of the process, with clockCode at at. It is nil while the process is a shell.
+	memory *os.File
+	at     int64
+	ahead  time.Duration
+	// untraced is closed when the process is no longer traced.
+	untraced chan struct{}
+}
+
+// startClocked starts a command whose wall clock can be moved. A command often begins with programs that only become another
+// one, such as that of a disk: execs is how many of these to let pass. A shell is followed until it execs its server.
+//
+// If this machine allows no such clock, the command is started all the same, and the error is errors.ErrUnsupported
+// and says why. With any other error it does not run.
+//
+// The calling thread becomes the parent of the process, which matters to who has it killed with its parent.
+func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
+	why := clockAllowed()
+	if why != nil {
+		if err := c.Start(); err != nil {
+			return nil, err
+		}
+		return nil, noClock(why)
+	}
+	// Only the thread that traces a process can let it go.
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	if err := trace(c, execs); err != nil {
+		return nil, err
+	}
+	k, pid := &wallClock{untraced: make(chan struct{})}, c.Process.Pid
+	if isShell(pid) {
+		return k, k.followShell(pid)
+	}
+	close(k.untraced)
+	why = k.install(pid)
+	if err := syscall.PtraceDetach(pid); err != nil {
+		return nil, fmt.Errorf("let the process run: %w", err)
+	}
+	if why != nil {
+		return nil, noClock(why)
+	}
+	return k, nil
+}
+
+// install gives the clock to a traced process that has not run an instruction of its program yet.
+func (c *wallClock) install(pid int) (err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if c.memory, c.at, err = redirect(pid); err != nil {
+		return err
+	}
+	return c.write(c.memory)
+}
+
+func noClock(why error) error {
+	return fmt.Errorf("the process has the machine's own clock: %w: %w", why, errors.ErrUnsupported)
+}
+
+// clockAllowed says once what is wrong with a process that never gets to run.
+var clockAllowed = sync.OnceValue(func() error {
+	runtime.LockOSThread()
+	defer runtime.UnlockOSThread()
+	c := exec.Command("/proc/self/exe")
+	if err := trace(c, 0); err != nil {
+		return err
+	}
+	memory, _, err := redirect(c.Process.Pid)
+	if err == nil {
+		memory.Close()
+	}
+	c.Process.Kill()
+	c.Wait()
+	return err
+})
+
+// trace starts a command and stops it before the first instruction of the program that it becomes in the end.
+func trace(c *exec.Cmd, execs int) error {
+	if c.SysProcAttr == nil {
+		c.SysProcAttr = &syscall.SysProcAttr{}
+	}
+	c.SysProcAttr.Ptrace = true
+	if err := c.Start(); err != nil {
+		return err
+	}
+	pid := c.Process.Pid
+	if _, err := stopped(pid); err != nil {
+		return err
+	}
+	for signal := 0; execs > 0; {
+		if err := syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC); err != nil {
+			return fmt.Errorf("follow the process: %w", err)
+		}
+		if err := syscall.PtraceCont(pid, signal); err != nil {
+			return fmt.Errorf("let the process go on: %w", err)
+		}
+		status, err := stopped(pid)
+		if err != nil {
+			return err
+		}
+		signal = 0
+		if status.TrapCause() == syscall.PTRACE_EVENT_EXEC {
+			execs--
+		} else {
+			signal = int(status.StopSignal())
+		}
+	}
+	return nil
+}
+
+// stopped waits until the process stops. If it ends, that is left for c.Wait to see.
+func stopped(pid int) (syscall.WaitStatus, error) {
+	var info unix.Siginfo
+	var status syscall.WaitStatus
+	for {
+		err := unix.Waitid(unix.P_PID, pid, &info, unix.WEXITED|unix.WSTOPPED|unix.WNOWAIT|unix.WALL, nil)
+		if err == unix.EINTR {
+			continue
+		}
+		if err != nil {
+			return 0, fmt.Errorf("wait for the process: %w", err)
+		}
+		const exited, killed, dumped = 1, 2, 3 // CLD_EXITED and so on
+		if info.Code == exited || info.Code == killed || info.Code == dumped {
+			return 0, errors.New("the process ended before it became its program")
+		}
+		if _, err = syscall.Wait4(pid, &status, syscall.WALL, nil); err != syscall.EINTR {
+			if err == nil && !status.Stopped() {
+				err = errors.New("the process was killed before it became its program")
+			}
+			return status, err
+		}
+	}
+}
+
+// set makes the wall clock differ by so much from the true one from now on. It may not be sent to before 1970. Those of the
+// relatives that were forked from the process have a copy of the clock, which is set too. The error is
+// nemesis.ErrClockUnreachable if the process has no such clock now: it is a shell, or has become yet another program.
+func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if time.Now().Add(ahead).UnixNano() < 0 {
+		return fmt.Errorf("the clock would be before 1970: %v", ahead)
+	}
+	if c.ahead = ahead; c.memory == nil {
+		return nemesis.ErrClockUnreachable
+	}
+	err := c.write(c.memory)
+	for _, pid := range relatives {
+		if memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0); err == nil {
+			_ = c.write(memory) // it may run another program, or have ended
+			memory.Close()
+		}
+	}
+	return err
+}
+
+// write puts the setting into the memory of a process, if clockCode is there.
+func (c *wallClock) write(memory *os.File) error {
+	found, header := make([]byte, len(clockCode)), binary.Size(clockHeader{})
+	if _, err := memory.ReadAt(found, c.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
+		return nemesis.ErrClockUnreachable
+	}
+	// The process may read at any moment: it gets the other setting at once when that is complete.
+	use := settingSize - int64(found[useAt])
+	for _, w := range []struct{ at, value int64 }{{settingsAt + use, int64(c.ahead)}, {useAt, use}} {
+		if _, err := memory.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(w.value)), c.at+w.at); err != nil {
+			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just ended
+		}
+	}
+	return nil
+}
+
+// awaitUntraced must return before the process is waited for: that wait would take a stop of a traced process for its end.
+func (c *wallClock) awaitUntraced() { <-c.untraced }
+
+// close lets go of the process, whose clock stays as it is.
+func (c *wallClock) close() error { return c.memory.Close() }

@@ -1,0 +1,74 @@
+package process
+
+import (
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"syscall"
+
+	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/sandbox"
+)
+
+// shells are the programs that start a server, and aren't one.
+var shells = []string{"sh", "ash", "bash", "busybox", "dash", "ksh", "zsh", "env", "nice", "setpriv", "taskset"}
+
+func isShell(pid int) bool {
+	program, err := os.Readlink(sandbox.ProcPath(pid, "exe"))
+	return err == nil && slices.Contains(shells, filepath.Base(program))
+}
+
+// followShell installs the clock when a shell execs its server: each exec brings a new vDSO. That may take long or never
+// happen, so the calling thread, which traces the shell, hands it to another one. SIGSTOP holds the shell in between.
+func (c *wallClock) followShell(pid int) error {
+	if err := errors.Join(syscall.Kill(pid, syscall.SIGSTOP), syscall.PtraceDetach(pid)); err != nil {
+		return fmt.Errorf("hold the shell: %w", err)
+	}
+	seized := make(chan error)
+	go func() {
+		defer close(c.untraced)
+		runtime.LockOSThread()
+		defer runtime.UnlockOSThread()
+		err := ptrace(unix.PTRACE_SEIZE, pid, unix.PTRACE_O_TRACEEXEC)
+		if seized <- err; err == nil && awaitServer(pid) {
+			_ = c.install(pid)            // if it fails, jumps say that they had no effect
+			_ = syscall.PtraceDetach(pid) // it fails if the process was killed
+		}
+	}()
+	why := <-seized
+	if err := syscall.Kill(pid, syscall.SIGCONT); err != nil || why == nil {
+		return err
+	}
+	return noClock(why)
+}
+
+// awaitServer lets a seized shell run until it stops at the exec of another program. It returns false if the shell ends.
+func awaitServer(pid int) bool {
+	for {
+		status, err := stopped(pid)
+		if err != nil {
+			return false
+		}
+		request, signal := unix.PTRACE_CONT, 0
+		switch event := int(status >> 16); {
+		case event == unix.PTRACE_EVENT_EXEC && !isShell(pid):
+			return true
+		case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != syscall.SIGTRAP:
+			request = unix.PTRACE_LISTEN // it is paused, and stays so until SIGCONT
+		case event == 0:
+			signal = int(status.StopSignal())
+		}
+		_ = ptrace(request, pid, signal) // it fails if the shell was killed, which the next wait sees
+	}
+}
+
+func ptrace(request, pid, data int) error {
+	if _, _, errno := unix.Syscall6(unix.SYS_PTRACE, uintptr(request), uintptr(pid), 0, uintptr(data), 0, 0); errno != 0 {
+		return errno
+	}
+	return nil
+}

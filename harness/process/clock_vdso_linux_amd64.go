@@ -1,0 +1,128 @@
+package process
+
+import (
+	"bytes"
+	"debug/elf"
+	_ "embed"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"os"
+	"strings"
+
+	"ordeal/harness/internal/sandbox"
+)
+
+// clockCode is clock.asm, assembled.
+//
+//go:embed clock.bin
+var clockCode []byte
+
+// clockHeader is how clockCode begins. The settings say how far the wall clock is ahead of the true one, in nanoseconds.
+type clockHeader struct {
+	Use                      uint64
+	Settings                 [2]int64
+	Kernel                   uint64
+	Gettime, TimeOfDay, Time uint64
+}
+
+const (
+	useAt       = 0
+	settingsAt  = 8
+	settingSize = 8
+)
+
+// redirect puts clockCode into the vDSO of a process that has not run an instruction yet. It returns the process's memory,
+// and where clockCode lies in it.
+func redirect(pid int) (memory *os.File, at int64, err error) {
+	from, to, err := findVDSO(pid)
+	if err != nil {
+		return nil, 0, err
+	}
+	memory, err = os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0)
+	if err != nil {
+		return nil, 0, err
+	}
+	defer func() {
+		if err != nil {
+			memory.Close()
+		}
+	}()
+	image := make([]byte, to-from)
+	if _, err := memory.ReadAt(image, from); err != nil {
+		return nil, 0, err
+	}
+	room := int64(len(image)-len(clockCode)) &^ 15
+	if room < 0 || len(bytes.Trim(image[room:], "\x00")) > 0 {
+		return nil, 0, errors.New("this kernel's vDSO has no room for it")
+	}
+	patches, err := patchVDSO(image, from, room)
+	if err != nil {
+		return nil, 0, err
+	}
+	for offset, b := range patches {
+		if _, err := memory.WriteAt(b, from+offset); err != nil {
+			return nil, 0, err
+		}
+	}
+	return memory, from + room, nil
+}
+
+// findVDSO returns where the vDSO begins and ends.
+func findVDSO(pid int) (from, to int64, err error) {
+	maps, err := os.ReadFile(sandbox.ProcPath(pid, "maps"))
+	if err != nil {
+		return 0, 0, err
+	}
+	for line := range strings.Lines(string(maps)) {
+		if strings.HasSuffix(line, "[vdso]\n") {
+			_, err := fmt.Sscanf(line, "%x-%x", &from, &to)
+			return from, to, err
+		}
+	}
+	return 0, 0, errors.New("the process has no vDSO")
+}
+
+// patchVDSO returns what to write where in the image of a vDSO that lies at base: clockCode itself at room, and new values for
+// the symbols of its functions.
+func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
+	file, err := elf.NewFile(bytes.NewReader(image))
+	if err != nil {
+		return nil, fmt.Errorf("read the vDSO: %w", err)
+	}
+	symbols, err := file.DynamicSymbols()
+	if err != nil {
+		return nil, fmt.Errorf("read the vDSO's symbols: %w", err)
+	}
+	table := file.Section(".dynsym")
+	var h clockHeader
+	if _, err := binary.Decode(clockCode, binary.LittleEndian, &h); err != nil {
+		panic("clock.bin is too short: " + err.Error())
+	}
+	patches := map[int64][]byte{}
+	for i, s := range symbols {
+		var to uint64
+		switch strings.TrimPrefix(s.Name, "__vdso_") {
+		case "clock_gettime":
+			h.Kernel, to = uint64(base)+s.Value, h.Gettime
+		case "gettimeofday":
+			to = h.TimeOfDay
+		case "time":
+			to = h.Time
+		default:
+			continue
+		}
+		// DynamicSymbols leaves the first one out. The value is 8 bytes into a symbol.
+		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + 8
+		patches[at] = binary.LittleEndian.AppendUint64(nil, uint64(room)+to)
+	}
+	if h.Kernel == 0 {
+		return nil, errors.New("this kernel's vDSO has no clock_gettime")
+	}
+	code := bytes.Clone(clockCode)
+	if _, err := binary.Encode(code, binary.LittleEndian, &h); err != nil {
+		panic(err)
+	}
+	patches[room] = code
+	return patches, nil
+}

@@ -1,0 +1,321 @@
+package process_test
+
+import (
+	"bufio"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"net"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// The test's program is three things: the test, the command that a person would type, and the system that is tried. The
+// variables say which.
+const (
+	serverVariable = "PROCESS_TEST_SERVER"
+	trialVariable  = "PROCESS_TEST_TRIAL"
+)
+
+func TestMain(m *testing.M) {
+	process.Child()
+	if os.Getenv(process.ClockVariable) != "" {
+		process.TellTime()
+		return
+	}
+	if mode := os.Getenv(serverVariable); mode != "" {
+		serve(mode, os.Args[1], os.Args[2])
+		return
+	}
+	if mode := os.Getenv(trialVariable); mode != "" {
+		os.Exit(process.Test(adapter{mode}, "", "trial", os.Args[1:]))
+	}
+	os.Exit(m.Run())
+}
+
+// request and answer are the protocol of a store of one node: one JSON object a line.
+type request struct {
+	Do, Key, Value string
+	Old            workloads.Value
+}
+
+type answer struct {
+	Value   workloads.Value
+	Swapped bool
+}
+
+// serve runs the store until it is killed. It answers once the operation is in its log and, unless the mode is "hasty",
+// on its disk.
+func serve(mode, listen, path string) {
+	if mode == "broken" {
+		fmt.Println("no licence")
+		os.Exit(7)
+	}
+	log, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
+	if err != nil {
+		panic(err)
+	}
+	var mu sync.Mutex
+	data := map[string]workloads.Value{}
+	for old := json.NewDecoder(log); ; {
+		var r request
+		if old.Decode(&r) != nil {
+			break // the end, or half a record
+		}
+		apply(data, r)
+	}
+	l, err := net.Listen("tcp", listen)
+	if err != nil {
+		panic(err)
+	}
+	for {
+		conn, err := l.Accept()
+		if err != nil {
+			panic(err)
+		}
+		go func() {
+			defer conn.Close()
+			for in := json.NewDecoder(bufio.NewReader(conn)); ; {
+				var r request
+				if in.Decode(&r) != nil {
+					return
+				}
+				mu.Lock()
+				a := apply(data, r)
+				if r.Do == "snapshot" {
+					err = saveSnapshot(filepath.Join(filepath.Dir(path), "snapshot"))
+				} else if r.Do != "get" {
+					line, _ := json.Marshal(r)
+					_, err = log.Write(append(line, '\n'))
+					if err == nil && mode != "hasty" {
+						err = log.Sync()
+					}
+				}
+				mu.Unlock()
+				if err != nil {
+					os.Exit(1) // nobody knows what is on the disk now
+				}
+				_ = json.NewEncoder(conn).Encode(a) // who is gone needs no answer
+			}
+		}()
+	}
+}
+
+// saveSnapshot makes the system calls of a snapshot. The store never reads it.
+func saveSnapshot(path string) error {
+	f, err := os.Create(path + ".tmp")
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close(), os.Rename(f.Name(), path))
+}
+
+func apply(data map[string]workloads.Value, r request) (a answer) {
+	a.Value = data[r.Key]
+	switch {
+	case r.Do == "put":
+		data[r.Key] = workloads.Some(r.Value)
+	case r.Do == "delete":
+		delete(data, r.Key)
+	case r.Do == "cas" && a.Value == r.Old:
+		data[r.Key], a.Swapped = workloads.Some(r.Value), true
+	}
+	return a
+}
+
+// adapter starts the test's program as the store.
+type adapter struct{ mode string }
+
+const port = 4000
+
+func (a adapter) Command(n *process.Node) (*exec.Cmd, error) {
+	c := exec.Command("/proc/self/exe", n.Listen(port), filepath.Join(n.Dir, "log"))
+	if self, err := os.Executable(); err == nil {
+		c.Path = self
+	}
+	if script := map[string]string{"exec": `exec "$0" "$@"`, "fork": `"$0" "$@"; exit`}[a.mode]; script != "" {
+		c = exec.Command("/bin/sh", append([]string{"-c", script, c.Path}, c.Args[1:]...)...)
+	}
+	c.Env = append(os.Environ(), serverVariable+"="+a.mode)
+	return c, nil
+}
+
+func (adapter) AdminCommands() []string { return []string{"snapshot"} }
+
+func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
+	c := &client{at: n.Addr(port)}
+	defer c.Close()
+	_, err := c.ask(ctx, request{Do: command})
+	return err
+}
+
+func (a adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
+	return &client{at: n.Addr(port)}, nil
+}
+
+type client struct {
+	at   string
+	conn net.Conn
+	in   *json.Decoder
+}
+
+func (c *client) Close() {
+	if c.conn != nil {
+		c.conn.Close()
+		c.conn = nil
+	}
+}
+
+func (c *client) ask(ctx context.Context, r request) (a answer, err error) {
+	if c.conn == nil {
+		if c.conn, err = new(net.Dialer).DialContext(ctx, "tcp", c.at); err != nil {
+			c.conn = nil
+			return a, workloads.NoEffect(err)
+		}
+		c.in = json.NewDecoder(c.conn)
+	}
+	due, _ := ctx.Deadline()
+	_ = c.conn.SetDeadline(due) // the call says so
+	if err = json.NewEncoder(c.conn).Encode(r); err == nil {
+		err = c.in.Decode(&a)
+	}
+	if err != nil {
+		c.Close()
+	}
+	return a, err
+}
+
+func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	a, err := c.ask(ctx, request{Do: "get", Key: key})
+	return a.Value, err
+}
+
+func (c *client) Put(ctx context.Context, key, value string) error {
+	_, err := c.ask(ctx, request{Do: "put", Key: key, Value: value})
+	return err
+}
+
+func (c *client) Delete(ctx context.Context, key string) error {
+	_, err := c.ask(ctx, request{Do: "delete", Key: key})
+	return err
+}
+
+func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
+	a, err := c.ask(ctx, request{Do: "cas", Key: key, Old: old, Value: value})
+	return workloads.Swap{Swapped: a.Swapped, Seen: &a.Value}, err
+}
+
+// trial runs the command that a person would type.
+func trial(t *testing.T, mode string, arguments ...string) (code int, output, out string) {
+	t.Helper()
+	out = t.TempDir()
+	cmd := exec.Command(os.Args[0], append([]string{"-nodes=1", "-shrink=0", "-out=" + out}, arguments...)...)
+	cmd.Env = append(os.Environ(), trialVariable+"="+mode)
+	text, err := cmd.CombinedOutput()
+	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
+		t.Fatal(err)
+	}
+	return cmd.ProcessState.ExitCode(), string(text), out
+}
+
+// A store that syncs before it answers keeps its promises through power losses, and one that does not is found out.
+func TestPowerLossesTell(t *testing.T) {
+	t.Parallel()
+	faults := filepath.Join(t.TempDir(), "faults")
+	var lines []string
+	for i := 1; i <= 5; i++ {
+		lines = append(lines, fmt.Sprintf("+%d.000s for 0.100s kill all", i))
+	}
+	require.NoError(t, os.WriteFile(faults, []byte(strings.Join(lines, "\n")), 0o644))
+	for mode, want := range map[string]int{"careful": harness.ExitOK, "hasty": harness.ExitFail} {
+		t.Run(mode, func(t *testing.T) {
+			t.Parallel()
+			code, text, out := trial(t, mode, "-duration=7s", "-schedule="+faults)
+			if strings.Contains(text, "not disks") {
+				t.Skip("this machine lets nobody see what processes write: " + text)
+			}
+			require.Equal(t, want, code, "%s", text)
+			require.Contains(t, text, "this machine allows: network by ")
+			require.Regexp(t, `register seed 1: (OK|FAIL), \d{2,} operations`, text)
+			files, err := os.ReadDir(out)
+			require.NoError(t, err)
+			require.Len(t, files, 1, "the nodes' data are gone")
+			for _, name := range []string{harness.ReportFile, harness.HistoryFile, "n1.log"} {
+				require.FileExists(t, filepath.Join(out, "register-1", name))
+			}
+		})
+	}
+}
+
+// evidence runs one fault, and returns what the summary says of it.
+func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
+	t.Helper()
+	faults := filepath.Join(t.TempDir(), "faults")
+	require.NoError(t, os.WriteFile(faults, []byte("+0.100s "+fault), 0o644))
+	code, text, out := trial(t, mode, "-duration="+duration, "-rate=200", "-schedule="+faults)
+	if strings.Contains(text, "disks (") || strings.Contains(text, "clocks (") {
+		t.Skip("this machine lets no process watch another: " + text)
+	}
+	require.Equal(t, wantCode, code, "%s", text)
+	var s harness.Summary
+	require.NoError(t, harness.ReadSummary(filepath.Join(out, "register-1"), &s))
+	return s.Faults[0].Evidence
+}
+
+// An aimed crash loses only what was not acknowledged, and the node is started again each time. The store renames and
+// takes snapshots only on an admin command.
+func TestAimedCrashes(t *testing.T) {
+	t.Parallel()
+	for event, want := range map[string]string{
+		"sync": "sync of log", "rename": "rename to snapshot", "snapshot": "(sync of snapshot.tmp|rename to snapshot)",
+	} {
+		t.Run(event, func(t *testing.T) {
+			t.Parallel()
+			got := evidence(t, "careful", "for 2.000s crash-on "+event+" store(1)", "3s", harness.ExitOK)
+			require.Regexp(t, `^crashed \d+ times?, last n1 at the `+want+`$`, got)
+		})
+	}
+}
+
+// A jump counts only if the server sees it.
+func TestClockJumpBehindShell(t *testing.T) {
+	t.Parallel()
+	const jump = "clock store(1) jump(60.000s)"
+	require.Contains(t, evidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
+	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server saw the jump")
+}
+
+// What went wrong is said in words that help.
+func TestMistakes(t *testing.T) {
+	t.Parallel()
+	for flag, want := range map[string]string{
+		"-nodes=0":       "-nodes=0: want 1 to",
+		"-net=satellite": "-net=satellite: want auto, namespaces, proxies, plain",
+		"-read=fast":     "-read=fast: this system is read in one way only",
+		"-bin=/no/such":  "no such file",
+	} {
+		code, text, _ := trial(t, "careful", flag, "-duration=1s")
+		require.Equal(t, harness.ExitUsage, code, "%s", text)
+		require.Contains(t, text, want)
+	}
+}
+
+// A system that does not come up is not waited for, and its last words are shown.
+func TestNodeThatDiesAtOnce(t *testing.T) {
+	t.Parallel()
+	code, text, _ := trial(t, "broken", "-nemesis=none", "-duration=1s")
+	require.Equal(t, harness.ExitUnknown, code, "%s", text)
+	require.Contains(t, text, "the system did not start: n1 has ended with exit status 7")
+	require.Contains(t, text, "no licence")
+}

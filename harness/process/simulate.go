@@ -1,0 +1,332 @@
+package process
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash/fnv"
+	"html"
+	"os"
+	"path/filepath"
+	"strings"
+	"syscall"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/simproc"
+	"ordeal/harness/simproc/toolchain"
+)
+
+// simulator makes trials in simulated time, each in a world of its own.
+type simulator struct {
+	Config
+	// program is this one, built for simulated time, and args are what its user typed in front of the flags.
+	program string
+	args    []string
+	// name is how people call it.
+	name string
+	here *sandbox.Sandbox
+	// pauses is simproc.Command.GoroutinePauses for nodes.
+	pauses int
+}
+
+// Files in the folder where a simulated trial starts.
+const (
+	trialFile   = "trial.json"
+	trialFolder = "report"
+	dataFolder  = "data"
+)
+
+// recordFile has all that makes a simulated trial. It is in the trial's folder.
+const recordFile = "simulated.json"
+
+// simulatedRecord is what is in recordFile: what was typed in front of the flags, and the plan.
+type simulatedRecord struct {
+	Program string
+	Plan    trialPlan
+}
+
+// trialMax is how much simulated time a trial may take beside that for its faults.
+const trialMax = 10 * time.Minute
+
+// judgeMax is how much real time the trial may take for one turn: it judges in the last.
+const judgeMax = 10 * time.Minute
+
+// Run makes a trial.
+func (s *simulator) Run(ctx context.Context, t harness.Trial) (*harness.Result, error) {
+	return s.run(ctx, s.plan(t), t)
+}
+
+// run makes a trial by its plan; t says what becomes of its files. A process can see its folder by its name, and what it
+// allocates for that decides where its memory lies. So the same plan always has the same folder, and nothing in it depends
+// on where its files end up.
+func (s *simulator) run(ctx context.Context, p trialPlan, t harness.Trial) (*harness.Result, error) {
+	began := time.Now()
+	plan, err := json.Marshal(p)
+	if err != nil {
+		return nil, err
+	}
+	dir, end, err := s.enter(ctx, plan)
+	if err != nil {
+		return nil, err
+	}
+	defer end()
+	report := filepath.Join(dir, trialFolder)
+	events, err := os.Create(filepath.Join(dir, harness.EventsFile))
+	if err != nil {
+		return nil, err
+	}
+	defer events.Close()
+	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"),
+		Events: func(at time.Duration, text string) { fmt.Fprintf(events, lineFormat, at.Seconds(), text) }})
+	if err != nil {
+		return nil, err
+	}
+	defer world.Close()
+	console, err := s.play(ctx, world, p, dir)
+	if err != nil {
+		return nil, err
+	}
+	r, err := s.result(report, t)
+	if errors.Is(err, os.ErrNotExist) {
+		return nil, errors.New(console) // it says why it has left no result
+	}
+	if err != nil {
+		return nil, err
+	}
+	r.Events, r.TraceHash, r.WallS = world.Turns(), fmt.Sprintf("%016x", world.TraceHash()), time.Since(began).Seconds()
+	if r.RunDir == "" {
+		return r, nil
+	}
+	record, err := json.MarshalIndent(simulatedRecord{Program: s.name, Plan: p}, "", "  ")
+	if err != nil {
+		return nil, err
+	}
+	return r, errors.Join(os.WriteFile(filepath.Join(report, recordFile), record, 0o644),
+		os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.keep(report, t, r))
+}
+
+// play lets the trial run to its end. It returns what it has printed.
+func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan, dir string) (console string, err error) {
+	host := newSimulationHost(world, s)
+	host.seed = p.worldSeed()
+	var out bytes.Buffer
+	if err := host.trial.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: judgeMax,
+		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataFolder)}}); err != nil {
+		return "", err
+	}
+	ended, err := world.RunWhile(func() bool { return host.trial.Up() && ctx.Err() == nil }, p.Duration+trialMax)
+	if ctx.Err() != nil {
+		return "", ctx.Err()
+	}
+	if err == nil && !ended {
+		err = fmt.Errorf("the simulated trial has not ended after %v: %s", world.Now(), &out)
+	}
+	if console = strings.TrimSpace(out.String()); console == "" {
+		console = "the simulated trial has ended without a result: " + host.trial.Ended()
+	}
+	return console, err
+}
+
+// enter makes the trial's folder, with its plan. It lies in the user's cache, on a disk, and never below that for reports: a
+// process can ask the kernel for its real path. If the same trial is under way, enter waits for its end; what killed ones
+// have left was removed when the cell began.
+func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end func(), err error) {
+	trials, err := toolchain.CacheFolder("trials")
+	if err != nil {
+		return "", nil, err
+	}
+	hash := fnv.New64a()
+	hash.Write(plan)
+	dir = filepath.Join(trials, fmt.Sprintf("%016x", hash.Sum64()))
+	for err = os.Mkdir(dir, 0o755); errors.Is(err, os.ErrExist) && ctx.Err() == nil; err = os.Mkdir(dir, 0o755) {
+		time.Sleep(enterEvery)
+	}
+	if err != nil {
+		return "", nil, err
+	}
+	end = func() {
+		if os.RemoveAll(dir) == nil { // what is left goes with the cell
+			_ = s.here.Removed(dir) // else the same trial can't be made elsewhere while the cell ends
+		}
+	}
+	return dir, end, errors.Join(s.here.RemoveAtEnd(dir), os.WriteFile(filepath.Join(dir, trialFile), plan, 0o644),
+		os.Mkdir(filepath.Join(dir, dataFolder), 0o755))
+}
+
+// enterEvery is how often a trial looks whether the same one has ended.
+const enterEvery = 100 * time.Millisecond
+
+// What stands in a simulated trial's report until it has ended.
+const (
+	againHere = "ORDEAL-REPLAY-COMMAND"
+	traceHere = "ORDEAL-TRACE-HASH"
+)
+
+// result reads what the trial came to.
+func (s *simulator) result(dir string, t harness.Trial) (*harness.Result, error) {
+	var r harness.Result
+	if err := harness.ReadSummary(dir, &r); err != nil {
+		return nil, err
+	}
+	schedule, err := os.ReadFile(filepath.Join(dir, harness.ScheduleFile))
+	if errors.Is(err, os.ErrNotExist) {
+		err = nil // the system did not start
+	}
+	r.Schedule, r.Again, r.RunDir = string(schedule), t.Again, t.Out
+	if t.FailedOnly && r.Verdict == checker.OK {
+		r.RunDir = ""
+	}
+	return &r, err
+}
+
+// keep moves the trial's files to where they are wanted.
+func (s *simulator) keep(dir string, t harness.Trial, r *harness.Result) error {
+	page := filepath.Join(dir, harness.ReportFile)
+	text, err := os.ReadFile(page)
+	if err != nil {
+		return err
+	}
+	text = []byte(strings.NewReplacer(againHere, html.EscapeString(r.Again), traceHere, r.TraceHash).Replace(string(text)))
+	if err := os.WriteFile(page, text, 0o644); err != nil {
+		return err
+	}
+	if err := harness.WriteSummary(dir, r); err != nil {
+		return err
+	}
+	files, err := os.ReadDir(dir)
+	if err != nil {
+		return err
+	}
+	if err := os.MkdirAll(t.Out, 0o755); err != nil {
+		return err
+	}
+	for _, f := range files {
+		if err := move(filepath.Join(dir, f.Name()), filepath.Join(t.Out, f.Name())); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// move moves a file, also to another disk.
+func move(from, to string) error {
+	if os.Rename(from, to) == nil {
+		return nil
+	}
+	text, err := os.ReadFile(from)
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(to, text, 0o644)
+}
+
+// simulationHost does what the trial asks for.
+type simulationHost struct {
+	*simulator
+	world *simproc.World
+	nodes []*simproc.Node // by id, from 1
+	trial *simproc.Node
+	// port is where the trial hears news.
+	port int
+	// seed is what the trial draws from.
+	seed uint64
+}
+
+func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
+	h := &simulationHost{simulator: s, world: w}
+	for _, n := range New(s.Config).plan("") {
+		h.nodes = append(h.nodes, w.AddNode(n.Name))
+	}
+	h.trial = w.AddNode("trial")
+	w.Serve(func(from *simproc.Node, port int, b []byte) {
+		if from != h.trial {
+			return
+		}
+		h.port = port
+		var r request
+		if err := json.Unmarshal(b, &r); err != nil {
+			panic(fmt.Sprintf("a simulated trial asks for %q: %v", b, err))
+		}
+		a := response{ID: r.ID}
+		if err := h.do(r, &a); err != nil {
+			a.Err = err.Error()
+		}
+		h.tell(a)
+	})
+	return h
+}
+
+func (h *simulationHost) tell(r response) {
+	b, err := json.Marshal(r)
+	if err != nil {
+		panic(err)
+	}
+	h.trial.Tell(h.port, b)
+}
+
+// node returns a node by its id; that of the clients is the trial's.
+func (h *simulationHost) node(id int) *simproc.Node {
+	if id == int(clientsNode) {
+		return h.trial
+	}
+	return h.nodes[id-1]
+}
+
+func (h *simulationHost) do(r request, a *response) error {
+	switch r.Do {
+	case doCount:
+		a.Counts = h.world.PacketCounts()
+		return nil
+	case doDraw:
+		h.trial.SetChance(h.seed)
+		return nil
+	}
+	n := h.node(r.Node)
+	switch r.Do {
+	case doStart:
+		if err := toolchain.Check(r.Path); err != nil {
+			a.Unsupported = true
+			return fmt.Errorf("%w: try it in real time, without -simulated", err)
+		}
+		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, GoroutinePauses: h.pauses,
+			Output: outputOf{h, r.Node}, Ended: func(how string) { h.tell(response{Node: r.Node, Ended: how}) }})
+	case doCutPower:
+		a.Lost = n.CutPower()
+	case doDisk:
+		n.SetDisk(r.Disk)
+	case doClock:
+		n.SetClock(r.Ahead)
+	case doLink:
+		h.world.SetLink(n, h.node(r.To), r.Link)
+	case doSignal:
+		switch s := syscall.Signal(r.Signal); s {
+		case syscall.SIGKILL:
+			n.Kill()
+		case syscall.SIGSTOP:
+			n.Pause()
+		case syscall.SIGCONT:
+			n.Resume()
+		default:
+			n.Signal(s)
+		}
+	default:
+		return fmt.Errorf("a simulation can't %s", r.Do)
+	}
+	return nil
+}
+
+// outputOf passes on what a node prints.
+type outputOf struct {
+	host *simulationHost
+	node int
+}
+
+func (o outputOf) Write(b []byte) (int, error) {
+	o.host.tell(response{Node: o.node, Output: b})
+	return len(b), nil
+}

@@ -1,0 +1,274 @@
+package process
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+
+	"ordeal/harness/internal/disk"
+	"ordeal/harness/internal/network"
+	"ordeal/harness/simproc"
+	"ordeal/nemesis"
+)
+
+// In a simulated trial the trial itself is one of the simulated processes: its clients, faults and waits live in the same
+// simulated time as the nodes. Where a trial in wall time starts, kills and cuts off processes of this machine, it asks the
+// simulation to, by datagrams to simproc.HostAddr.
+
+// request is what the trial asks for.
+type request struct {
+	ID   uint64
+	Do   string
+	Node int
+	// Start has the command.
+	Path      string
+	Args, Env []string
+	Dir       string
+	Signal    int
+	// A link is that from Node to To.
+	To   int
+	Link simproc.Link
+	Disk simproc.Disk
+	// Ahead is by how much the wall clock is ahead.
+	Ahead time.Duration
+}
+
+// What can be asked for.
+const (
+	doStart    = "start"
+	doSignal   = "signal"
+	doCutPower = "cut-power"
+	doLink     = "link"
+	doDisk     = "disk"
+	doClock    = "clock"
+	doDraw     = "draw-anew"
+	doCount    = "count"
+)
+
+// response answers the request with the same ID. Those without are news of a node: it has printed something, or ended.
+type response struct {
+	ID  uint64 `json:",omitempty"`
+	Err string `json:",omitempty"`
+	// Unsupported says that the simulation can't do this for anybody.
+	Unsupported bool `json:",omitempty"`
+	Counts      simproc.PacketCounts
+	// Lost is how many writes a loss of power took.
+	Lost   int    `json:",omitempty"`
+	Node   int    `json:",omitempty"`
+	Output []byte `json:",omitempty"`
+	Ended  string `json:",omitempty"`
+}
+
+// simulation is the trial's connection to the simulation.
+type simulation struct {
+	conn net.Conn
+
+	mu      sync.Mutex
+	last    uint64
+	waiting map[uint64]chan response
+	running map[int]*simulatedProgram
+}
+
+// responseMax bounds a datagram from the simulation.
+const responseMax = 1 << 17
+
+func joinSimulation() (*simulation, error) {
+	conn, err := net.Dial("udp", simproc.HostAddr)
+	if err != nil {
+		return nil, fmt.Errorf("reach the simulation: %w", err)
+	}
+	s := &simulation{conn: conn, waiting: map[uint64]chan response{}, running: map[int]*simulatedProgram{}}
+	go s.receive()
+	return s, nil
+}
+
+func (s *simulation) receive() {
+	buf := make([]byte, responseMax)
+	for {
+		n, err := s.conn.Read(buf)
+		if err != nil {
+			return
+		}
+		var r response
+		if err := json.Unmarshal(buf[:n], &r); err != nil {
+			panic(fmt.Sprintf("the simulation said %q: %v", buf[:n], err))
+		}
+		s.mu.Lock()
+		answered, p := s.waiting[r.ID], s.running[r.Node]
+		delete(s.waiting, r.ID)
+		if r.Ended != "" {
+			delete(s.running, r.Node)
+		}
+		s.mu.Unlock()
+		switch {
+		case answered != nil:
+			answered <- r
+		case p != nil:
+			_, _ = p.output.Write(r.Output)
+			if r.Ended != "" {
+				_ = p.output.Close()
+				p.ended <- r.Ended
+			}
+		}
+	}
+}
+
+// ask sends a request and waits for its answer, which takes about a simulated millisecond.
+func (s *simulation) ask(r request) (response, error) {
+	answer := make(chan response, 1)
+	s.mu.Lock()
+	s.last++
+	r.ID = s.last
+	s.waiting[r.ID] = answer
+	s.mu.Unlock()
+	b, err := json.Marshal(r)
+	if err != nil {
+		return response{}, err
+	}
+	if _, err := s.conn.Write(b); err != nil {
+		return response{}, err
+	}
+	a := <-answer
+	if a.Unsupported {
+		return a, fmt.Errorf("%s: %w", a.Err, errors.ErrUnsupported)
+	}
+	if a.Err != "" {
+		return a, errors.New(a.Err)
+	}
+	return a, nil
+}
+
+// drawAnew has all chance in this process follow from the seed, whatever was drawn before. So trials that differ in how they
+// end, or in later faults, begin alike.
+func (s *simulation) drawAnew() {
+	if s != nil {
+		_, _ = s.ask(request{Do: doDraw}) // it can't fail
+	}
+}
+
+// simulatedComputer is a node of the simulation.
+type simulatedComputer struct {
+	*simulation
+	node *Node
+	log  *journal
+	// trouble is what the disk has now, lost what the last loss of power took.
+	trouble disk.Trouble
+	lost    int
+}
+
+func (s *simulation) computer(n *Node, log *journal) (computer, error) {
+	return &simulatedComputer{simulation: s, node: n, log: log}, nil
+}
+
+type simulatedProgram struct {
+	*simulation
+	node   int
+	output *io.PipeWriter
+	ended  chan string
+}
+
+func (c *simulatedComputer) start(cmd *exec.Cmd) (program, error) {
+	r, w := io.Pipe()
+	p := &simulatedProgram{simulation: c.simulation, node: c.node.ID, output: w, ended: make(chan string, 1)}
+	go c.log.read(r)
+	c.mu.Lock()
+	c.running[p.node] = p
+	c.mu.Unlock()
+	_, err := c.ask(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
+	return p, err
+}
+
+func (p *simulatedProgram) wait() string { return <-p.ended }
+
+func (p *simulatedProgram) signal(s syscall.Signal) {
+	_, _ = p.ask(request{Do: doSignal, Node: p.node, Signal: int(s)}) // a process that has ended gets none
+}
+
+// cutPower makes syncs slow first, as localComputer does: a write that is acknowledged meanwhile and was not synced is lost.
+func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
+	c.lost = 0
+	if p == nil {
+		return
+	}
+	c.setDisk(disk.Trouble{Slow: lastSync})
+	slow := time.Now()
+	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastLook) {
+	}
+	a, _ := c.ask(request{Do: doCutPower, Node: c.node.ID}) // it can't fail
+	c.lost = a.Lost
+}
+
+func (c *simulatedComputer) settle() (nemesis.LostWrites, error) {
+	c.setDisk(c.trouble)
+	return nemesis.LostWrites{Count: uint64(c.lost), Of: "write"}, nil
+}
+
+func (c *simulatedComputer) setDisk(t disk.Trouble) {
+	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID,
+		Disk: simproc.Disk{Slow: t.Slow, Hangs: t.Stalls, Fails: t.Fails, Full: t.Full, Broken: t.Broken}}) // it can't fail
+}
+
+func (c *simulatedComputer) hurt(t disk.Trouble) {
+	c.trouble = t
+	c.setDisk(t)
+}
+
+// heal can't tell what the process met, but that there was trouble.
+func (c *simulatedComputer) heal() (touched uint64) {
+	if c.trouble != (disk.Trouble{}) {
+		touched = 1
+	}
+	c.hurt(disk.Trouble{})
+	return touched
+}
+
+func (c *simulatedComputer) wipe() error { return emptyFolder(c.node.Dir) }
+
+func (c *simulatedComputer) setClock(_ program, ahead time.Duration) error {
+	_, err := c.ask(request{Do: doClock, Node: c.node.ID, Ahead: ahead})
+	return err
+}
+
+func (*simulatedComputer) close() {}
+
+// simulatedNetwork is that of the simulation.
+type simulatedNetwork struct{ *simulation }
+
+func (simulatedNetwork) Listen(node, port int) string {
+	return net.JoinHostPort(simproc.IP(node), fmt.Sprint(port))
+}
+
+func (n simulatedNetwork) Addr(node, port int) string { return n.Listen(node, port) }
+
+func (simulatedNetwork) Start(_ int, start func() (int, error)) error {
+	_, err := start()
+	return err
+}
+
+func (n simulatedNetwork) Set(from, to int, l network.Link) error {
+	_, err := n.ask(request{Do: doLink, Node: from, To: to, Link: simproc.Link{
+		Cut: l.Cut, Loss: l.Loss, Duplicate: l.Duplicate, Reorder: l.Reorder, Delay: l.Delay, Latency: l.StreamDelay}})
+	return err
+}
+
+// Heal is not needed: System sets each link.
+func (simulatedNetwork) Heal() error { return nil }
+
+func (n simulatedNetwork) Done() network.PacketCounts {
+	a, err := n.ask(request{Do: doCount})
+	if err != nil {
+		panic(err) // there is no way for this to fail
+	}
+	c := a.Counts
+	return network.PacketCounts{Cut: c.Cut, Lost: c.Lost, Again: c.Duplicated, Overtaken: c.Reordered, Slowed: c.Delayed, Late: c.Late}
+}
+
+func (simulatedNetwork) About() string { return "simulated" }
+
+func (simulatedNetwork) Close() error { return nil }

@@ -1,0 +1,276 @@
+package process
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"sync/atomic"
+	"time"
+
+	"ordeal/checker/txn"
+	"ordeal/harness"
+	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// Config says how a system is run.
+type Config struct {
+	Adapter  Adapter
+	Settings Settings
+	// Nodes is how many keep data.
+	Nodes int
+	// Network makes the network of a trial. Without Disks a power loss takes nothing, without Clocks none jump.
+	Network func() (network.Network, error)
+	Disks   bool
+	// Strong makes each disk an ext4 of its own, which takes root.
+	Strong bool
+	Clocks bool
+	// simulation is nil in wall time.
+	simulation *simulation
+	// Timeout bounds one request of a client.
+	Timeout time.Duration
+	// dry starts no process: the system is only asked which faults it can suffer.
+	dry bool
+	// Stopped, if not nil, is called when all nodes have ended.
+	Stopped func()
+}
+
+// System is a harness.System whose nodes are processes. It is a nemesis.Target itself, with the powers of its machines
+// and of its adapter.
+type System struct {
+	cfg      Config
+	net      network.Network
+	nodes    []*machine
+	workload workloads.Workload
+	wires    *linkFaults
+	leaders  *leaders
+	ready    atomic.Bool
+	// lastAck is when a client last heard that something was written, as time.Time.UnixNano has it.
+	lastAck atomic.Int64
+	// powerLost says that a node has lost power in this trial.
+	powerLost atomic.Bool
+	aimed     *aimedCrashes
+	// out is the trial's folder, "" if it has none.
+	out string
+	// isSetUp says that the adapter's Setup has succeeded.
+	isSetUp bool
+}
+
+// New returns a system that has not started.
+func New(cfg Config) *System { return &System{cfg: cfg} }
+
+var _ interface {
+	harness.System
+	harness.Ready
+	harness.Stopper
+	harness.Supervised
+	harness.Documenter
+	nemesis.Target
+} = (*System)(nil)
+
+// Start implements harness.System: it starts all nodes.
+func (s *System) Start(room *harness.Testbed) error {
+	if room.Dir == "" {
+		return fmt.Errorf("processes live in wall time, and have no simulated one: %w", errors.ErrUnsupported)
+	}
+	s.net, s.nodes, s.leaders = nil, nil, nil // those of the trial before have ended
+	net, err := s.cfg.Network()
+	if err != nil {
+		return fmt.Errorf("the nodes' network: %w", err)
+	}
+	s.net = net
+	s.ready.Store(false)
+	s.powerLost.Store(false)
+	s.aimed, s.out, s.isSetUp = &aimedCrashes{sys: s}, room.Out, false
+	now := func() time.Duration { return time.Duration(room.Now()) }
+	for _, n := range s.plan(room.Dir) {
+		m, err := s.machine(n, cmp.Or(room.Out, room.Dir), now)
+		if err != nil {
+			return err
+		}
+		s.nodes = append(s.nodes, m)
+	}
+	var ids []world.NodeID
+	for _, n := range s.Nodes() {
+		ids = append(ids, n.ID)
+	}
+	s.wires = newWires(net, ids)
+	s.workload = room.Workload
+	if n, ok := s.cfg.Adapter.(Native); ok {
+		n.Reach(s.nodes[0].All, room)
+	}
+	for _, m := range s.nodes {
+		m.gone = s.cfg.dry
+		if err := m.start(); err != nil {
+			return err
+		}
+	}
+	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, now)
+	return nil
+}
+
+// plan names the nodes and gives them folders.
+func (s *System) plan(dir string) []*Node {
+	var all []*Node
+	add := func(name string, role nemesis.Role) {
+		all = append(all, &Node{ID: len(all) + 1, Name: name, Role: role, Dir: filepath.Join(dir, name),
+			Settings: s.cfg.Settings, net: s.net})
+	}
+	for i := range s.cfg.Nodes {
+		add(fmt.Sprintf("n%d", i+1), nemesis.RoleStore)
+	}
+	if h, ok := s.cfg.Adapter.(Helpers); ok {
+		for _, helper := range h.Helpers(s.cfg.Nodes) {
+			add(helper.Name, helper.Role)
+		}
+	}
+	for _, n := range all {
+		n.All = all
+	}
+	return all
+}
+
+func (s *System) machine(n *Node, logs string, now func() time.Duration) (*machine, error) {
+	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
+		return nil, err
+	}
+	log, err := newJournal(filepath.Join(logs, n.Name+".log"), now)
+	if err != nil {
+		return nil, err
+	}
+	m := &machine{Node: n, adapter: s.cfg.Adapter, log: log}
+	n.up = m.up
+	place := s.localComputer
+	if s.cfg.simulation != nil {
+		place = s.cfg.simulation.computer
+	}
+	m.computer, err = place(n, log)
+	return m, err
+}
+
+// Ready implements harness.Ready: every node must answer.
+func (s *System) Ready(world.Proc) error {
+	for _, m := range s.nodes {
+		if m.died() != "" && !s.ready.Load() {
+			return harness.Permanent(fmt.Errorf("%s %v", m.Name, m.exits()))
+		}
+	}
+	if a, ok := s.cfg.Adapter.(Setup); ok && !s.isSetUp {
+		first := s.nodes[0]
+		if err := within(commandMax, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, quoted(first.tellingLine()))
+		}
+		s.isSetUp = true
+	}
+	for _, m := range s.nodes {
+		if err := s.serves(m); err != nil {
+			return fmt.Errorf("%s: %w%s", m.Name, err, quoted(m.tellingLine()))
+		}
+	}
+	if !s.ready.Swap(true) {
+		s.cfg.simulation.drawAnew()
+	}
+	return nil
+}
+
+// readyKey is read to see whether a node answers. No workload writes it.
+const readyKey = "ordeal-ready"
+
+// serves asks a node whether it is ready.
+func (s *System) serves(m *machine) error {
+	before := m.ended.Load()
+	err := s.askReady(m)
+	if err == nil && m.up() { // its clients may have asked another node
+		m.ended.CompareAndSwap(before, nil)
+	}
+	return err
+}
+
+func (s *System) askReady(m *machine) error {
+	if r, ok := s.cfg.Adapter.(Ready); ok {
+		return asked(func(ctx context.Context) error { return r.Ready(ctx, m.Node) })
+	}
+	if m.Role != nemesis.RoleStore {
+		return nil
+	}
+	return asked(func(ctx context.Context) error {
+		c, err := s.cfg.Adapter.Dial(ctx, m.Node)
+		if err != nil {
+			return err
+		}
+		defer c.Close()
+		_, err = c.Get(ctx, readyKey)
+		return err
+	})
+}
+
+// Client implements harness.System. Client i asks store i, counted round. Of a Native adapter every second client is one
+// of Dial, if that can run the workload.
+func (s *System) Client(p world.Proc, i int) workloads.KV {
+	n, native := s.cfg.Adapter.(Native)
+	if native && i%2 == 0 {
+		return n.Client(p, i)
+	}
+	stores := s.stores()
+	c := &client{proc: p, adapter: s.cfg.Adapter, node: stores[i%len(stores)].Node, timeout: s.cfg.Timeout,
+		promises: &s.lastAck}
+	_ = c.ask(func(context.Context, Client) error { return nil }) // the first call says it too
+	if native && c.conn != nil && s.workload.MissingFeature(c) != "" {
+		c.conn.Close()
+		return n.Client(p, i)
+	}
+	return c
+}
+
+// Isolation implements harness.Isolated.
+func (s *System) Isolation() txn.Level {
+	if a, ok := s.cfg.Adapter.(harness.Isolated); ok {
+		return a.Isolation()
+	}
+	return txn.StrictSerializable
+}
+
+// promised is when a client last heard that something was written.
+func (s *System) promised() time.Time { return time.Unix(0, s.lastAck.Load()) }
+
+func (s *System) stores() (all []*machine) {
+	for _, m := range s.nodes {
+		if m.Role == nemesis.RoleStore {
+			all = append(all, m)
+		}
+	}
+	return all
+}
+
+// Stop implements harness.Stopper: it ends all nodes.
+func (s *System) Stop() error {
+	var errs []error
+	if s.leaders != nil {
+		s.leaders.stop()
+	}
+	if s.aimed != nil {
+		s.aimed.EndAimedCrashes()
+	}
+	for _, m := range s.nodes {
+		errs = append(errs, m.retire())
+	}
+	for _, m := range s.nodes {
+		if s.out != "" && s.cfg.simulation == nil {
+			errs = append(errs, keepOwnLogs(m.Dir, filepath.Join(s.out, m.Name+"-logs")))
+		}
+		errs = append(errs, m.log.close())
+		m.computer.close()
+	}
+	if s.net != nil {
+		errs = append(errs, s.net.Close())
+	}
+	if s.cfg.Stopped != nil {
+		s.cfg.Stopped()
+	}
+	return errors.Join(errs...)
+}

@@ -1,0 +1,171 @@
+package process
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"sync"
+	"syscall"
+	"time"
+
+	"ordeal/harness/internal/disk"
+	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
+	"ordeal/world"
+)
+
+// clientsNode is the node that stands for all clients: they dial from one place.
+const clientsNode world.NodeID = network.Clients
+
+// Nodes implements nemesis.Target.
+func (s *System) Nodes() (all []nemesis.Node) {
+	for _, m := range s.nodes {
+		all = append(all, nemesis.Node{ID: world.NodeID(m.ID), Name: m.Name, Role: m.Role})
+	}
+	return append(all, nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient})
+}
+
+// node returns a machine by its id, which must be one of Nodes.
+func (s *System) node(id world.NodeID) *machine {
+	if id < 1 || int(id) > len(s.nodes) {
+		panic(fmt.Sprintf("process: there is no node %d", id))
+	}
+	return s.nodes[id-1]
+}
+
+// Up implements nemesis.Target. A process that has ended by itself is not up.
+func (s *System) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).up() }
+
+// Crash implements nemesis.Target.
+func (s *System) Crash(id world.NodeID) (nemesis.LostWrites, error) {
+	return processes{s}.Blackout([]world.NodeID{id})
+}
+
+// Restart implements nemesis.Target.
+func (s *System) Restart(id world.NodeID) error {
+	m := s.node(id)
+	if m.isRemoved() {
+		return s.rejoin(m)
+	}
+	return m.start()
+}
+
+// Unwrap says where nemesis.As looks for powers: those of the machines as far as this computer allows them, and those
+// of the adapter.
+func (s *System) Unwrap() []any {
+	parts := []any{processes{s}}
+	if _, plain := s.net.(*network.NoFaults); !plain {
+		parts = append(parts, links{s})
+	}
+	if s.cfg.Disks {
+		parts = append(parts, disks{s})
+	}
+	if s.cfg.Clocks {
+		parts = append(parts, clocks{s})
+	}
+	if s.cfg.simulation != nil {
+		parts = append(parts, manyRuns{})
+	} else if s.cfg.Disks {
+		parts = append(parts, s.aimed)
+	}
+	return append(parts, s.commands()...)
+}
+
+type manyRuns struct{}
+
+// ManyRuns implements nemesis.ManyRuns.
+func (manyRuns) ManyRuns() {}
+
+type processes struct{ sys *System }
+
+// Blackout implements nemesis.Blackouts. All have stopped before the first is ended.
+func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
+	s.sys.powerLost.Store(true)
+	var all sync.WaitGroup
+	for _, id := range ids {
+		all.Go(func() { s.sys.node(id).cutPower(s.sys.promised) })
+	}
+	all.Wait()
+	for _, id := range ids {
+		lost, err := s.sys.node(id).settle()
+		sum.Count, sum.Of = sum.Count+lost.Count, cmp.Or(sum.Of, lost.Of)
+		errs = errors.Join(errs, err)
+	}
+	return sum, errs
+}
+
+// Kill implements nemesis.Kills.
+func (s processes) Kill(id world.NodeID) error { return s.sys.node(id).kill() }
+
+// Exited implements nemesis.Exits.
+func (s processes) Exited() (ids []world.NodeID) {
+	for _, m := range s.sys.nodes {
+		if m.died() != "" {
+			ids = append(ids, world.NodeID(m.ID))
+		}
+	}
+	return ids
+}
+
+// Serves implements nemesis.Serving.
+func (s processes) Serves(_ world.Proc, id world.NodeID) bool {
+	return s.sys.serves(s.sys.node(id)) == nil
+}
+
+// ElectionMax implements nemesis.Pace.
+func (s processes) ElectionMax() time.Duration {
+	if p, ok := s.sys.cfg.Adapter.(Pace); ok {
+		return p.ElectionMax()
+	}
+	return electionUsual
+}
+
+// electionUsual is within which time systems elect a leader that do not say.
+const electionUsual = 2 * time.Second
+
+// Pause implements nemesis.Pauses.
+func (s processes) Pause(id world.NodeID) error {
+	s.sys.node(id).paused.Store(true)
+	s.sys.node(id).signal(syscall.SIGSTOP)
+	return nil
+}
+
+// Resume implements nemesis.Pauses. Nobody knows what waited; clients notice.
+func (s processes) Resume() (waiting uint64) {
+	for _, m := range s.sys.nodes {
+		if m.paused.Store(false); m.up() {
+			m.signal(syscall.SIGCONT)
+			waiting++
+		}
+	}
+	return waiting
+}
+
+type disks struct{ sys *System }
+
+// InjectDiskFault implements nemesis.Disks.
+func (s disks) InjectDiskFault(id world.NodeID, d nemesis.DiskFault) error {
+	s.sys.node(id).hurt(disk.Trouble{Slow: d.Slow, Stalls: d.Stalls, Fails: d.Fails})
+	return nil
+}
+
+// InjectStorageFault implements nemesis.Storage.
+func (s disks) InjectStorageFault(id world.NodeID, d nemesis.DiskFault) error {
+	s.sys.node(id).hurt(disk.Trouble{Full: d.Full || d.Low, Broken: d.Unreadable})
+	return nil
+}
+
+// HealDisks implements nemesis.Disks.
+func (s disks) HealDisks() (touched uint64) {
+	for _, m := range s.sys.nodes {
+		touched += m.healDisk()
+	}
+	return touched
+}
+
+type clocks struct{ sys *System }
+
+// JumpWallClock implements nemesis.WallClocks.
+func (s clocks) JumpWallClock(id world.NodeID, by time.Duration) error {
+	return s.sys.node(id).jump(by)
+}

@@ -1,0 +1,317 @@
+package simproc
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"os"
+	"path/filepath"
+	"strconv"
+	"syscall"
+	"time"
+
+	"ordeal/harness/simproc/toolchain"
+)
+
+// Node is a machine with an address and a folder. It runs one process at a time.
+type Node struct {
+	w    *World
+	name string
+	ip   [4]byte
+	dir  string
+	// run is nil while no process runs.
+	run   *process
+	lives int
+	ended string
+	// timer is when the process has something to do again if nothing arrives.
+	timer int64
+	inbox [][]byte
+	// paused says that the process gets no turns, off that the machine has no power; calls are connections that wait for it.
+	paused, off bool
+	disk        Disk
+	ahead       time.Duration
+	// lost is how many writes the last loss of power took.
+	lost    int
+	calls   []packet
+	command Command
+	printed int64
+	out     *os.File
+}
+
+// Command is what a node runs.
+type Command struct {
+	// Path is a program that package toolchain has built.
+	Path string
+	Args []string
+	// Env is added to the few variables that all nodes have.
+	Env []string
+	// Dir is where the process starts; default Node.Dir.
+	Dir string
+	// Output, if not nil, gets what the process prints, after the turn in which it did.
+	Output io.Writer
+	// Ended, if not nil, hears how the process has ended.
+	Ended func(how string)
+	// TurnMax, if not 0, goes before that of Config.
+	TurnMax time.Duration
+	// GoroutinePauses, if not 0, holds up a goroutine at one in so many of its allocations, for up to 2 ms: races inside of
+	// a process show then.
+	GoroutinePauses int
+}
+
+// hostIP is where a process can ask the simulation itself.
+var hostIP = [4]byte{10, 0, 255, 254}
+
+const hostPort = 1
+
+// HostAddr is where World.Serve gets datagrams.
+const HostAddr = "10.0.255.254:1"
+
+// IP is the address of the Nth node of a world, counted from 1.
+func IP(n int) string { return fmt.Sprintf("10.0.0.%d", n) }
+
+// nodesMax is how many addresses there are.
+const nodesMax = 250
+
+// AddNode adds a machine on which nothing runs yet. Its address is 10.0.0.N for the Nth.
+func (w *World) AddNode(name string) *Node {
+	if len(w.nodes) == nodesMax {
+		panic(fmt.Sprintf("simproc: there are addresses for %d nodes", nodesMax))
+	}
+	n := &Node{w: w, name: name, ip: [4]byte{10, 0, 0, byte(len(w.nodes) + 1)}, timer: never}
+	n.dir = filepath.Join(w.cfg.Dir, name)
+	w.nodes, w.byIP[n.ip] = append(w.nodes, n), n
+	return n
+}
+
+// Name is what AddNode was given.
+func (n *Node) Name() string { return n.name }
+
+// Dir is the node's folder. It exists once a process was started.
+func (n *Node) Dir() string { return n.dir }
+
+// IP is the node's address.
+func (n *Node) IP() string { return IP(int(n.ip[3])) }
+
+// Addr is the node's address with a port.
+func (n *Node) Addr(port int) string { return net.JoinHostPort(n.IP(), strconv.Itoa(port)) }
+
+// Up says whether a process runs on the node.
+func (n *Node) Up() bool { return n.run != nil }
+
+// Ended says how the newest process has ended, "" while it runs.
+func (n *Node) Ended() string { return n.ended }
+
+// memoryMax is when a process collects garbage although its simulated second is not over, in MiB.
+const memoryMax = 2048
+
+// Start starts a process on the node, on which none runs. It runs on its own up to where it waits.
+func (n *Node) Start(c Command) error {
+	if n.run != nil {
+		return fmt.Errorf("start %s: it runs already", n.name)
+	}
+	if c.Dir == "" {
+		c.Dir = n.dir
+	}
+	path, err := filepath.Abs(c.Path)
+	if err == nil {
+		err = toolchain.Check(path)
+	}
+	if err != nil {
+		return fmt.Errorf("start %s: %w", n.name, err)
+	}
+	c.Path = path
+	if err := n.prepareFiles(); err != nil {
+		return fmt.Errorf("start %s: %w", n.name, err)
+	}
+	w := n.w
+	n.lives++
+	c.Env = append(append([]string{"TZ=UTC", "HOME=/", "PATH=/usr/bin:/bin"}, c.Env...),
+		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
+		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.lives),
+		fmt.Sprint("SIM_AHEAD=", int64(n.ahead)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.disk.flags()), "SIM_KEPT="+n.dir+".kept",
+		"SIM_HOSTS="+w.hosts())
+	run, err := startProcess(c, n.out, &w.core)
+	if err != nil {
+		return fmt.Errorf("start %s: %w", n.name, err)
+	}
+	n.run, n.command, n.ended, n.paused, n.inbox = run, c, "", false, nil
+	w.say("%s starts", n.name)
+	if n.off {
+		n.off = false
+		n.resetConnections()
+	}
+	for _, p := range n.calls {
+		w.carry(w.link(p.from, n), p, w.now+w.rng.Int64N(int64(time.Second)))
+	}
+	n.calls = nil
+	n.takeReport()
+	return nil
+}
+
+func (n *Node) prepareFiles() error {
+	hosts := []byte("127.0.0.1 localhost\n")
+	for _, o := range n.w.nodes {
+		hosts = fmt.Appendln(hosts, o.IP(), o.name)
+	}
+	err := errors.Join(os.MkdirAll(n.dir, 0o755), os.WriteFile(n.w.hosts(), hosts, 0o600))
+	if err != nil || n.out != nil {
+		return err
+	}
+	n.out, err = os.OpenFile(n.dir+".out", os.O_CREATE|os.O_APPEND|os.O_RDWR|os.O_TRUNC, 0o600)
+	return err
+}
+
+// close removes the node's files.
+func (n *Node) close() error {
+	if n.out == nil {
+		return nil
+	}
+	return errors.Join(n.out.Close(), os.Remove(n.out.Name()), os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.dir))
+}
+
+// stop ends the process if it still runs. Its machine resets the others' connections, unless it has no power.
+func (n *Node) stop(why string) {
+	p := n.run
+	if p == nil {
+		return
+	}
+	how := p.end()
+	n.passOutput()
+	if n.ended = how; why != "" {
+		n.ended = why
+	}
+	n.w.say("%s has ended: %s", n.name, n.ended)
+	if how == refusedStatus {
+		n.w.failed = cmp.Or(n.w.failed, n.refusal())
+	}
+	n.run, n.timer, n.inbox = nil, never, nil
+	if !n.off {
+		n.resetConnections()
+	}
+	if n.command.Ended != nil {
+		n.command.Ended(n.ended)
+	}
+}
+
+// refusedStatus is how a process ends that has asked for what is not simulated. It prints first what that was.
+const refusedStatus = "exit status 97"
+
+// refusal returns what the process has printed then, or nil if it has ended in this way on its own.
+func (n *Node) refusal() error {
+	const most = 1 << 16 // with the stack that follows
+	end, err := n.out.Seek(0, io.SeekEnd)
+	if err != nil {
+		return err
+	}
+	text, err := io.ReadAll(io.NewSectionReader(n.out, max(0, end-most), most))
+	if err != nil {
+		return err
+	}
+	_, what, found := bytes.Cut(text, []byte("simproc: "))
+	if !found {
+		return nil
+	}
+	return fmt.Errorf("%s can't be simulated: %s", n.name, bytes.TrimSpace(what))
+}
+
+func (n *Node) resetConnections() {
+	for _, o := range n.w.nodes {
+		if o != n && o.run != nil {
+			n.w.send(n, newPacket(kindGone, n.w.now, o.ip))
+		}
+	}
+}
+
+// Kill ends the process as SIGKILL does: its files keep what it has written, unless the next one loses its power early.
+func (n *Node) Kill() {
+	if n.run != nil {
+		n.giveLastTurn(kindKill)
+		n.stop("killed")
+	}
+}
+
+// Signal sends a signal that the program may handle, such as SIGTERM. It may take its time.
+func (n *Node) Signal(s syscall.Signal) {
+	if n.run == nil {
+		return
+	}
+	b := newPacket(kindSignal, n.w.now, n.ip)
+	binary.LittleEndian.PutUint16(b[atPort:], uint16(s))
+	n.inbox = append(n.inbox, b)
+}
+
+// CutPower ends the process as a loss of power does, and returns how many writes were lost: of what it had not synced, some
+// or all. The others hear nothing until the next Start.
+func (n *Node) CutPower() (lost int) {
+	if n.run == nil {
+		return 0
+	}
+	n.off, n.lost = true, 0
+	n.giveLastTurn(kindPowerCut)
+	n.stop("power lost")
+	return n.lost
+}
+
+// Pause stops the process as SIGSTOP does.
+func (n *Node) Pause() { n.paused = n.run != nil }
+
+// Resume lets a process go on that was stopped. Its clock jumps.
+func (n *Node) Resume() {
+	if !n.paused {
+		return
+	}
+	n.paused = false
+	n.inbox = append([][]byte{newPacket(kindJump, n.w.now, n.ip)}, n.inbox...)
+}
+
+// Disk is how a node's disk behaves; the zero value is a good one, whose syncs take 0.1 to 13 ms.
+type Disk struct {
+	// Slow is by how much each sync takes longer.
+	Slow time.Duration
+	// Hangs lets no sync end until the disk is changed.
+	Hangs bool
+	// Fails makes the next sync fail with EIO: what it should have made durable may be lost.
+	Fails bool
+	// Full refuses writes that need room with ENOSPC, Broken all with EIO.
+	Full, Broken bool
+}
+
+func (d Disk) flags() (all byte) {
+	for i, on := range []bool{d.Hangs, d.Fails, d.Full, d.Broken} {
+		if on {
+			all |= 1 << i
+		}
+	}
+	return all
+}
+
+// SetDisk changes the node's disk, for this process and those to come.
+func (n *Node) SetDisk(d Disk) {
+	n.disk = d
+	n.tellMachine()
+}
+
+// SetClock says by how much the node's wall clock is ahead of simulated time, for this process and those to come.
+func (n *Node) SetClock(ahead time.Duration) {
+	n.ahead = ahead
+	n.tellMachine()
+}
+
+// SetChance has all that the process draws from now on follow from a number, whatever it has drawn before.
+func (n *Node) SetChance(seed uint64) {
+	n.inbox = append(n.inbox, newPacket(kindChance, n.w.now, n.ip, binary.LittleEndian.AppendUint64(nil, seed)...))
+}
+
+// tellMachine tells the process of its disk and clock.
+func (n *Node) tellMachine() {
+	if n.run == nil {
+		return
+	}
+	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.ahead))
+	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.disk.flags())
+	n.inbox = append(n.inbox, newPacket(kindClock, n.w.now, n.ip, clock...), newPacket(kindDisk, n.w.now, n.ip, disk...))
+}

@@ -1,0 +1,74 @@
+package simproc
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness/simproc/toolchain"
+)
+
+// greet runs a server that loses power for a while, and its client. It returns what the client has printed.
+func greet(t *testing.T, program string, seed uint64) (string, uint64) {
+	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
+	require.NoError(t, err)
+	var out bytes.Buffer
+	server, client := w.AddNode("server"), w.AddNode("client")
+	require.NoError(t, server.Start(Command{Path: program}))
+	require.NoError(t, client.Start(Command{Path: program, Args: []string{"http://server"}, Output: &out}))
+	require.NoError(t, w.Run(1500*time.Millisecond))
+	server.CutPower()
+	require.False(t, server.Up())
+	require.NoError(t, w.Run(2500*time.Millisecond))
+	require.NoError(t, server.Start(Command{Path: program}))
+	done, err := w.RunWhile(client.Up, time.Minute)
+	require.NoError(t, err)
+	require.True(t, done)
+	require.Equal(t, "exit status 0", client.Ended())
+	require.NoError(t, w.Close())
+	return out.String(), w.TraceHash()
+}
+
+func TestSeedIsRun(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "greet")
+	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/greet", Out: program}))
+	out, trace := greet(t, program, 1)
+	require.Equal(t, 5, strings.Count(out, "\n"), out)
+	require.Contains(t, out, "hello 10.0.0.2:")
+	require.Contains(t, out, "deadline exceeded", "a machine without power does not answer")
+	again, traceAgain := greet(t, program, 1)
+	require.Equal(t, out, again)
+	require.Equal(t, trace, traceAgain)
+	other, _ := greet(t, program, 2)
+	require.NotEqual(t, out, other)
+}
+
+// A program that was built as ever would run on the machine itself.
+func TestOtherProgramsAreRefused(t *testing.T) {
+	t.Parallel()
+	w, err := New(Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer w.Close()
+	own, err := os.Executable()
+	require.NoError(t, err)
+	for path, why := range map[string]string{own: "not built for simulated time", "/bin/sh": "not written in Go", "none": "no such file"} {
+		require.ErrorContains(t, w.AddNode("server").Start(Command{Path: path}), why)
+	}
+}
+
+func TestWorldFailsOverWhatIsNotSimulated(t *testing.T) {
+	t.Parallel()
+	program := filepath.Join(t.TempDir(), "refused")
+	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./toolchain/testdata/refused", Out: program}))
+	w, err := New(Config{Dir: t.TempDir()})
+	require.NoError(t, err)
+	defer w.Close()
+	require.NoError(t, w.AddNode("server").Start(Command{Path: program, Args: []string{"exec"}}))
+	require.ErrorContains(t, w.Run(time.Second), "server can't be simulated: starting another program (os/exec) is not simulated")
+}

@@ -1,0 +1,46 @@
+package engine
+
+import (
+	"errors"
+	"fmt"
+
+	"ordeal/internal/engine/wal"
+	"ordeal/world"
+)
+
+// CorruptLog corrupts the disk while it is closed: of the records that are in the log alone and not in tables yet, it flips a
+// bit of the one numbered n, modulo their number. n also selects the bit. It returns a description, which is empty if there
+// is no such record.
+func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
+	if d.db != nil {
+		return "", errors.New("rot: the simulated disk is open")
+	}
+	var records []wal.Record
+	err = wal.Look(logDir{d.fs, folder}, func(r wal.Record) error {
+		if r.Body = nil; r.Seq >= d.unflushed {
+			records = append(records, r)
+		}
+		return nil
+	})
+	if len(records) == 0 || err != nil {
+		return "", err
+	}
+	count, i := uint64(len(records)), world.Pick(n, len(records))
+	r := records[i]
+	at := int(r.From) + int(n/count%uint64(r.To-r.From))
+	d.fs.flipBit(r.File, at, uint(n/count%8))
+	return fmt.Sprintf("damaged record %d of %d, in %s at %d", i+1, count, r.File, at), nil
+}
+
+// Wipe erases the disk, which must be closed. Positions continue from where they were.
+func (d *SimDisk) Wipe() error {
+	if d.db != nil {
+		return errors.New("wipe: the simulated disk is open")
+	}
+	d.fs, d.flushes, d.tables = newCrashFS(), 0, 0
+	if d.mem != nil {
+		d.mem = newTree(d.fs)
+	}
+	d.synced = d.committed.Load()
+	return nil
+}

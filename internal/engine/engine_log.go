@@ -1,0 +1,234 @@
+package engine
+
+import (
+	"encoding/binary"
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"slices"
+	"sync"        //tidy:sync shards of a store commit and read at the same time in the real world
+	"sync/atomic" //tidy:sync see engine.go
+
+	"github.com/cockroachdb/pebble/v2"
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"ordeal/internal/engine/wal"
+)
+
+// engineLog is the log of an engine, and what it needs to know of the log. A commit is one record: the operations on Raft
+// entries, and the batch for Pebble, which has no log of its own. After a crash the batches are given to Pebble again
+// that it had in memory only, and so the disk is as it was after some commit.
+type engineLog struct {
+	log   *wal.Log
+	sizes logSizes
+	// readable is for simulated disks: it may refuse to read entries of segments up to old, which earlier lives have written.
+	readable func() error
+	old      uint32
+
+	mu      sync.RWMutex
+	entries *entries
+	// applying are the numbers of the records whose batches are being given to Pebble, ascending.
+	applying []uint64
+
+	// flushed is set when Pebble has flushed: parts of the log may be needless. grown is how much of the log is not flushed,
+	// and asked is set when Pebble was told to flush that.
+	flushed, asked atomic.Bool
+	grown          atomic.Int64
+}
+
+// logSizes are the sizes of a log of turns.
+type logSizes struct {
+	wal.Options
+	// Spare is how many bytes old segments may have that nobody needs, besides as many as are needed.
+	Spare int64
+	// Move is how many bytes are copied forward at a time, so that nobody waits long.
+	Move int64
+	// Grow is how long the log may get before Pebble has to flush, and Wait how much of it may be in memory only. 0 is no
+	// bound: simulated disks flush at amounts of their own.
+	Grow int64
+	Wait int
+}
+
+// markerKey is a key outside of all key spaces. Each batch for Pebble sets it to the number of a record up to which Pebble
+// has all batches, if it has this one. Pebble flushes batches whole and in their order, so the marker in its tables tells
+// from where on the log must be applied again.
+var markerKey = []byte{0}
+
+// firstKey is the first key behind the marker.
+var firstKey = []byte{0, 0}
+
+// LogDamagedError says that the log does not hold what was synced to it.
+type LogDamagedError = wal.DamagedError
+
+// commit writes b to the log and applies it.
+func (t *engineLog) commit(db backend, b *Batch) error {
+	t.mu.Lock()
+	seq := t.log.Next()
+	t.applying = append(t.applying, seq)
+	// A batch that another goroutine is still applying may come behind this one in Pebble.
+	upTo := seq
+	if first := t.applying[0]; first < seq {
+		upTo = first - 1
+	}
+	var marker [8]byte
+	binary.BigEndian.PutUint64(marker[:], upTo)
+	if err := b.batch.Set(markerKey, marker[:], nil); err != nil {
+		panic(fmt.Sprintf("engine: marker of a batch of %d bytes: %v", b.Size(), err))
+	}
+	t.append(b.entries, b.batch.Repr())
+	t.mu.Unlock()
+
+	err := db.Apply(b.batch, pebble.NoSync)
+
+	t.mu.Lock()
+	t.applying = slices.DeleteFunc(t.applying, func(n uint64) bool { return n == seq })
+	t.mu.Unlock()
+	if err != nil {
+		return err
+	}
+	return t.bound(db)
+}
+
+// opsAt is where the operations on entries lie in a record; before them there is their length.
+const opsAt = 4
+
+// append appends a record. The caller holds the lock.
+func (t *engineLog) append(ops, batch []byte) {
+	var length [opsAt]byte
+	binary.LittleEndian.PutUint32(length[:], uint32(len(ops)))
+	_, at := t.log.Append(length[:], ops, batch)
+	at.Offset += opsAt
+	t.entries.apply(ops, at)
+	t.grown.Add(int64(len(ops) + len(batch)))
+}
+
+// openTurns opens the log in a folder, of which Pebble is open, and gives to Pebble what it has lost. It says whether
+// there was anything.
+func openTurns(fs vfs.FS, folder string, db backend, sizes logSizes) (t *engineLog, replayed bool, err error) {
+	marker, err := markerOf(db)
+	if err != nil {
+		return nil, false, err
+	}
+	t = &engineLog{sizes: sizes, entries: newEntries()}
+	t.log, err = wal.Open(logDir{fs, folder}, sizes.Options, func(r wal.Record) error {
+		ops, batch := splitRecord(r.Body)
+		r.At.Offset += opsAt
+		t.entries.apply(ops, r.At)
+		if r.Seq <= marker || len(batch) == 0 {
+			return nil
+		}
+		replayed = true
+		b := db.NewBatch()
+		if err := b.SetRepr(slices.Clone(batch)); err != nil {
+			return fmt.Errorf("record %d of the log: %w", r.Seq, err)
+		}
+		return db.Apply(b, pebble.NoSync)
+	})
+	if err != nil {
+		return nil, false, err
+	}
+	if last := t.log.Next() - 1; last < marker {
+		err := &LogDamagedError{File: "the log", Why: fmt.Sprintf("it ends with record %d, and tables have what was in record %d", last, marker)}
+		return nil, false, errors.Join(err, t.log.Close())
+	}
+	if segs := t.log.Segments(); len(segs) > 0 {
+		t.old = segs[len(segs)-1].Number
+	}
+	return t, replayed, nil
+}
+
+// splitRecord returns the two parts of a record.
+func splitRecord(body []byte) (ops, batch []byte) {
+	n := opsAt + int(binary.LittleEndian.Uint32(body))
+	return body[opsAt:n], body[n:]
+}
+
+// markerOf returns the marker in Pebble's tables, 0 if there is none. Without it a disk can't be used.
+func markerOf(db backend) (marker uint64, err error) {
+	if t, ok := db.(*memEngine); ok {
+		return t.marker(), nil
+	}
+	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
+	if err != nil {
+		return 0, err
+	}
+	if it.First() {
+		marker = binary.BigEndian.Uint64(it.Value())
+	}
+	if err = it.Close(); pebble.IsCorruptionError(err) {
+		err = &CorruptError{What: "marker of what is flushed", Cause: err, In: damageOf(err)}
+	}
+	return marker, err
+}
+
+// read returns an entry. The caller holds the lock, or counts as a reader.
+func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
+	into = slices.Grow(into[:0], int(e.size))[:e.size]
+	var err error
+	if t.readable != nil && e.at.Segment <= t.old {
+		err = t.readable()
+	}
+	if err == nil {
+		err = t.log.Read(e.at, into)
+	}
+	if err == nil && crc32.Checksum(into, castagnoli) != e.checksum {
+		err = fmt.Errorf("segment %d of the log is damaged at byte %d", e.at.Segment, e.at.Offset)
+		return nil, &CorruptError{What: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
+	}
+	if err != nil {
+		panic(&FailedError{What: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err})
+	}
+	return into, nil
+}
+
+// get returns one entry.
+func (t *engineLog) get(at position) (value []byte, ok bool, err error) {
+	t.mu.RLock()
+	defer t.mu.RUnlock()
+	all := t.entries.of[at.region]
+	i := search(all, at.index)
+	if i == len(all) || all[i].index != at.index {
+		return nil, false, nil
+	}
+	value, err = t.read(at.region, all[i], []byte{})
+	return value, err == nil, err
+}
+
+// walk returns a function that returns one entry in [from, to) after the other, and a nil key behind the last. What is
+// committed meanwhile does not show. done must be called at the end.
+func (t *engineLog) walk(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
+	t.mu.Lock()
+	runs := t.entries.within(from, to)
+	t.entries.readers++
+	t.mu.Unlock()
+	done = func() {
+		t.mu.Lock()
+		t.entries.readers--
+		t.mu.Unlock()
+	}
+	var buf []byte
+	return func() (key, value []byte, err error) {
+		if len(runs) == 0 {
+			return nil, nil, nil
+		}
+		i := 0
+		if reverse {
+			i = len(runs) - 1
+		}
+		r, at := &runs[i], 0
+		if reverse {
+			at = len(r.entries) - 1
+		}
+		e, region := r.entries[at], r.region
+		if reverse {
+			r.entries = r.entries[:at]
+		} else {
+			r.entries = r.entries[1:]
+		}
+		if len(r.entries) == 0 {
+			runs = slices.Delete(runs, i, i+1)
+		}
+		buf, err = t.read(region, e, buf)
+		return RaftLogKey(region, e.index), buf, err
+	}, done
+}

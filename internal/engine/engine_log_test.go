@@ -1,0 +1,215 @@
+package engine
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/engine/wal"
+)
+
+func entryOf(region, index uint64) []byte {
+	return bytes.Repeat([]byte{byte(region), byte(index)}, int(100+region+index))
+}
+
+// logBytes is the size of all files of a log.
+func logBytes(t *testing.T, path string) (n int64) {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join(path, "turns-*"))
+	require.NoError(t, err)
+	for _, f := range files {
+		info, err := os.Stat(f)
+		require.NoError(t, err)
+		n += info.Size()
+	}
+	return n
+}
+
+// smallTurns is a log that has to release and to move soon.
+var smallTurns = logSizes{
+	Options: wal.Options{SegmentBytes: 64 << 10, FillBytes: 16 << 10, FreeMax: 4},
+	Spare:   256 << 10, Move: 16 << 10, Grow: 256 << 10, Wait: 64 << 10,
+}
+
+// restful commits the last entries of many regions, and what one busy region writes: it compacts its log now and then. It
+// returns the bytes that were written.
+func restful(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) {
+	t.Helper()
+	b := e.NewBatch()
+	for r := range regions {
+		b.Put(RaftLogKey(uint64(100+r), 7), entryOf(uint64(r%50), 7))
+		b.Put(HardStateKey(uint64(100+r)), []byte("term"))
+		if r%10 == 9 {
+			e.Commit(b)
+		}
+	}
+	for i := range uint64(turns) {
+		b.Put(RaftLogKey(1, i), make([]byte, 1000))
+		b.Put(DataKey(fmt.Append(nil, i%500)), make([]byte, 1000))
+		if i%100 == 99 {
+			lo, hi := RaftLogRange(1, 0, i-10)
+			b.DeleteRange(lo, hi)
+		}
+		written += b.Size()
+		e.Commit(b)
+		if i%10 == 0 {
+			require.NoError(t, d.Sync())
+		}
+	}
+	return written
+}
+
+// TestRestingRegionsPinNoLog: a thousand regions rest beside a busy one, and their entries do not keep the log long.
+func TestRestingRegionsPinNoLog(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	d.sizes = smallTurns
+	e := open(t, d)
+	written := restful(t, d, e, 1000, 5000)
+	require.NoError(t, d.Sync())
+	live := int64(1000*(opPutBytes+len(entryOf(50, 7))) + 200*1000)
+	bound := 2*live + smallTurns.Spare + growMax*smallTurns.Grow + int64(smallTurns.FreeMax+4)*int64(smallTurns.SegmentBytes)
+	require.Greater(t, int64(written), 3*bound)
+	require.Less(t, logBytes(t, d.path), bound)
+	check := func(e *Engine) {
+		for r := range uint64(1000) {
+			v, ok := e.Get(RaftLogKey(100+r, 7))
+			require.True(t, ok)
+			require.Equal(t, entryOf(r%50, 7), v)
+		}
+	}
+	check(e)
+	require.NoError(t, d.Close())
+	check(open(t, d))
+	require.NoError(t, d.Close())
+}
+
+// TestRestingRegionsInTheSimulation is the same for a simulated disk.
+func TestRestingRegionsInTheSimulation(t *testing.T) {
+	t.Parallel()
+	d := NewSimDisk()
+	e := open(t, d)
+	restful(t, d, e, 1000, 5000)
+	size := 0
+	for name, n := range d.fs.names {
+		if matched, _ := filepath.Match("turns-*", name); matched {
+			size += len(n.data)
+		}
+	}
+	require.Less(t, size, 2<<20)
+	d.Crash(d.Position(), true)
+	e = open(t, d)
+	for r := range uint64(1000) {
+		v, ok := e.Get(RaftLogKey(100+r, 7))
+		require.True(t, ok)
+		require.Equal(t, entryOf(r%50, 7), v)
+	}
+	require.NoError(t, d.Close())
+}
+
+// TestDirDiskNotesWhatIsSynced: damage to a real log is noticed wherever it is, be the disk closed in order or not.
+func TestDirDiskNotesWhatIsSynced(t *testing.T) {
+	t.Parallel()
+	for how, leave := range map[string]func(t *testing.T, d *DirDisk, e *Engine) string{
+		"closed": func(t *testing.T, d *DirDisk, _ *Engine) string {
+			require.NoError(t, d.Close())
+			return d.path
+		},
+		"killed": func(t *testing.T, d *DirDisk, e *Engine) string {
+			numbered(e, 40, 41, 10) // not synced
+			left := filepath.Join(t.TempDir(), "left")
+			require.NoError(t, os.CopyFS(left, os.DirFS(d.path)))
+			require.NoError(t, d.Close())
+			return left
+		},
+	} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			d := NewDirDisk(t.TempDir())
+			d.sizes = smallTurns
+			e := open(t, d)
+			for i := range 40 {
+				numbered(e, i, i+1, 150*i)
+				require.NoError(t, d.Sync())
+			}
+			path := leave(t, d, e)
+			var records []wal.Record
+			require.NoError(t, wal.Look(logDir{vfs.Default, path}, func(r wal.Record) error {
+				records = append(records, r)
+				return nil
+			}))
+			require.Len(t, records, 40)
+			refused := func(name string, content []byte) {
+				file := filepath.Join(path, name)
+				whole, err := os.ReadFile(file)
+				require.NoError(t, err)
+				require.NoError(t, os.WriteFile(file, content, 0o600))
+				_, err = NewDirDisk(path).Open()
+				var damaged *LogDamagedError
+				require.ErrorAs(t, err, &damaged)
+				require.NoError(t, os.WriteFile(file, whole, 0o600))
+			}
+			for _, r := range records {
+				bad, err := os.ReadFile(filepath.Join(path, r.File))
+				require.NoError(t, err)
+				bad[r.To-1] ^= 4
+				refused(r.File, bad)
+				refused(r.File, bad[:r.To-1])
+			}
+			refused(records[0].File, nil)
+			refused(records[39].File, nil)
+			after := NewDirDisk(path)
+			_, ok := open(t, after).Get([]byte("000039"))
+			require.True(t, ok)
+			require.NoError(t, after.Close())
+		})
+	}
+}
+
+// TestClosedLogIsWhole: the end of a log that was closed in order is none too early, wherever in a segment it is.
+func TestClosedLogIsWhole(t *testing.T) {
+	t.Parallel()
+	for short := range 170 {
+		d := NewSimDisk()
+		numbered(open(t, d), 0, 1, simTurns.SegmentBytes-short)
+		require.NoError(t, d.Close())
+		requireNumbered(t, open(t, d), 1)
+		require.NoError(t, d.Close())
+	}
+}
+
+// TestTablesNeverRunAhead kills a disk, and takes from its log what was not synced, while Pebble flushes all the time: the
+// tables never speak of a commit that the log has lost.
+func TestTablesNeverRunAhead(t *testing.T) {
+	t.Parallel()
+	d := NewDirDisk(t.TempDir())
+	d.sizes = smallTurns
+	e := open(t, d)
+	b := e.NewBatch()
+	for i := range uint64(2000) {
+		b.Put(RaftLogKey(1, i), make([]byte, 300))
+		b.Put(ApplyStateKey(1), fmt.Append(nil, i))
+		e.Commit(b)
+		if i%400 != 399 {
+			continue
+		}
+		require.NoError(t, d.db.Flush())
+		// Nothing was synced by the owner of the disk: the flush must have done so.
+		left := filepath.Join(t.TempDir(), "left")
+		require.NoError(t, os.CopyFS(left, os.DirFS(d.path)))
+		after := NewDirDisk(left)
+		again := open(t, after)
+		state, ok := again.Get(ApplyStateKey(1))
+		require.True(t, ok)
+		require.Equal(t, fmt.Sprint(i), string(state))
+		_, ok = again.Get(RaftLogKey(1, i))
+		require.True(t, ok)
+		require.NoError(t, after.Close())
+	}
+	require.NoError(t, d.Close())
+}

@@ -1,0 +1,86 @@
+package engine
+
+import (
+	"errors"
+	"strings"
+	"sync/atomic" //tidy:sync Pebble calls its file system from goroutines of its own
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"ordeal/internal/engine/wal"
+)
+
+// logDir is the folder of a log of turns, in a file system of Pebble.
+type logDir struct {
+	fs   vfs.FS
+	path string
+}
+
+// List implements wal.Folder.
+func (f logDir) List() ([]string, error) { return f.fs.List(f.path) }
+
+// Open implements wal.Folder.
+func (f logDir) Open(name string) (wal.File, error) {
+	file, err := f.fs.OpenReadWrite(f.fs.PathJoin(f.path, name), vfs.WriteCategoryUnspecified)
+	return turnFile{file}, err
+}
+
+// Remove implements wal.Folder.
+func (f logDir) Remove(name string) error { return f.fs.Remove(f.fs.PathJoin(f.path, name)) }
+
+// Sync implements wal.Folder.
+func (f logDir) Sync() error {
+	dir, err := f.fs.OpenDir(f.path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(dir.Sync(), dir.Close())
+}
+
+type turnFile struct{ vfs.File }
+
+// Size implements wal.File.
+func (f turnFile) Size() (int64, error) {
+	info, err := f.Stat()
+	if err != nil {
+		return 0, err
+	}
+	return info.Size(), nil
+}
+
+// Sync implements wal.File.
+func (f turnFile) Sync() error { return f.SyncData() }
+
+// orderedFS has the log of turns synced before Pebble makes a flush durable, which it does by a write to its manifest.
+// Otherwise tables could hold commits that the log has lost: an apply state without the entries that it speaks of.
+type orderedFS struct {
+	vfs.FS
+	log atomic.Pointer[wal.Log]
+}
+
+// Unwrap implements vfs.FS.
+func (fs *orderedFS) Unwrap() vfs.FS { return fs.FS }
+
+// Create implements vfs.FS.
+func (fs *orderedFS) Create(path string, c vfs.DiskWriteCategory) (vfs.File, error) {
+	f, err := fs.FS.Create(path, c)
+	if err != nil || !strings.HasPrefix(fs.PathBase(path), "MANIFEST-") {
+		return f, err
+	}
+	return &manifest{File: f, fs: fs}, nil
+}
+
+type manifest struct {
+	vfs.File
+	fs *orderedFS
+}
+
+// Write implements vfs.File.
+func (m *manifest) Write(p []byte) (int, error) {
+	if log := m.fs.log.Load(); log != nil {
+		if err := log.Sync(); err != nil {
+			return 0, err
+		}
+	}
+	return m.File.Write(p)
+}

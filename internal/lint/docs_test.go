@@ -1,0 +1,173 @@
+package lint_test
+
+import (
+	"bytes"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// readmeWordsMax keeps the README short: all else is in docs, one page for each kind of reader. docsWordsMax is for all
+// of these pages together.
+const readmeWordsMax, docsWordsMax = 900, 22_000
+
+func TestReadmeIsShort(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("README.md")
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax, "words; details belong in docs")
+}
+
+func TestDocsAreShort(t *testing.T) {
+	t.Parallel()
+	found, err := filepath.Glob("docs/*.md")
+	require.NoError(t, err)
+	words := 0
+	for _, page := range found {
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		words += len(strings.Fields(string(text)))
+	}
+	require.LessOrEqual(t, words, docsWordsMax, "words in docs/*.md")
+}
+
+var (
+	link      = regexp.MustCompile(`\]\(([^)\s]+)\)`)
+	fenced    = regexp.MustCompile("(?ms)^```.*?^```$")
+	heading   = regexp.MustCompile(`(?m)^#+ +(.+)$`)
+	notAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
+)
+
+// anchors are the names by which links find a page's headings, as GitHub makes them.
+func anchors(page string) map[string]bool {
+	found := map[string]bool{}
+	for _, h := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(page, ""), -1) {
+		found[strings.ReplaceAll(notAnchor.ReplaceAllString(strings.ToLower(h[1]), ""), " ", "-")] = true
+	}
+	return found
+}
+
+// deadLinks are those of a page that lead to no file of the tree, or to no heading of a page.
+func deadLinks(t *testing.T, page string) (dead []string) {
+	text, err := os.ReadFile(page)
+	require.NoError(t, err)
+	for _, l := range link.FindAllStringSubmatch(fenced.ReplaceAllString(string(text), ""), -1) {
+		if strings.Contains(l[1], "://") || strings.HasPrefix(l[1], "mailto:") {
+			continue
+		}
+		path, anchor, _ := strings.Cut(l[1], "#")
+		target := page
+		if path != "" {
+			target = filepath.Join(filepath.Dir(page), path)
+		}
+		if _, err := os.Stat(target); err != nil {
+			dead = append(dead, l[1])
+			continue
+		}
+		if anchor == "" {
+			continue
+		}
+		to, err := os.ReadFile(target)
+		if err != nil || !anchors(string(to))[anchor] {
+			dead = append(dead, l[1])
+		}
+	}
+	return dead
+}
+
+// pages are all texts in Markdown that belong to the tree.
+func pages(t *testing.T) (found []string) {
+	require.NoError(t, filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
+		if err == nil && d.IsDir() && (path == "out" || path != "." && strings.HasPrefix(d.Name(), ".")) {
+			return filepath.SkipDir
+		}
+		if err == nil && filepath.Ext(path) == ".md" {
+			found = append(found, path)
+		}
+		return err
+	}))
+	require.Contains(t, found, "README.md")
+	return found
+}
+
+func TestLinksLeadSomewhere(t *testing.T) {
+	t.Parallel()
+	for _, page := range pages(t) {
+		for _, l := range deadLinks(t, page) {
+			t.Errorf("%s: the link to %s leads nowhere", page, l)
+		}
+	}
+}
+
+func TestDeadLinksAreFound(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	page := filepath.Join(dir, "page.md")
+	require.NoError(t, os.WriteFile(page, []byte("# A *fine* page, isn't it?\n[a](page.md#a-fine-page-isnt-it) [b](#gone) [c](gone.md)\n"+
+		"[d](https://example.com/gone) [e](../..)\n```\n# no heading\n[f](code)\n```\n[g](#no-heading)\n"), 0o644))
+	require.Equal(t, []string{"#gone", "gone.md", "#no-heading"}, deadLinks(t, page))
+}
+
+// TestPagesAreFound: whoever begins with the README comes to every page of docs, by links.
+func TestPagesAreFound(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("README.md")
+	require.NoError(t, err)
+	found, err := filepath.Glob("docs/*.md")
+	require.NoError(t, err)
+	require.NotEmpty(t, found)
+	for _, page := range found {
+		require.Contains(t, string(text), "]("+page+")", "the README has no link to it")
+	}
+}
+
+var (
+	codeReference  = regexp.MustCompile("`([a-z_]+/[\\w/]+\\.go)(?::(\\w+))?`")
+	quotedFunction = regexp.MustCompile(`"([a-z_]+/[\w/]+\.go):([A-Za-z]\w*)"`)
+	directModule   = regexp.MustCompile(`(?m)^\t(\S+) v\S+$`)
+)
+
+// TestCodeReferencesExist checks references of the form `system/store/turn.go:Step` in docs, and the same in quotes in code, where
+// reports get them from: the file exists and declares the function.
+func TestCodeReferencesExist(t *testing.T) {
+	t.Parallel()
+	check := func(from string, refs [][]string) {
+		for _, ref := range refs {
+			code, err := os.ReadFile(ref[1])
+			if err != nil {
+				t.Errorf("%s names %s, which does not exist", from, ref[1])
+			} else if ref[2] != "" && !regexp.MustCompile(`(?m)^func (\([^)]*\) )?`+ref[2]+`\b`).Match(code) {
+				t.Errorf("%s names the function %s, which %s does not declare", from, ref[2], ref[1])
+			}
+		}
+	}
+	for _, page := range pages(t) {
+		text, err := os.ReadFile(page)
+		require.NoError(t, err)
+		check(page, codeReference.FindAllStringSubmatch(string(text), -1))
+	}
+	for _, file := range load(t).sources {
+		if !file.test && bytes.Contains(file.source, []byte(".go:")) {
+			check(file.path, quotedFunction.FindAllStringSubmatch(string(file.source), -1))
+		}
+	}
+}
+
+// TestDependenciesAreExplained checks that ARCHITECTURE.md names each direct dependency.
+func TestDependenciesAreExplained(t *testing.T) {
+	t.Parallel()
+	text, err := os.ReadFile("docs/ARCHITECTURE.md")
+	require.NoError(t, err)
+	modules, err := os.ReadFile("go.mod")
+	require.NoError(t, err)
+	direct := directModule.FindAllStringSubmatch(string(modules), -1)
+	require.NotEmpty(t, direct)
+	for _, m := range direct {
+		require.Contains(t, string(text), "`"+m[1]+"`", "say in its list of dependencies what it is used for")
+	}
+}

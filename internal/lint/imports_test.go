@@ -1,0 +1,111 @@
+package lint_test
+
+import (
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+)
+
+// layers are the top folders from the ground up. A package may import its own folder and those in may, which stand above
+// it in this list: so no import runs up, and there are no loops. Tests may import what they like, except for foreign below.
+var layers = []struct {
+	folder string
+	may    []string
+	why    string
+}{
+	{"world", nil, "clocks, networks and disks must not know what runs on them"},
+	{"internal", []string{"world"}, "storage, messages and events know neither the store nor the harness"},
+	{"raft", []string{"world", "internal"}, "a Raft group knows its log, not the store around it"},
+	{"pd", []string{"world", "internal", "raft"}, "PD reaches stores by messages only"},
+	{"system", []string{"world", "internal", "raft"}, "a store reaches PD by messages only, and does not know that it is tested"},
+	{"nemesis", []string{"world"}, "faults apply to any system"},
+	{"checker", []string{"world", "internal"}, "histories come from any system"},
+	{"workloads", []string{"world", "checker"}, "workloads run against any system"},
+	{"harness", []string{"world", "nemesis", "checker", "workloads"}, "the harness does not know our store"},
+	{"cluster", []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
+		"only here do the store and the harness meet"},
+	{"cmd", []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"}, "commands only parse flags and print"},
+}
+
+// foreign is where libraries may be used that would spread otherwise, in tests too.
+var foreign = []struct {
+	library string
+	only    []string
+	why     string
+}{
+	{"go.etcd.io/raft/v3", []string{"raft", "world/raftjitter"},
+		"the library's types stay behind package raft, so that there is one place that keeps its contract; " +
+			"the jitter is for any Raft on that library"},
+	{"github.com/cockroachdb/pebble", []string{"internal/engine"},
+		"the engine is the only door to the disk, so that there is one place that decides what is durable"},
+	{"google.golang.org/grpc", []string{"system/server", "system/client"},
+		"our own nodes talk in frames; gRPC is for clients"},
+	{"go.etcd.io/gofail", []string{"internal/failpoint", "cluster", "cluster/simtest/..."},
+		"the product holds failpoints as comments; only what builds and drives the overlay knows the library"},
+}
+
+func TestImportsPointDown(t *testing.T) {
+	t.Parallel()
+	may := make(map[string]string) // by folder: who it may import, between spaces
+	for _, layer := range layers {
+		for _, lower := range layer.may {
+			if may[lower] == "" {
+				t.Errorf("%s may import %s, which does not stand above it in the list of layers", layer.folder, lower)
+			}
+		}
+		may[layer.folder] = " " + strings.Join(append(layer.may, layer.folder), " ") + " "
+	}
+	for _, file := range load(t).sources {
+		if file.nested || file.test {
+			continue
+		}
+		folder, _, _ := strings.Cut(file.pkg(), "/")
+		if may[folder] == "" {
+			t.Errorf("%s: add %s to the list of layers, with what it may import, and why no more", file.path, folder)
+			continue
+		}
+		for _, imported := range importsOf(file) {
+			name, own := strings.CutPrefix(imported, module+"/")
+			lower, _, _ := strings.Cut(name, "/")
+			if own && !strings.Contains(may[folder], " "+lower+" ") {
+				t.Errorf("%s imports %s, which %s may not: see layers", file.path, name, folder)
+			}
+		}
+	}
+}
+
+func TestForeignLibrariesStayBehindTheirDoor(t *testing.T) {
+	t.Parallel()
+	for _, file := range load(t).sources {
+		if file.nested {
+			continue
+		}
+		for _, imported := range importsOf(file) {
+			for _, row := range foreign {
+				if matches(row.library+"/...", imported) && !allowed(row.only, file.pkg()) {
+					t.Errorf("%s imports %s, which only %s may: %s",
+						file.path, imported, strings.Join(row.only, ", "), row.why)
+				}
+			}
+		}
+	}
+}
+
+func allowed(patterns []string, name string) bool {
+	return slices.ContainsFunc(patterns, func(pattern string) bool {
+		return pattern == "..." || matches(pattern, name)
+	})
+}
+
+func importsOf(file goFile) []string {
+	var paths []string
+	for _, spec := range file.syntax.Imports {
+		imported, err := strconv.Unquote(spec.Path.Value)
+		if err != nil {
+			panic("the parser let an import path pass that is no string: " + spec.Path.Value)
+		}
+		paths = append(paths, imported)
+	}
+	return paths
+}

@@ -1,0 +1,83 @@
+package lint_test
+
+import (
+	"go/ast"
+	"go/types"
+	"path"
+	"slices"
+	"testing"
+)
+
+// partsOfStore are the parts of store.Store with their files, as patterns of path.Match. No other file uses a part's
+// fields, except to set the part up, so all that changes them stands in one place.
+var partsOfStore = map[string][]string{
+	"applier":     {"apply.go", "overlay.go"},
+	"hashes":      {"integrity.go"},
+	"hibernator":  {"liveness.go"},
+	"membership":  {"confchange*.go"},
+	"merges":      {"merge*.go"},
+	"operations":  {"request.go", "read.go", "flow_control.go"},
+	"pdClient":    {"pd_*.go"},
+	"quarantines": {"quarantine.go"},
+	"snapshots":   {"snap*.go"},
+	"splits":      {"split*.go"},
+	"transport":   {"transport.go"},
+	"turn":        {"turn.go", "exclusive.go", "unsynced.go"},
+}
+
+func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
+	t.Parallel()
+	repo := load(t)
+	var files []goFile
+	for _, file := range repo.sources {
+		if file.pkg() == "system/store" && !file.test {
+			files = append(files, file)
+		}
+	}
+	info, files := newTypeChecker(t, repo.fset, []string{"system/store"}).check(t, "system/store", files)
+	owner := make(map[types.Object]string) // of a field
+	for _, file := range files {
+		ast.Inspect(file.syntax, func(node ast.Node) bool {
+			if part, ok := node.(*ast.TypeSpec); ok && embedsStore(part) {
+				if partsOfStore[part.Name.Name] == nil {
+					t.Errorf("%s is a part of the store: add its files to partsOfStore", part.Name.Name)
+				}
+				for field := range info.Types[part.Type].Type.(*types.Struct).Fields() {
+					if !field.Embedded() {
+						owner[field] = part.Name.Name
+					}
+				}
+			}
+			return true
+		})
+	}
+	for _, file := range files {
+		setUp := make(map[ast.Node]bool)
+		ast.Inspect(file.syntax, func(node ast.Node) bool {
+			if pair, ok := node.(*ast.KeyValueExpr); ok {
+				setUp[pair.Key] = true
+			}
+			if name, ok := node.(*ast.Ident); ok && !setUp[name] && owner[info.Uses[name]] != "" {
+				part := owner[info.Uses[name]]
+				if !slices.ContainsFunc(partsOfStore[part], func(pattern string) bool {
+					own, err := path.Match("system/store/"+pattern, file.path)
+					return own && err == nil
+				}) {
+					t.Errorf("%s: %s is state of %s, which only %v may use: add a method to that",
+						repo.fset.Position(name.Pos()), name.Name, part, partsOfStore[part])
+				}
+			}
+			return true
+		})
+	}
+}
+
+// embedsStore says whether a type is a part of the store.
+func embedsStore(declared *ast.TypeSpec) bool {
+	fields, ok := declared.Type.(*ast.StructType)
+	if !ok || len(fields.Fields.List) == 0 || len(fields.Fields.List[0].Names) > 0 {
+		return false
+	}
+	pointer, ok := fields.Fields.List[0].Type.(*ast.StarExpr)
+	return ok && types.ExprString(pointer.X) == "Store"
+}

@@ -1,0 +1,55 @@
+package lint_test
+
+import (
+	"go/ast"
+	"regexp"
+	"strings"
+	"testing"
+)
+
+// fieldWords are words that this project once had for things with a name in TiKV, PD, etcd raft, Pebble or Jepsen. None
+// may come back in an identifier.
+var fieldWords = map[string]string{
+	"believer": "stale view",
+	"chore":    "admin command",
+	"driver":   "PD",
+	"gallery":  "bug bench",
+	"garden":   "ballast",
+	"heir":     "merge target",
+	"letter":   "message",
+	"mailbag":  "mailbox",
+	"outcast":  "quarantined peer",
+	"sleeper":  "hibernating peer",
+	"storm":    "burst",
+	"witness":  "served at (in TiKV a witness is a replica without data)",
+}
+
+// excusedWords are identifiers in which such a word has its own meaning.
+var excusedWords = regexp.MustCompile(`^(letters|IsLetter)$`)
+
+// identifierWords splits camelCase and snake_case.
+var identifierWords = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
+
+func TestIdentifiersUseTheFieldsWords(t *testing.T) {
+	t.Parallel()
+	repo := load(t)
+	for _, file := range repo.sources {
+		if file.generated || file.nested || matches("harness/simproc/...", file.pkg()) {
+			continue
+		}
+		ast.Inspect(file.syntax, func(n ast.Node) bool {
+			id, ok := n.(*ast.Ident)
+			if !ok || excusedWords.MatchString(id.Name) {
+				return true
+			}
+			for _, word := range identifierWords.FindAllString(id.Name, -1) {
+				word = strings.TrimSuffix(strings.ToLower(word), "s")
+				ofSQL := word == "driver" && file.pkg() == "harness/adapters/sqldb" // database/sql's word
+				if better := fieldWords[word]; better != "" && !ofSQL {
+					t.Errorf("%s: %s: say %s, not %s", repo.fset.Position(id.Pos()), id.Name, better, word)
+				}
+			}
+			return true
+		})
+	}
+}

@@ -1,3 +1,0 @@
-package runs
-
-func (c Config) Draws() uint64 { return c.draws() }

@@ -1,0 +1,154 @@
+package backup
+
+import (
+	"bufio"
+	"crypto/sha256"
+	"encoding/base64"
+	"encoding/hex"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"hash"
+	"io"
+	"os"
+	"path/filepath"
+
+	"github.com/klauspost/compress/zstd"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+)
+
+const (
+	// lineBytesMax bounds a line of a file. The longest key and value take 1.4 MiB in base64.
+	lineBytesMax = 2 << 20
+	// windowBytesMax bounds what a packed file has a reader remember.
+	windowBytesMax = 8 << 20
+	fileBuffer     = 256 << 10
+)
+
+// pair is one line.
+type pair struct {
+	Key   []byte `json:"key"`
+	Value []byte `json:"value"`
+}
+
+func (p pair) bytes() int64 { return int64(len(p.Key) + len(p.Value)) }
+
+// fileWriter writes one file. It gets its name when it is complete.
+type fileWriter struct {
+	dir  string
+	file File
+	f    *os.File
+	out  *bufio.Writer
+	sum  hash.Hash
+	pack *zstd.Encoder
+	line []byte
+}
+
+func create(dir string, number int) (*fileWriter, error) {
+	w := &fileWriter{dir: dir, file: File{Name: fileName(number)}, sum: sha256.New()}
+	var err error
+	if w.f, err = os.Create(filepath.Join(dir, w.file.Name+".new")); err != nil {
+		return nil, err
+	}
+	w.out = bufio.NewWriterSize(io.MultiWriter(w.f, w.sum), fileBuffer)
+	w.pack, err = zstd.NewWriter(w.out, zstd.WithEncoderLevel(zstd.SpeedFastest), zstd.WithEncoderConcurrency(1),
+		zstd.WithWindowSize(windowBytesMax/2))
+	return w, err
+}
+
+// write adds pairs. What json.Marshal makes of a pair is the same, at a fraction of the speed.
+func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
+	for _, p := range pairs {
+		w.line = append(w.line[:0], `{"key":"`...)
+		w.line = base64.StdEncoding.AppendEncode(w.line, p.GetKey())
+		w.line = append(w.line, `","value":"`...)
+		w.line = base64.StdEncoding.AppendEncode(w.line, p.GetValue())
+		w.line = append(w.line, "\"}\n"...)
+		if _, err := w.pack.Write(w.line); err != nil {
+			return err
+		}
+		w.file.add(Total{1, int64(len(p.GetKey()) + len(p.GetValue()))})
+	}
+	return nil
+}
+
+// finish completes the file.
+func (w *fileWriter) finish() (File, error) {
+	err := errors.Join(w.pack.Close(), w.out.Flush())
+	if info, errInfo := w.f.Stat(); errInfo == nil {
+		w.file.Size = info.Size()
+	}
+	w.file.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
+	return w.file, keep(w.f, filepath.Join(w.dir, w.file.Name), err)
+}
+
+// abandon closes a file that is not complete.
+func (w *fileWriter) abandon() {
+	w.pack.Close()
+	w.f.Close()
+	os.Remove(w.f.Name())
+}
+
+// read gives each pair of a file to f. It fails with the error of f, or if the file is not the one that the manifest means.
+func (want File) read(dir string, f func(pair) error) error {
+	path := filepath.Join(dir, want.Name)
+	file, err := os.Open(path)
+	if err != nil {
+		return fmt.Errorf("a file of the backup can't be read: %w. Take another copy", err)
+	}
+	defer file.Close()
+	sum := sha256.New()
+	packed := bufio.NewReaderSize(io.TeeReader(file, sum), fileBuffer)
+	lines, err := zstd.NewReader(packed, zstd.WithDecoderConcurrency(1), zstd.WithDecoderMaxWindow(windowBytesMax),
+		zstd.WithDecoderLowmem(true))
+	if err != nil {
+		return err
+	}
+	defer lines.Close()
+	got, err := readPairs(lines, f)
+	var why *damage
+	if err != nil && !errors.As(err, &why) {
+		return err
+	}
+	if _, errRest := io.Copy(io.Discard, packed); err == nil {
+		err = errRest
+	}
+	if err == nil && (got != want.Total || hex.EncodeToString(sum.Sum(nil)) != want.SHA256) {
+		err = fmt.Errorf("it has %d pairs of %d, and its checksum is not that of the manifest", got.Pairs, want.Pairs)
+	}
+	if err != nil {
+		return fmt.Errorf("%s is damaged, or belongs to another backup: %w. Take another copy", path, err)
+	}
+	return nil
+}
+
+// damage is something that no file of a backup holds.
+type damage struct{ text string }
+
+func (d *damage) Error() string { return d.text }
+
+// readPairs gives each pair to f. It fails with damage, or with the error of f.
+func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
+	lines := bufio.NewScanner(r)
+	lines.Buffer(nil, lineBytesMax)
+	for lines.Scan() {
+		var p pair
+		err := json.Unmarshal(lines.Bytes(), &p)
+		if err == nil {
+			err = errors.Join(region.CheckKey(p.Key), region.CheckValue(p.Value))
+		}
+		if err != nil {
+			return got, &damage{fmt.Sprintf("pair %d: %v", got.Pairs+1, err)}
+		}
+		if err := f(p); err != nil {
+			return got, err
+		}
+		got.add(Total{1, p.bytes()})
+	}
+	if err := lines.Err(); err != nil {
+		return got, &damage{err.Error()}
+	}
+	return got, nil
+}

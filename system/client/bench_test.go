@@ -1,0 +1,27 @@
+package client_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster/servertest"
+	"ordeal/system/client"
+)
+
+// BenchmarkPut is a put through gRPC to three stores in this process.
+func BenchmarkPut(b *testing.B) {
+	c, err := client.New(servertest.Start(b, nil).PDs, client.Options{})
+	require.NoError(b, err)
+	defer func() { require.NoError(b, c.Close()) }()
+	value := make([]byte, 128)
+	b.ReportAllocs()
+	b.SetParallelism(128)
+	b.RunParallel(func(p *testing.PB) {
+		for p.Next() {
+			if err := c.Put(b.Context(), []byte("k"), value); err != nil {
+				b.Error(err)
+			}
+		}
+	})
+}

@@ -1,0 +1,200 @@
+package client_test
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster/servertest"
+	"ordeal/system/client"
+	"ordeal/world"
+)
+
+func connect(t *testing.T, at []string, o client.Options) *client.Client {
+	t.Helper()
+	c, err := client.New(at, o)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	return c
+}
+
+func TestCalls(t *testing.T) {
+	t.Parallel()
+	c := connect(t, servertest.Start(t, nil).PDs, client.Options{})
+	ctx := t.Context()
+	require.NoError(t, c.Put(ctx, []byte("a"), nil))
+	value, found, err := c.Get(ctx, []byte("a"))
+	require.NoError(t, err)
+	require.True(t, found)
+	require.Empty(t, value)
+	_, found, err = c.Get(ctx, []byte("b"))
+	require.NoError(t, err)
+	require.False(t, found)
+
+	swapped, seen, err := c.CompareAndSwap(ctx, []byte("a"), client.Value{}, []byte("1"))
+	require.NoError(t, err)
+	require.False(t, swapped)
+	require.True(t, seen.Found)
+	swapped, _, err = c.CompareAndSwap(ctx, []byte("a"), seen, []byte("1"))
+	require.NoError(t, err)
+	require.True(t, swapped)
+
+	require.NoError(t, c.Put(ctx, []byte("b"), []byte("2")))
+	pairs, err := c.Scan(ctx, nil, nil, 10)
+	require.NoError(t, err)
+	require.Equal(t, []client.Pair{{Key: []byte("a"), Value: []byte("1")}, {Key: []byte("b"), Value: []byte("2")}}, pairs)
+	require.NoError(t, c.Delete(ctx, []byte("b")))
+	require.NoError(t, c.DeleteRange(ctx, nil, nil))
+	pairs, err = c.Scan(ctx, nil, nil, 10)
+	require.NoError(t, err)
+	require.Empty(t, pairs)
+
+	require.ErrorIs(t, c.Put(ctx, make([]byte, 1<<20), nil), client.ErrInvalid)
+	ended, cancel := context.WithCancel(ctx)
+	cancel()
+	require.ErrorIs(t, c.Put(ended, []byte("c"), nil), client.ErrNotDone)
+}
+
+func TestNobodyThere(t *testing.T) {
+	t.Parallel()
+	c := connect(t, []string{"127.0.0.1:1"}, client.Options{Timeout: 100 * time.Millisecond})
+	err := c.Put(t.Context(), []byte("a"), nil)
+	require.ErrorIs(t, err, client.ErrNotDone)
+	require.ErrorContains(t, err, "connection refused")
+}
+
+// TestSwapsAreCountedOnce has clients count up a key by compare-and-swap while stores crash and connections break. A swap that was applied but
+// reported as "not swapped" would make the sum larger than what anybody answers for.
+func TestSwapsAreCountedOnce(t *testing.T) {
+	t.Parallel()
+	const clients, crashes = 8, 3
+	cluster := servertest.Start(t, nil)
+	key := []byte("counter")
+	c := connect(t, cluster.PDs, client.Options{})
+	require.NoError(t, c.Put(t.Context(), key, []byte("0")))
+
+	var swaps, unknown atomic.Int64
+	var work sync.WaitGroup
+	done := make(chan struct{})
+	for range clients {
+		work.Go(func() {
+			for seen := (client.Value{Value: []byte("0"), Found: true}); ; {
+				select {
+				case <-done:
+					return
+				default:
+				}
+				n, err := strconv.Atoi(string(seen.Value))
+				if err != nil {
+					t.Errorf("the counter holds %q", seen.Value)
+					return
+				}
+				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
+				swapped, now, err := c.CompareAndSwap(ctx, key, seen, fmt.Append(nil, n+1))
+				cancel()
+				switch {
+				case errors.Is(err, client.ErrUnknown):
+					unknown.Add(1)
+				case err != nil:
+				case swapped:
+					swaps.Add(1)
+					seen.Value = fmt.Append(nil, n+1)
+				default:
+					seen = now
+				}
+			}
+		})
+	}
+	for i := range crashes {
+		before := swaps.Load()
+		for range 3 {
+			require.Eventually(t, func() bool { return swaps.Load() > before+10 }, time.Minute, time.Millisecond)
+			before = swaps.Load()
+			cluster.Break() // in the middle of calls
+		}
+		store := world.NodeID(1 + i%3)
+		require.NoError(t, cluster.World.Crash(store))
+		require.NoError(t, cluster.World.Restart(store))
+	}
+	close(done)
+	work.Wait()
+	require.Eventually(t, func() bool { // what is unknown may yet take effect
+		value, _, err := c.Get(t.Context(), key)
+		if err != nil {
+			return false
+		}
+		n, err := strconv.ParseInt(string(value), 10, 64)
+		require.NoError(t, err)
+		require.GreaterOrEqual(t, n, swaps.Load(), "swaps that were reported are gone")
+		require.LessOrEqual(t, n, swaps.Load()+unknown.Load(), "swaps were applied that nobody was told of")
+		return true
+	}, time.Minute, 10*time.Millisecond)
+	t.Logf("%d swaps, %d with an unknown outcome", swaps.Load(), unknown.Load())
+}
+
+// TestTransactions: clients move units between two keys at the same time, and none is lost.
+func TestTransactions(t *testing.T) {
+	t.Parallel()
+	const clients, moves = 4, 5
+	c := connect(t, servertest.StartTxn(t).PDs, client.Options{Timeout: time.Minute})
+	keys := [][]byte{[]byte("a"), []byte("b")}
+	number := func(v client.Value) int {
+		n, _ := strconv.Atoi(string(v.Value)) // an absent key is 0
+		return n
+	}
+	var work sync.WaitGroup
+	for range clients {
+		work.Go(func() {
+			for done := 0; done < moves; {
+				err := c.Transact(t.Context(), keys, func(v []client.Value) []client.Write {
+					return []client.Write{
+						{Key: keys[0], Value: fmt.Append(nil, number(v[0])-1)}, {Key: keys[1], Value: fmt.Append(nil, number(v[1])+1)},
+					}
+				})
+				if err == nil {
+					done++
+				} else if !errors.Is(err, client.ErrConflict) {
+					t.Error(err)
+					return
+				}
+			}
+		})
+	}
+	work.Wait()
+	require.NoError(t, c.Transact(t.Context(), keys, func(v []client.Value) []client.Write {
+		require.Equal(t, []int{-clients * moves, clients * moves}, []int{number(v[0]), number(v[1])})
+		return nil
+	}))
+	require.ErrorContains(t, c.Put(t.Context(), keys[0], nil), "started with -api=txn")
+}
+
+// TestOtherCluster: PD refuses a client of another cluster for good, and so do stores at addresses that the client knows.
+func TestOtherCluster(t *testing.T) {
+	t.Parallel()
+	cluster := servertest.Start(t, nil)
+	err := connect(t, cluster.PDs, client.Options{ClusterID: 2, Timeout: time.Hour}).Put(t.Context(), []byte("a"), nil)
+	require.ErrorIs(t, err, client.ErrNotDone)
+	require.ErrorContains(t, err, "this is cluster 1, the request is for cluster 2")
+
+	c := connect(t, cluster.PDs, client.Options{})
+	require.NoError(t, c.Put(t.Context(), []byte("a"), []byte("1")))
+	cluster.World.SetClusterID(2) // only the servers of stores look at this
+	require.Eventually(t, func() bool {
+		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
+		defer cancel()
+		err := c.Put(ctx, []byte("a"), []byte("2"))
+		return err != nil && strings.Contains(err.Error(), "this is a store of cluster 2")
+	}, time.Minute, time.Millisecond)
+	cluster.World.SetClusterID(0)
+	value, _, err := c.Get(t.Context(), []byte("a"))
+	require.NoError(t, err)
+	require.Equal(t, "1", string(value))
+}

@@ -1,0 +1,32 @@
+package client
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/pdpb"
+)
+
+func TestMembersAreLearned(t *testing.T) {
+	t.Parallel()
+	n := newNetwork([]string{"a:1", "b:1"}, nil)
+	t.Cleanup(func() { require.NoError(t, n.close()) })
+	names := func() (all []string) {
+		known, _ := n.pdMembers()
+		for _, at := range known {
+			all = append(all, n.at[at.Node])
+		}
+		return all
+	}
+	given, _ := n.pdMembers()
+	answer := &pdpb.GetMembersResponse{Members: []*pdpb.Member{
+		{ClientUrls: []string{"http://b:1"}}, {ClientUrls: []string{"https://c:1"}},
+	}}
+	n.learn(given[1], answer)
+	require.Equal(t, []string{"b:1", "c:1", "a:1"}, names(), "the one that answers comes first")
+	_, version := n.pdMembers()
+	n.learn(given[1], answer)
+	_, again := n.pdMembers()
+	require.Equal(t, version, again)
+}

@@ -1,0 +1,186 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"strings"
+	"sync/atomic"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/stats"
+	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/system/kvclient"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// proc is the world that package system/kvclient lives in, whose rules about errors this package takes over. It sends
+// requests by gRPC, as everybody may.
+type proc struct {
+	net  *network
+	rand *rand.Rand
+	ctx  context.Context
+	// over says that the call's context was seen to have ended. No time is left then.
+	over bool
+	// timer and answer serve one call on a stream after the other.
+	timer  *time.Timer
+	answer answers
+}
+
+var _ kvclient.Caller = (*proc)(nil)
+
+func newProc(n *network) *proc {
+	return &proc{net: n, rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), timer: time.NewTimer(longAgo),
+		answer: make(answers, 1)}
+}
+
+// begin starts a call.
+func (p *proc) begin(ctx context.Context) { p.ctx, p.over = ctx, false }
+
+const (
+	// longAgo is more than any call may take.
+	longAgo = 1000 * time.Hour
+	// overBy is how much later than its deadline it is at least for a call that is over.
+	overBy = 10 * time.Millisecond
+)
+
+func (p *proc) Now() world.Time {
+	now := world.Time(time.Since(p.net.begin))
+	switch end, _ := p.ctx.Deadline(); {
+	case p.over && errors.Is(p.ctx.Err(), context.DeadlineExceeded):
+		return max(now, world.Time(end.Sub(p.net.begin)).Add(overBy))
+	case p.over:
+		return now.Add(longAgo)
+	}
+	return now
+}
+
+func (p *proc) Rand() *rand.Rand { return p.rand }
+
+func (p *proc) Sleep(d time.Duration) {
+	t := time.NewTimer(d)
+	defer t.Stop()
+	select {
+	case <-t.C:
+	case <-p.ctx.Done():
+		p.over = true
+	}
+}
+
+// call runs ask with a connection to a node, and makes its error one of package world.
+func (p *proc) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
+	ctx, cancel := context.WithTimeout(p.ctx, timeout)
+	defer cancel()
+	var sent atomic.Bool
+	conn, err := p.net.conn(to.Node)
+	if err == nil {
+		err = ask(context.WithValue(ctx, sentKey{}, &sent), conn)
+	}
+	p.over = p.ctx.Err() != nil
+	switch {
+	case err == nil:
+		return nil
+	case !sent.Load() || refuses(err):
+		return fmt.Errorf("%w: %w", world.ErrRefused, err)
+	case status.Code(err) == codes.DeadlineExceeded || status.Code(err) == codes.Canceled:
+		return fmt.Errorf("%w: %w", world.ErrTimeout, err)
+	}
+	return fmt.Errorf("%w: %w", world.ErrReset, err)
+}
+
+// refuses reports whether the server's status says that it has not begun with the call.
+func refuses(err error) bool {
+	switch status.Code(err) {
+	case codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented, codes.InvalidArgument:
+		return true
+	}
+	return false
+}
+
+func (p *proc) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+	if end, _ := p.ctx.Deadline(); req.GetScan() != nil {
+		// Scans wait in line at a store. If all gave up after the usual timeout and came again, none would end.
+		timeout = max(timeout, time.Until(end)/2)
+	}
+	return tikvrpc.CallStore(p, p.net.clusterID.Load(), to, req, timeout)
+}
+
+// CallAlone implements front.Transport.
+func (p *proc) CallAlone(to world.Addr, method string, call, answer proto.Message, timeout time.Duration) (invalid string, err error) {
+	err = p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		err := conn.Invoke(ctx, method, call, answer)
+		if refuses(err) {
+			invalid = cmp.Or(status.Convert(err).Message(), err.Error())
+			return nil
+		}
+		return err
+	})
+	return invalid, err
+}
+
+func (p *proc) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	resp, header := &ordealpb.PDResponse{}, &pdpb.RequestHeader{ClusterId: p.net.clusterID.Load()}
+	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
+		var answered **pdpb.ResponseHeader
+		switch b := req.GetBody().(type) {
+		case *ordealpb.PDRequest_GetRegion:
+			got := &pdpb.GetRegionResponse{}
+			resp.Body, b.GetRegion.Header, answered = &ordealpb.PDResponse_GetRegion{GetRegion: got}, header, &got.Header
+			err = conn.Invoke(ctx, "/pdpb.PD/GetRegion", b.GetRegion, got)
+		case *ordealpb.PDRequest_GetStore:
+			got := &pdpb.GetStoreResponse{}
+			resp.Body, b.GetStore.Header, answered = &ordealpb.PDResponse_GetStore{GetStore: got}, header, &got.Header
+			err = conn.Invoke(ctx, "/pdpb.PD/GetStore", b.GetStore, got)
+		case *ordealpb.PDRequest_Tso:
+			got := &pdpb.TsoResponse{}
+			resp.Body, answered = &ordealpb.PDResponse_Tso{Tso: got}, &got.Header
+			err = p.net.timestampsOf(to.Node).take(ctx, conn, header, got)
+		default:
+			panic(fmt.Sprintf("client: the placement driver is asked %T", b))
+		}
+		if refuses(err) || refusesCertificate(err) {
+			*answered = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
+			return nil
+		}
+		p.net.clusterID.CompareAndSwap(0, (*answered).GetClusterId())
+		return err
+	})
+	if err != nil {
+		return nil, err
+	}
+	p.net.place(resp.GetGetStore().GetStore())
+	return resp, nil
+}
+
+// refusesCertificate reports whether one end of the connection does not accept the other's certificate. gRPC keeps only the
+// text of that error.
+func refusesCertificate(err error) bool {
+	return err != nil && (strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: "))
+}
+
+// sentHandler notes for each call whether any of it left for the server: what did not had no effect.
+type sentHandler struct{}
+
+type sentKey struct{}
+
+func (sentHandler) TagRPC(ctx context.Context, _ *stats.RPCTagInfo) context.Context { return ctx }
+
+func (sentHandler) HandleRPC(ctx context.Context, s stats.RPCStats) {
+	if _, ok := s.(*stats.OutHeader); ok {
+		if sent, ok := ctx.Value(sentKey{}).(*atomic.Bool); ok {
+			sent.Store(true)
+		}
+	}
+}
+
+func (sentHandler) TagConn(ctx context.Context, _ *stats.ConnTagInfo) context.Context { return ctx }
+func (sentHandler) HandleConn(context.Context, stats.ConnStats)                       {}

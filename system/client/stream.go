@@ -1,0 +1,163 @@
+package client
+
+import (
+	"context"
+	"fmt"
+	"runtime"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// stream carries the calls to one store, many in a message (BatchCommands). It is not used again after an error.
+type stream struct {
+	// opened is closed when the stream is open, or has ended.
+	opened chan struct{}
+	notify chan struct{}
+
+	mu    sync.Mutex
+	calls tikvrpc.Calls
+}
+
+// answers is where a caller waits. It has room for the one answer.
+type answers chan batchAnswer
+
+// Answered implements front.Caller.
+func (a answers) Answered(resp *tikvpb.BatchCommandsResponse_Response, err error) {
+	a <- batchAnswer{resp, err}
+}
+
+type batchAnswer struct {
+	resp *tikvpb.BatchCommandsResponse_Response
+	err  error
+}
+
+func newStream() *stream {
+	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
+}
+
+// CallBatched implements front.Transport.
+func (p *proc) CallBatched(to world.Addr, req *tikvpb.BatchCommandsRequest_Request, timeout time.Duration) (
+	*tikvpb.BatchCommandsResponse_Response, error,
+) {
+	s, err := p.net.stream(to.Node)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
+	}
+	p.timer.Reset(timeout)
+	defer p.timer.Stop()
+	select {
+	case <-s.opened:
+	default:
+		select {
+		case <-s.opened:
+		case <-p.timer.C:
+			return nil, fmt.Errorf("%w: no connection after %v", world.ErrRefused, timeout)
+		case <-p.ctx.Done():
+			p.over = true
+			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
+		}
+	}
+	id, err := s.add(req, p.answer)
+	if err != nil {
+		return nil, err
+	}
+	select {
+	case got := <-p.answer:
+		return got.resp, got.err
+	case <-p.timer.C:
+	case <-p.ctx.Done():
+	}
+	p.over = p.ctx.Err() != nil
+	s.mu.Lock()
+	s.calls.GiveUp(id)
+	s.mu.Unlock()
+	got := <-p.answer
+	return got.resp, got.err
+}
+
+// add queues a call.
+func (s *stream) add(call *tikvpb.BatchCommandsRequest_Request, answer answers) (id uint64, err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	id, err = s.calls.Add(call, answer)
+	select {
+	case s.notify <- struct{}{}:
+	default:
+	}
+	return id, err
+}
+
+func (s *stream) ended() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.calls.Ended()
+}
+
+// run opens the stream and receives its answers until it breaks or the connection is closed.
+func (s *stream) run(conn *grpc.ClientConn) {
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	rpc, err := conn.NewStream(ctx, &grpc.StreamDesc{ServerStreams: true, ClientStreams: true}, "/tikvpb.Tikv/BatchCommands",
+		grpc.ForceCodec(encodedCodec{}))
+	if err != nil {
+		s.end(err)
+		close(s.opened)
+		return
+	}
+	close(s.opened)
+	go s.send(ctx, rpc)
+	for {
+		batch := &tikvpb.BatchCommandsResponse{}
+		if err := rpc.RecvMsg(batch); err != nil {
+			s.end(err)
+			return
+		}
+		s.mu.Lock()
+		s.calls.Receive(batch)
+		s.mu.Unlock()
+	}
+}
+
+func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
+	for {
+		select {
+		case <-s.notify:
+		case <-ctx.Done():
+			return
+		}
+		runtime.Gosched() // callers that were answered together call again together: let them share the message
+		s.mu.Lock()
+		messages := s.calls.Take()
+		s.mu.Unlock()
+		for _, m := range messages {
+			if rpc.SendMsg(m) != nil {
+				return // RecvMsg has the reason
+			}
+		}
+	}
+}
+
+// end fails all calls. With the status ABORTED a store says that it has not started them.
+func (s *stream) end(err error) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.calls.End(err, status.Code(err) == codes.Aborted)
+}
+
+// encodedCodec sends messages that are encoded already.
+type encodedCodec struct{}
+
+func (encodedCodec) Name() string                  { return "proto" }
+func (encodedCodec) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
+func (encodedCodec) Unmarshal(b []byte, v any) error {
+	return wire.UnmarshalBatchAnswers(b, v.(*tikvpb.BatchCommandsResponse))
+}

@@ -1,0 +1,61 @@
+package pdleader
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/world"
+)
+
+func at(nodes ...world.NodeID) (all []world.Addr) {
+	for _, n := range nodes {
+		all = append(all, world.Addr{Node: n})
+	}
+	return all
+}
+
+// search asks so many members. Each names one, or is silent.
+func search(f *Finder, times int, names map[world.NodeID]string) (asked []world.NodeID) {
+	for range times {
+		member := f.Leader()
+		asked = append(asked, member.Node)
+		if named, answers := names[member.Node]; !answers || named == member.String() || !f.Follow(named) {
+			f.Next(member)
+		}
+	}
+	return asked
+}
+
+func TestFinderAsksAllMembers(t *testing.T) {
+	t.Parallel()
+	f := New(at(1, 2, 3, 4))
+	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1, 2, 3, 4, 1}, search(&f, 9, nil), "nobody answers")
+
+	f = New(at(1, 2, 3, 4))
+	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1}, search(&f, 5, map[world.NodeID]string{1: "", 2: "", 3: "", 4: ""}),
+		"nobody knows the leader")
+
+	f = New(at(1, 2, 3))
+	require.Equal(t, []world.NodeID{1, 3, 2, 3, 1}, search(&f, 5, map[world.NodeID]string{1: "3/0", 2: "3/0"}),
+		"the leader that two name is down: both are asked, as one may know the next leader first")
+}
+
+func TestFinderBeginsAnew(t *testing.T) {
+	t.Parallel()
+	f := New(at(1, 2, 3))
+	require.True(t, f.Follow("3/0"))
+	f.Found()
+	require.Equal(t, []world.NodeID{3, 1, 2}, search(&f, 3, nil), "that 1 did not lead then means nothing now")
+}
+
+// Members may change with the answer of one that does not lead. The first of the new ones was not asked yet.
+func TestFinderSkipsNoNewMember(t *testing.T) {
+	t.Parallel()
+	f := New(at(1, 2))
+	asked := f.Leader()
+	require.True(t, f.Learn(&ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 5, Learner: true}, {Id: 3}, {Id: 4}}}))
+	f.Next(asked)
+	require.Equal(t, []world.NodeID{3, 4, 3}, search(&f, 3, nil))
+}

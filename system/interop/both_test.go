@@ -1,0 +1,24 @@
+package interop
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/system/client"
+)
+
+// TestBothClientsInOneProgram: Ordeal's own client and TiKV's register protobuf messages of different names, else this
+// program would end before its first test.
+func TestBothClientsInOneProgram(t *testing.T) {
+	t.Parallel()
+	theirs := connect(t)
+	ours, err := client.New(running.pdMembers, client.Options{Timeout: opMax})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, ours.Close()) })
+	require.NoError(t, theirs.Put(t.Context(), []byte("both"), []byte("1")))
+	value, found, err := ours.Get(t.Context(), []byte("both"))
+	require.NoError(t, err)
+	require.True(t, found)
+	require.Equal(t, "1", string(value))
+}

@@ -1,0 +1,205 @@
+package interop
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/http"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pingcap/log"
+	"github.com/stretchr/testify/require"
+	"github.com/tikv/client-go/v2/rawkv"
+)
+
+const (
+	stores = 3
+	// readyMax is how long the cluster may take to serve, on a machine that has other things to do.
+	readyMax = 30 * time.Second
+	stopMax  = 10 * time.Second
+)
+
+// program is what the tests start.
+var program string
+
+// running is the cluster that all tests of raw calls use; each has keys of its own.
+var running *cluster
+
+func TestMain(m *testing.M) { os.Exit(runAll(m)) }
+
+func runAll(m *testing.M) int {
+	conf := &log.Config{Level: "fatal"} // the clients tell of every error that they get over
+	if logger, properties, err := log.InitLogger(conf); err == nil {
+		log.ReplaceGlobals(logger, properties)
+	}
+	dir, err := os.MkdirTemp("", "interop")
+	if err != nil {
+		fmt.Fprintln(os.Stderr, err)
+		return 1
+	}
+	defer os.RemoveAll(dir)
+	program = filepath.Join(dir, "ordeal")
+	build := exec.Command("go", "build", "-o", program, "./cmd/ordeal")
+	build.Dir = "../.."
+	if out, err := build.CombinedOutput(); err != nil {
+		fmt.Fprintf(os.Stderr, "%v: %s", err, out)
+		return 1
+	}
+	running, err = start(filepath.Join(dir, "data"))
+	if err != nil {
+		fmt.Fprintln(os.Stderr, "start a cluster:", err)
+		return 1
+	}
+	code := m.Run()
+	if err := running.stop(); err != nil {
+		fmt.Fprintln(os.Stderr, "stop the cluster:", err)
+		return 1
+	}
+	return code
+}
+
+// cluster is six processes, and the one that has started them.
+type cluster struct {
+	up *exec.Cmd
+	// pdMembers is where clients reach PD, as host:port.
+	pdMembers []string
+	stores    []string
+}
+
+func start(data string, args ...string) (*cluster, error) {
+	c := &cluster{up: exec.Command(program, append([]string{"up", "-port=0", "-data=" + data}, args...)...)}
+	said, err := os.Create(data + ".txt")
+	if err != nil {
+		return nil, err
+	}
+	defer said.Close() // the process has its own
+	c.up.Stdout, c.up.Stderr = said, os.Stderr
+	if err := c.up.Start(); err != nil {
+		return nil, err
+	}
+	return c, c.await(filepath.Join(data, "cluster.json"))
+}
+
+// find learns where clients reach the nodes.
+func (c *cluster) find(file string) error {
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return err
+	}
+	type place struct{ Clients string }
+	var all struct{ PD, Stores []place }
+	if err := json.Unmarshal(text, &all); err != nil {
+		return err
+	}
+	c.pdMembers, c.stores = nil, nil
+	for _, p := range all.PD {
+		c.pdMembers = append(c.pdMembers, p.Clients)
+	}
+	for _, p := range all.Stores {
+		c.stores = append(c.stores, p.Clients)
+	}
+	return nil
+}
+
+// await waits until the first region has all its replicas. file says where the nodes are, once they are started.
+func (c *cluster) await(file string) error {
+	end := time.Now().Add(readyMax)
+	for {
+		var regions []region
+		err := c.find(file)
+		if err == nil {
+			regions, err = c.regions()
+		}
+		if err == nil && len(regions) > 0 && len(regions[0].Peers) == stores && regions[0].Leader != nil {
+			return nil
+		}
+		if time.Now().After(end) {
+			return fmt.Errorf("not ready after %v: %v, regions %+v", readyMax, err, regions)
+		}
+		time.Sleep(20 * time.Millisecond)
+	}
+}
+
+func (c *cluster) stop() error {
+	if err := c.up.Process.Signal(syscall.SIGTERM); err != nil {
+		return err
+	}
+	late := time.AfterFunc(stopMax, func() { _ = c.up.Process.Kill() }) // then Wait tells of it
+	defer late.Stop()
+	return c.up.Wait()
+}
+
+// region is what PD shows of a region; keys are in hexadecimal.
+type region struct {
+	ID       uint64 `json:"id"`
+	StartKey string `json:"start_key"`
+	EndKey   string `json:"end_key"`
+	Peers    []peer `json:"peers"`
+	Leader   *peer  `json:"leader"`
+	Epoch    struct {
+		ConfVer uint64 `json:"conf_ver"`
+		Version uint64 `json:"version"`
+	} `json:"epoch"`
+}
+
+type peer struct {
+	ID      uint64 `json:"id"`
+	StoreID uint64 `json:"store_id"`
+}
+
+func (c *cluster) regions() ([]region, error) {
+	var all struct{ Regions []region }
+	err := c.http(http.MethodGet, "regions", nil, &all)
+	return all.Regions, err
+}
+
+// order asks PD for an operator.
+func (c *cluster) order(what map[string]any) error {
+	return c.http(http.MethodPost, "operators", what, nil)
+}
+
+// http asks PD over HTTP, whichever member answers.
+func (c *cluster) http(method, path string, body, answer any) error {
+	sent, err := json.Marshal(body)
+	if err != nil {
+		return err
+	}
+	for _, at := range c.pdMembers {
+		req, err := http.NewRequest(method, "http://"+at+"/pd/api/v1/"+path, bytes.NewReader(sent))
+		if err != nil {
+			return err
+		}
+		resp, httpErr := http.DefaultClient.Do(req)
+		if err = httpErr; err != nil {
+			continue
+		}
+		defer resp.Body.Close()
+		got, err := io.ReadAll(resp.Body)
+		switch {
+		case err != nil:
+			return err
+		case resp.StatusCode != http.StatusOK:
+			return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, got)
+		case answer != nil:
+			return json.Unmarshal(got, answer)
+		}
+		return nil
+	}
+	return fmt.Errorf("%s %s: nobody answers", method, path)
+}
+
+// connect returns one of TiKV's own clients.
+func connect(t *testing.T, opts ...rawkv.ClientOpt) *rawkv.Client {
+	t.Helper()
+	c, err := rawkv.NewClientWithOpts(context.Background(), running.pdMembers, opts...)
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, c.Close()) })
+	return c.SetAtomicForCAS(true)
+}

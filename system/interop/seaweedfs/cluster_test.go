@@ -1,0 +1,89 @@
+package seaweedfs
+
+import (
+	"encoding/json"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/pingcap/log"
+	"github.com/stretchr/testify/require"
+)
+
+const (
+	stores = 3
+	// readyMax is how long the cluster may take to serve, and stopMax to stop.
+	readyMax, stopMax = time.Minute, 20 * time.Second
+)
+
+func TestMain(m *testing.M) {
+	if logger, properties, err := log.InitLogger(&log.Config{Level: "fatal"}); err == nil {
+		log.ReplaceGlobals(logger, properties) // the client tells of every error that it gets over
+	}
+	m.Run()
+}
+
+// cluster is six processes, and the one that has started them.
+type cluster struct {
+	program, data string
+	pdMembers     []string
+	// pids are the processes of the stores.
+	pids map[int]int
+}
+
+func start(t *testing.T, api string) *cluster {
+	dir := t.TempDir()
+	c := &cluster{program: filepath.Join(dir, "ordeal"), data: filepath.Join(dir, "data"), pids: map[int]int{}}
+	build := exec.Command("go", "build", "-o", c.program, "./cmd/ordeal")
+	build.Dir = "../../.."
+	out, err := build.CombinedOutput()
+	require.NoError(t, err, "%s", out)
+	said, err := os.Create(filepath.Join(dir, "up.txt"))
+	require.NoError(t, err)
+	up := exec.Command(c.program, "up", "-api="+api, "-port=0", "-data="+c.data)
+	up.Stdout, up.Stderr = said, os.Stderr
+	require.NoError(t, up.Start())
+	t.Cleanup(func() {
+		_ = up.Process.Signal(syscall.SIGTERM)
+		late := time.AfterFunc(stopMax, func() { _ = up.Process.Kill() })
+		defer late.Stop()
+		_ = up.Wait()
+	})
+	require.Eventually(t, func() bool {
+		text, err := os.ReadFile(said.Name())
+		for _, found := range regexp.MustCompile(`store(\d+) +process (\d+)`).FindAllSubmatch(text, -1) {
+			id, _ := strconv.Atoi(string(found[1]))
+			c.pids[id], _ = strconv.Atoi(string(found[2]))
+		}
+		return err == nil && strings.Contains(string(text), "Ctrl-C")
+	}, readyMax, 20*time.Millisecond)
+	text, err := os.ReadFile(filepath.Join(c.data, "cluster.json"))
+	require.NoError(t, err)
+	var all struct{ PD []struct{ Clients string } }
+	require.NoError(t, json.Unmarshal(text, &all))
+	for _, p := range all.PD {
+		c.pdMembers = append(c.pdMembers, p.Clients)
+	}
+	return c
+}
+
+// killAndRestart kills a store, and starts it again.
+func (c *cluster) killAndRestart(t *testing.T, id int) {
+	require.NoError(t, syscall.Kill(c.pids[id], syscall.SIGKILL))
+	again := exec.Command(c.program, "store", fmt.Sprintf("-config=%s/store%d.toml", c.data, id))
+	require.NoError(t, again.Start())
+	c.pids[id] = again.Process.Pid
+	ended := make(chan error, 1)
+	go func() { ended <- again.Wait() }()
+	t.Cleanup(func() {
+		_ = again.Process.Kill()
+		<-ended
+	})
+}

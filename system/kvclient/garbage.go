@@ -1,0 +1,106 @@
+package kvclient
+
+import (
+	"bytes"
+	"fmt"
+	"time"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+)
+
+// SafePoints raises PD's safe points as far as its barriers allow, and returns them. A barrier is set with ttl_seconds, else
+// deleted. Both may be nil.
+func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
+	resp, err := askPD(c, "raise safe points", &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{
+		SafePoints: &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier},
+	}}, (*ordealpb.PDResponse).GetSafePoints)
+	return resp.GetGcState(), err
+}
+
+// CollectGarbage removes what no transaction needs from PD's safe point on, in all regions, one after the other.
+//
+// With keep above 0 it then raises the safe point for the next time, to what is older than that. It ends all transactions that
+// began before: the locks that they have left are resolved first.
+func (c *Client) CollectGarbage(keep time.Duration) error {
+	var raise *pdpb.GCState
+	if keep > 0 {
+		now, err := c.Timestamp()
+		if err != nil {
+			return err
+		}
+		old := uint64(keep/time.Millisecond) << logicalBits
+		raise = &pdpb.GCState{TxnSafePoint: now - min(old, now)}
+	}
+	points, err := c.SafePoints(raise, nil)
+	if err != nil {
+		return err
+	}
+	for next, more := []byte(nil), true; more; {
+		if next, more, err = c.collectPart(next, points, keep > 0); err != nil {
+			return err
+		}
+	}
+	if keep > 0 {
+		_, err = c.SafePoints(&pdpb.GCState{GcSafePoint: points.GetTxnSafePoint()}, nil)
+	}
+	return err
+}
+
+// collectPart collects the garbage of a part of a region, which begins at a key as regions have it.
+func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (next []byte, more bool, err error) {
+	req := &ordealpb.CollectGarbageRequest{SafePoint: points.GetGcSafePoint(), StartKey: from}
+	if resolve {
+		req.LocksUntil = points.GetTxnSafePoint()
+	}
+	var resp *ordealpb.Response
+	o := c.begin(read, "collect garbage from", from)
+	if err := o.run(func() *failure {
+		e, f := o.locate(from)
+		if f != nil {
+			return f
+		}
+		resp, f = o.askAdmin(e, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req}})
+		return f
+	}); err != nil {
+		return nil, false, err
+	}
+	got := resp.GetAdmin()
+	if err := c.endAll(got.GetLocks()); err != nil {
+		return nil, false, err
+	}
+	if next = got.GetNextKey(); len(next) == 0 && len(got.GetRegions()) > 0 {
+		next = got.GetRegions()[0].GetEndKey()
+	}
+	if len(next) > 0 && bytes.Compare(next, from) <= 0 {
+		return nil, false, fmt.Errorf("%w: collect garbage from %s: the answer ends at %s", ErrNotExecuted,
+			region.FormatKey(from), region.FormatKey(next))
+	}
+	return next, len(next) > 0, nil
+}
+
+// endAll ends the transactions that have locks, and these locks.
+func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
+	keys := map[uint64][][]byte{}
+	for _, l := range locks {
+		keys[l.GetLockVersion()] = append(keys[l.GetLockVersion()], l.GetKey())
+	}
+	for _, l := range locks {
+		start := l.GetLockVersion()
+		if keys[start] == nil {
+			continue // its locks have ended with the first of them
+		}
+		t := &Txn{o: c.begin(read, "resolve the lock of", l.GetKey())}
+		is, err := t.status(l, 0, latest)
+		if err == nil {
+			err = t.endLocks(start, is.GetCommitVersion(), keys[start])
+		}
+		if err != nil {
+			return err
+		}
+		delete(keys, start)
+	}
+	return nil
+}

@@ -1,0 +1,323 @@
+package kvclient
+
+import (
+	"errors"
+	"fmt"
+	"maps"
+	"time"
+
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// failure is why an attempt failed.
+type failure struct {
+	cause cause
+	err   error
+	// entry is the region that was asked; nil if none was.
+	entry *entry
+	// waitMin is the backoff that the store asks for.
+	waitMin time.Duration
+	// deposed says that a PD member lost its leadership during the request, so the outcome is
+	// unknown.
+	deposed bool
+	// notFound says that PD does not know the store or the member.
+	notFound bool
+}
+
+// op is one operation with all its attempts.
+type op struct {
+	c     *Client
+	class class
+	what  string
+	key   []byte
+
+	start, deadline world.Time
+	attempts, parts int
+	timeouts        int
+	atOnce          int
+	backoff         time.Duration
+	// replica is the peer that the attempt goes to instead of the leader, or nil; replicas counts such attempts.
+	replica  *metapb.Peer
+	replicas int
+	// unsure says that an earlier attempt of a repeated request may have taken effect, or may yet do so.
+	unsure bool
+}
+
+// busyTriesMax is how often in a row a store may be busy before another peer is asked: a store with a stalled disk
+// stays busy, and does not learn that another peer leads. All operations count together, since a single one may time
+// out before.
+const busyTriesMax = 8
+
+func (c *Client) begin(cl class, what string, key []byte) *op {
+	now := c.p.Now()
+	c.last = &op{
+		c: c, class: cl, what: what, key: key,
+		start: now, deadline: now.Add(c.opts.OpTimeout), backoff: c.opts.BackoffMin,
+	}
+	return c.last
+}
+
+// atKey sends what build makes to the leader of the region that holds key, until it is answered or given up.
+func (o *op) atKey(key []byte, build func(*kvrpcpb.Context) *ordealpb.Request) (*ordealpb.Response, error) {
+	var resp *ordealpb.Response
+	err := o.run(func() *failure {
+		e, f := o.locate(key)
+		if f != nil {
+			return f
+		}
+		resp, f = o.ask(e, build(o.context(e)))
+		return f
+	})
+	return resp, err
+}
+
+// run attempts until an attempt succeeds, the table says to give up, or the time is up. It is the only loop that sends
+// anything more than once.
+func (o *op) run(attempt func() *failure) error {
+	var last *failure
+	o.parts++
+	for {
+		if left := o.remaining(); left < o.c.opts.AttemptMin {
+			if last == nil && o.attempts > 0 {
+				last = outOfTimeFailure(left) // an earlier part of the operation took it
+			}
+			return o.failed(ErrNotExecuted, last)
+		}
+		o.attempts++
+		f := attempt()
+		if f == nil {
+			// The next part of the operation, if there is one, goes to another region and starts without a backoff.
+			o.atOnce, o.replicas, o.backoff = 0, 0, o.c.opts.BackoffMin
+			return nil
+		}
+		if last = f; f.cause == timedOut {
+			o.timeouts++
+		}
+		act := policy[f.cause][o.class]
+		if o.replica == nil || act != nextPeer {
+			o.learn(act, f.entry)
+		}
+		if o.replica == nil && f.entry != nil {
+			o.countBusy(f)
+		}
+		switch act {
+		case giveUp:
+			return o.failed(ErrNotExecuted, f)
+		case unknown:
+			return o.failed(ErrOutcomeUnknown, f)
+		case again:
+			if o.atOnce < o.c.opts.AtOnceMax {
+				o.atOnce++
+				continue
+			}
+		}
+		o.pause(f.waitMin)
+	}
+}
+
+// countBusy switches to another peer when one was busy too often in a row.
+func (o *op) countBusy(f *failure) {
+	if f.cause != serverIsBusy {
+		f.entry.busy = 0
+	} else if f.entry.busy++; f.entry.busy == busyTriesMax {
+		o.learn(nextPeer, f.entry)
+	}
+}
+
+// learn updates the cached region after a failed attempt.
+func (o *op) learn(act action, e *entry) {
+	if e == nil {
+		return
+	}
+	switch act {
+	case refresh:
+		o.c.cache.forget(e)
+	case nextPeer, unknown:
+		// The operation may end here, but the next one should not ask the same silent store.
+		if !e.next() {
+			o.c.cache.forget(e)
+			e.asked = 0
+			// PD is asked for the region, and so for stores that may have come back with fewer
+			// shards.
+			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.silent })
+		}
+	}
+}
+
+func (o *op) remaining() time.Duration { return o.deadline.Sub(o.c.p.Now()) }
+
+// pause waits before the next attempt.
+func (o *op) pause(least time.Duration) {
+	d := o.backoff - time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2)+1))
+	o.backoff = min(2*o.backoff, o.c.opts.BackoffMax)
+	o.c.p.Sleep(min(max(d, least), o.c.opts.BackoffMax, max(o.remaining(), 0)))
+}
+
+// callTimeout is how long the next request may take; the requests before it in the same attempt may have left no time.
+func (o *op) callTimeout() (time.Duration, *failure) {
+	d := min(o.c.opts.CallTimeout, o.remaining())
+	if d < o.c.opts.AttemptMin {
+		return 0, outOfTimeFailure(d)
+	}
+	return d, nil
+}
+
+func outOfTimeFailure(left time.Duration) *failure {
+	return &failure{cause: outOfTime, err: fmt.Errorf("only %v left for the next request", max(left, 0))}
+}
+
+func (o *op) failed(as error, last *failure) error {
+	what := o.what
+	if len(o.key) > 0 {
+		what += " " + region.FormatKey(o.key)
+	}
+	if last == nil {
+		panic(fmt.Sprintf("client: %s failed without an attempt: OpTimeout %v is below AttemptMin %v", what,
+			o.c.opts.OpTimeout, o.c.opts.AttemptMin))
+	}
+	if o.unsure {
+		as = ErrOutcomeUnknown
+	}
+	if last.cause == pdRejected {
+		return fmt.Errorf("%s: %w: %w", what, as, last.err)
+	}
+	return fmt.Errorf("%s: %w after %d attempts in %v, the last: %w", what, as, o.attempts,
+		o.c.p.Now().Sub(o.start), last.err)
+}
+
+// context names the region of e and the peer to ask for it: the leader, or for some reads another one.
+func (o *op) context(e *entry) *kvrpcpb.Context {
+	ctx := e.context()
+	peers := e.region.GetPeers()
+	if o.replica = nil; o.class != read || o.c.opts.ReadFrom != AnyReplica || o.replicas >= replicaTriesMax || len(peers) == 0 {
+		return ctx
+	}
+	o.replicas++
+	o.replica = peers[o.c.p.Rand().IntN(len(peers))]
+	ctx.Peer, ctx.ReplicaRead = o.replica, true
+	return ctx
+}
+
+// ask sends one request to the leader as e knows it, or to the replica that context chose.
+func (o *op) ask(e *entry, req *ordealpb.Request) (*ordealpb.Response, *failure) {
+	storeID := e.leader.GetStoreId()
+	if o.replica != nil {
+		storeID = o.replica.GetStoreId()
+	}
+	addr, f := o.address(storeID, e.region.GetId())
+	if f != nil {
+		f.entry = e
+		return nil, f
+	}
+	fail := func(c cause, err error) (*ordealpb.Response, *failure) {
+		err = fmt.Errorf("store %d at %s, region %d: %w", storeID, addr, e.region.GetId(), err)
+		return nil, &failure{cause: c, err: err, entry: e}
+	}
+	timeout, f := o.callTimeout()
+	if f != nil {
+		return nil, f
+	}
+	if o.class != read {
+		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
+	}
+	resp, err := o.c.p.CallStore(addr, req, timeout)
+	o.c.heard(storeID, err == nil)
+	if err != nil {
+		return fail(transportCause(err), err)
+	}
+	regionErr, reason, ok := errorsOf(req, resp)
+	switch {
+	case !ok:
+		return fail(malformed, fmt.Errorf("answer %T to request %T", resp.GetBody(), req.GetBody()))
+	case regionErr != nil:
+		_, f := fail(regionCause(regionErr, o.c.learnFrom(e, storeID, regionErr)), reasonOf(regionErr))
+		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
+		return nil, f
+	case reason != "":
+		return fail(rejected, fmt.Errorf("refused: %s", reason))
+	}
+	if o.replica == nil {
+		e.asked, e.busy = 0, 0
+	}
+	o.c.answeredBy = storeID
+	return resp, nil
+}
+
+// errorsOf finds the two kinds of errors in an answer; ok is false if it does not fit the request.
+func errorsOf(req *ordealpb.Request, resp *ordealpb.Response) (regionErr *errorpb.Error, reason string, ok bool) {
+	switch req.GetBody().(type) {
+	case *ordealpb.Request_Get:
+		r := resp.GetGet()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_Put:
+		r := resp.GetPut()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_Delete:
+		r := resp.GetDelete()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_Cas:
+		r := resp.GetCas()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_BatchPut:
+		r := resp.GetBatchPut()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_DeleteRange:
+		r := resp.GetDeleteRange()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_Scan:
+		r := resp.GetScan()
+		return r.GetRegionError(), resp.GetError(), r != nil
+	case *ordealpb.Request_BatchGet:
+		r := resp.GetBatchGet()
+		return r.GetRegionError(), resp.GetError(), r != nil
+	case *ordealpb.Request_Admin:
+		r := resp.GetAdmin()
+		return r.GetRegionError(), r.GetError(), r != nil
+	case *ordealpb.Request_Txn:
+		if r, ok := wire.Inner(resp.GetTxn()).(interface{ GetRegionError() *errorpb.Error }); ok {
+			return r.GetRegionError(), resp.GetError(), true
+		}
+		return nil, "", false
+	default:
+		panic(fmt.Sprintf("client: request of kind %T", req.GetBody()))
+	}
+}
+
+// learnFrom updates the cache with the regions and the leader in a refusal by store storeID. It reports whether the
+// next attempt will use another peer or another epoch.
+func (c *Client) learnFrom(e *entry, storeID uint64, refusal *errorpb.Error) bool {
+	if hint := refusal.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
+		e.leader, e.busy = hint, 0
+		return true
+	}
+	if n := refusal.GetStoreNotMatch(); n != nil {
+		delete(c.stores, storeID)
+	}
+	return c.remember(refusal.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())
+}
+
+// remember caches regions that a store has returned as their leader. It reports whether any was new.
+func (c *Client) remember(regions []*metapb.Region, storeID uint64) bool {
+	news := false
+	for _, r := range regions {
+		if c.cache.insert(newEntry(r, region.FindPeer(r, storeID))) {
+			news = true
+		}
+	}
+	return news
+}
+
+// reasonOf makes an error of a refusal.
+func reasonOf(e *errorpb.Error) error {
+	if e.GetMessage() != "" {
+		return fmt.Errorf("refused: %s", e.GetMessage())
+	}
+	// The text form of a message would differ from build to build.
+	return errors.New("refused without a word")
+}

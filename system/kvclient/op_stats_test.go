@@ -1,0 +1,18 @@
+package kvclient
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestTriesMax: a bound that follows from the waits alone.
+func TestTriesMax(t *testing.T) {
+	t.Parallel()
+	o := Options{BackoffMin: 10 * time.Millisecond, BackoffMax: 40 * time.Millisecond, AtOnceMax: 2}
+	require.Equal(t, 6, o.TriesMax(1, 0), "one, two at once, two short waits, and the last one")
+	require.Equal(t, 11, o.TriesMax(2, 0))
+	require.Equal(t, 6+50, o.TriesMax(1, time.Second))
+	require.Less(t, Options{}.TriesMax(1, 5*time.Second), 70)
+}

@@ -1,0 +1,155 @@
+package kvclient
+
+import (
+	"errors"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/world"
+)
+
+// members is a Proc whose PD has three members, on nodes 100 to 102.
+type members struct {
+	now    world.Time
+	rand   *rand.Rand
+	leader world.NodeID
+	down   map[world.NodeID]bool
+	// says is whom a member that does not lead names, if not the leader.
+	says map[world.NodeID]string
+	// deposed is one that led when it was asked, and does not any more.
+	deposed world.NodeID
+	asked   []world.NodeID
+}
+
+func newMembers(leader world.NodeID) *members {
+	return &members{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, says: map[world.NodeID]string{}}
+}
+
+func (m *members) client(o Options) *Client {
+	return New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, o)
+}
+
+func (m *members) Now() world.Time       { return m.now }
+func (m *members) Rand() *rand.Rand      { return m.rand }
+func (m *members) Sleep(d time.Duration) { m.now = m.now.Add(d) }
+
+func (m *members) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, error) {
+	m.asked = append(m.asked, to.Node)
+	switch {
+	case m.down[to.Node]:
+		m.now = m.now.Add(timeout)
+		return nil, world.ErrTimeout
+	case to.Node != m.leader:
+		says, ok := m.says[to.Node]
+		if !ok {
+			says = world.Addr{Node: m.leader}.String()
+		}
+		return proto.Marshal(&ordealpb.PDResponse{NotLeader: &ordealpb.NotPDLeader{Leader: says, Deposed: m.deposed == to.Node}})
+	}
+	return proto.Marshal(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_AllocId{AllocId: &pdpb.AllocIDResponse{Id: 7, Count: 1}}})
+}
+
+func TestTheLeaderOfPDIsFound(t *testing.T) {
+	t.Parallel()
+	m := newMembers(102)
+	c := m.client(Options{})
+	for range 2 {
+		id, err := c.AllocID()
+		require.NoError(t, err)
+		require.Equal(t, uint64(7), id)
+	}
+	require.Equal(t, []world.NodeID{100, 102, 102}, m.asked, "who leads is remembered")
+	require.Zero(t, m.now, "and nothing was waited for")
+
+	// It dies, and nobody knows yet who comes next; then one does.
+	m.down[102], m.leader, m.asked = true, 101, nil
+	m.says[100] = ""
+	_, err := c.AllocID()
+	require.NoError(t, err)
+	require.Equal(t, []world.NodeID{102, 100, 101}, m.asked)
+	m.asked = nil
+	_, err = c.AllocID()
+	require.NoError(t, err)
+	require.Equal(t, []world.NodeID{101}, m.asked)
+}
+
+// Members that name each other, or somebody who is none, are asked no more often than the client's patience allows.
+func TestMembersThatAreWrong(t *testing.T) {
+	t.Parallel()
+	m := newMembers(0)
+	m.says[100], m.says[101], m.says[102] = "101/0", "100/0", "77/0"
+	_, err := m.client(Options{OpTimeout: time.Second}).AllocID()
+	require.ErrorIs(t, err, ErrNotExecuted)
+	require.ErrorContains(t, err, "does not lead, but")
+	require.Less(t, len(m.asked), 40)
+	require.LessOrEqual(t, m.now, world.Time(time.Second))
+}
+
+// What a leader of PD was asked to change that is deposed meanwhile may be in the log, whoever leads next.
+func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
+	t.Parallel()
+	m := newMembers(0)
+	m.says[100], m.says[101], m.says[102] = "", "", ""
+	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "none has ever led")
+	m.deposed = 101
+	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown)
+	_, err := m.client(Options{}).AllocID()
+	require.ErrorIs(t, err, ErrNotExecuted, "nobody misses an id")
+}
+
+// What a silent PD was asked to change it may have changed.
+func TestSilentPDMayHaveChanged(t *testing.T) {
+	t.Parallel()
+	m := newMembers(100)
+	m.down[100], m.down[101], m.down[102] = true, true, true
+	c := m.client(Options{})
+	require.ErrorIs(t, c.RemoveStore(1, false), ErrOutcomeUnknown)
+	require.ErrorIs(t, c.TransferPDLeader(101), ErrOutcomeUnknown)
+	_, err := c.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: "balance-region"}})
+	require.ErrorIs(t, err, ErrOutcomeUnknown)
+	_, err = c.Order(&ordealpb.OperatorRequest{RegionId: 1})
+	require.ErrorIs(t, err, ErrOutcomeUnknown)
+	_, err = c.Policy(&ordealpb.PolicyRequest{})
+	require.ErrorIs(t, err, ErrNotExecuted, "nothing was to change")
+	_, err = c.AllocID()
+	require.ErrorIs(t, err, ErrNotExecuted)
+}
+
+// changedMembers is a Proc whose PD has other members than the client began with.
+type changedMembers struct{ *members }
+
+func (m changedMembers) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
+	reply, err := m.members.Call(to, request, timeout)
+	resp, req := &ordealpb.PDResponse{}, &ordealpb.PDRequest{}
+	if err := errors.Join(err, proto.Unmarshal(reply, resp), proto.Unmarshal(request, req)); err != nil {
+		return nil, err
+	}
+	if req.GetMembersVersion() < 4 {
+		resp.PdMembers = &ordealpb.PDMembers{Version: 4, LastId: 105, Members: []*ordealpb.PDMember{
+			{Id: 102}, {Id: 104}, {Id: 105, Learner: true},
+		}}
+	}
+	return proto.Marshal(resp)
+}
+
+func TestNewMembersOfPDAreLearned(t *testing.T) {
+	t.Parallel()
+	m := changedMembers{newMembers(104)}
+	c := New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, Options{})
+	_, err := c.AllocID()
+	require.NoError(t, err)
+	require.Equal(t, []world.NodeID{100, 104}, m.asked, "a member that has left knows who leads")
+	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
+
+	// Those that are known now are asked in turn, without the one that has no vote.
+	m.asked, m.down, m.leader = nil, map[world.NodeID]bool{104: true}, 102
+	_, err = c.AllocID()
+	require.NoError(t, err)
+	require.Equal(t, []world.NodeID{104, 102}, m.asked)
+}

@@ -1,0 +1,178 @@
+package kvclient
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+// Lock locks keys before the transaction knows what it writes (a pessimistic transaction). It comes before reads: they see
+// what was committed until now, which nobody else can change any more at these keys.
+func (t *Txn) Lock(keys ...[]byte) error {
+	t.primary, t.locked = keys[0], keys
+	var err error
+	if t.forUpdate, err = t.timestamp(); err != nil {
+		return notCommitted(err)
+	}
+	err = t.write(keys, func(p part) proto.Message {
+		return &kvrpcpb.PessimisticLockRequest{
+			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.start,
+			LockTtl: t.ttl(), ForUpdateTs: t.forUpdate, MinCommitTs: t.forUpdate + 1,
+		}
+	}, func() (err error) {
+		t.forUpdate, err = t.timestamp()
+		return err
+	})
+	if err == nil {
+		t.read, err = t.timestamp()
+	}
+	return t.giveUp(err, keys)
+}
+
+func mutations(op kvrpcpb.Op, keys [][]byte) (all []*kvrpcpb.Mutation) {
+	for _, k := range keys {
+		all = append(all, &kvrpcpb.Mutation{Op: op, Key: k})
+	}
+	return all
+}
+
+func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
+
+// write sends a command that locks keys. It waits for the locks of others, and calls newer, unless that is nil, when somebody
+// has written a key since.
+func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
+	holds := t.forUpdate != 0
+	for tries := 0; len(keys) > 0; {
+		var met []*kvrpcpb.KeyError
+		p, rest, err := t.ask(keys, true, build)
+		if err != nil {
+			return err
+		}
+		if met = p.GetTxn().GetPrewrite().GetErrors(); met == nil {
+			met = p.GetTxn().GetPessimisticLock().GetErrors()
+		}
+		if len(met) == 0 {
+			keys, holds = rest, true
+			continue
+		}
+		if holds {
+			tries++
+		}
+		if tries == lockTriesMax {
+			return txnError(met[0])
+		}
+		switch {
+		case met[0].GetLocked() != nil:
+			gone, _, err := t.resolve(met[0].GetLocked(), 0)
+			if err != nil {
+				return err
+			}
+			if !gone {
+				t.o.c.p.Sleep(lockPause)
+			}
+		case met[0].GetConflict() != nil && newer != nil:
+			if err := newer(); err != nil {
+				return err
+			}
+		default:
+			return txnError(met[0])
+		}
+	}
+	return nil
+}
+
+// Commit writes keys, together or not at all. ErrOutcomeUnknown says that nobody knows which, any other error that nothing
+// was written.
+func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
+	byKey := map[string]*kvrpcpb.Mutation{}
+	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
+		byKey[string(m.GetKey())] = m
+	}
+	keys := slices.Clone(t.locked)
+	for _, m := range writes {
+		if !slices.ContainsFunc(t.locked, func(k []byte) bool { return string(k) == string(m.GetKey()) }) {
+			keys = append(keys, m.GetKey())
+		}
+	}
+	if len(keys) == 0 {
+		return nil
+	}
+	t.primary = keys[0]
+	slices.Reverse(keys) // TiKV's clients lock in any order: rules must hold even if the primary comes last
+	err := t.write(keys, func(p part) proto.Message {
+		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.start, LockTtl: t.ttl(),
+			MinCommitTs: max(t.start, t.forUpdate) + 1, ForUpdateTs: t.forUpdate}
+		for _, k := range p.keys {
+			if req.Mutations = append(req.Mutations, byKey[string(k)]); t.forUpdate != 0 {
+				req.PessimisticActions = append(req.PessimisticActions, kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK)
+			}
+		}
+		return req
+	}, nil)
+	if err != nil {
+		return t.giveUp(err, keys)
+	}
+	at, err := t.commitPrimary()
+	if err == nil && len(keys) > 1 {
+		// The transaction is committed, whatever becomes of this: who meets its other locks finds out by the primary.
+		_ = t.commitAt(at, keys[:len(keys)-1])
+	}
+	return err
+}
+
+// commitPrimary is the moment of truth. It returns the commit timestamp.
+func (t *Txn) commitPrimary() (at uint64, err error) {
+	for {
+		if at, err = t.timestamp(); err != nil {
+			return 0, notCommitted(err)
+		}
+		err = t.commitAt(at, [][]byte{t.primary})
+		if !errors.Is(err, errReadLater) {
+			return at, err
+		}
+	}
+}
+
+// errReadLater refuses a commit timestamp: somebody has read a key at a later one.
+var errReadLater = errors.New("a key was read at a later timestamp")
+
+func (t *Txn) commitAt(at uint64, keys [][]byte) error {
+	return t.command(keys, func(p part) proto.Message {
+		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys, CommitVersion: at}
+	}, func(answer proto.Message) error {
+		switch e := answer.(*kvrpcpb.CommitResponse).GetError(); {
+		case e.GetCommitTsExpired() != nil:
+			return errReadLater
+		case e != nil:
+			return txnError(e)
+		}
+		return nil
+	})
+}
+
+// giveUp ends a transaction that can't be committed, so that others need not wait for its locks.
+func (t *Txn) giveUp(err error, keys [][]byte) error {
+	if err == nil || errors.Is(err, ErrClientDied) {
+		return err
+	}
+	// If this fails, whoever meets the locks does it, but not before they expire. So it has some time even if there is none left.
+	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
+	_ = t.command(keys, func(p part) proto.Message {
+		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys}
+	}, nil)
+	return notCommitted(err)
+}
+
+// notCommitted is the error of a transaction whose primary was never committed: it has no effect, whatever is unknown of the
+// call that failed.
+func notCommitted(err error) error {
+	if errors.Is(err, ErrNotExecuted) || errors.Is(err, ErrClientDied) {
+		return err
+	}
+	return fmt.Errorf("%w: %s", ErrNotExecuted, err.Error())
+}

@@ -1,0 +1,175 @@
+package kvclient
+
+import (
+	"bytes"
+	"errors"
+	"math"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/system/mvcc"
+)
+
+// TxnClient reads and writes keys of a cluster for transactions. It has the calls of Client, each of which is a transaction.
+type TxnClient struct {
+	c *Client
+	// at is the timestamp of reads, 0 for the time of the call.
+	at uint64
+}
+
+// Txn returns a client for a cluster that takes transactional calls.
+func (c *Client) Txn() *TxnClient { return &TxnClient{c: c} }
+
+// At returns a client whose scans see the cluster as of a timestamp.
+func (t *TxnClient) At(ts uint64) *TxnClient { return &TxnClient{c: t.c, at: ts} }
+
+const (
+	// logicalBits are those of a timestamp that count within a millisecond.
+	logicalBits = 18
+	// latest is above all timestamps.
+	latest = math.MaxUint64
+	// lockTTL is how long a transaction may take before others roll it back, in milliseconds, as in TiKV's client.
+	lockTTL = 3000
+)
+
+// Elapsed is the time between two timestamps.
+func Elapsed(from, to uint64) time.Duration {
+	return time.Duration(to>>logicalBits-from>>logicalBits) * time.Millisecond
+}
+
+// Timestamp returns a new timestamp.
+func (c *Client) Timestamp() (uint64, error) {
+	return c.begin(read, "take a timestamp", nil).timestamp()
+}
+
+func (o *op) timestamp() (uint64, error) {
+	var got *pdpb.TsoResponse
+	err := o.run(func() (f *failure) {
+		got, f = pdCall(o, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: 1}}},
+			(*ordealpb.PDResponse).GetTso)
+		return f
+	})
+	return uint64(got.GetTimestamp().GetPhysical())<<logicalBits + uint64(got.GetTimestamp().GetLogical()), err
+}
+
+// Get reads a key.
+func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
+	x, err := t.c.Begin(TxnOptions{})
+	if err != nil {
+		return nil, false, nil, err
+	}
+	got, err := x.Get(key)
+	if err != nil {
+		return nil, false, nil, err
+	}
+	return got[0].Value, got[0].Found, nil, nil
+}
+
+// Put writes a key.
+func (t *TxnClient) Put(key, value []byte) (*ordealpb.ServedAt, error) {
+	return nil, t.write(&kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: key, Value: value})
+}
+
+// Delete removes a key.
+func (t *TxnClient) Delete(key []byte) (*ordealpb.ServedAt, error) {
+	return nil, t.write(&kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: key})
+}
+
+// BatchPutPart writes all pairs in one transaction.
+func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
+	all := make([]*kvrpcpb.Mutation, len(pairs))
+	for i, p := range pairs {
+		all[i] = &kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: p.GetKey(), Value: p.GetValue()}
+	}
+	if err := t.write(all...); err != nil {
+		return 0, err
+	}
+	return len(pairs), nil
+}
+
+// write commits mutations, whatever others write meanwhile.
+func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
+	return t.untilFirst(func(x *Txn) error { return x.Commit(all) })
+}
+
+// untilFirst does a transaction until nobody else is faster.
+func (t *TxnClient) untilFirst(do func(*Txn) error) error {
+	for end := t.c.p.Now().Add(t.c.opts.OpTimeout); ; {
+		x, err := t.c.Begin(TxnOptions{})
+		if err == nil {
+			err = do(x)
+		}
+		if !errors.Is(err, ErrConflict) || t.c.p.Now() >= end {
+			return err
+		}
+	}
+}
+
+// CompareAndSwap writes value if the key holds expect, or is absent if expectAbsent is set.
+func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
+	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
+) {
+	err = t.untilFirst(func(x *Txn) error {
+		got, err := x.Get(key)
+		if err != nil {
+			return err
+		}
+		seen, seenFound = got[0].Value, got[0].Found
+		if swapped = seenFound != expectAbsent && (!seenFound || bytes.Equal(seen, expect)); !swapped {
+			return nil
+		}
+		return x.Commit([]*kvrpcpb.Mutation{{Op: kvrpcpb.Op_Put, Key: key, Value: value}})
+	})
+	return swapped && err == nil, seen, seenFound, nil, err
+}
+
+// beginScan begins a transaction that reads at the client's timestamp.
+func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
+	x = &Txn{o: t.c.begin(read, "scan from", start), read: t.at}
+	if x.read == 0 {
+		x.read, err = x.timestamp()
+	}
+	return x, err
+}
+
+// Scan reads up to limit pairs of [start, end), all of one moment.
+func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
+	x, err := t.beginScan(start)
+	if err == nil {
+		pairs, err = x.Scan(start, end, limit)
+	}
+	return pairs, nil, err
+}
+
+// ScanPart reads the beginning of what Scan would read, as Client.ScanPart does.
+func (t *TxnClient) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
+	x, err := t.beginScan(start)
+	for next = start; err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start); {
+		// A lock at start is still there for the next attempt, and only this transaction knows whether it may pass.
+		pairs, next, last, err = x.scanPart(start, end, limit)
+	}
+	return pairs, next, last, err
+}
+
+// DeleteRange deletes the keys of [start, end) with all their versions, region by region. done is how far it came.
+func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
+	x := &Txn{o: t.c.begin(read, "delete range from", start)}
+	for last := false; !last; {
+		var to []byte
+		if err := x.command([][]byte{start}, func(p part) proto.Message {
+			if to = nil; len(p.region.GetEndKey()) > 0 {
+				to = mvcc.Decode(p.region.GetEndKey())
+			}
+			to, last = clip(end, to)
+			return &kvrpcpb.DeleteRangeRequest{Context: p.ctx, StartKey: start, EndKey: to}
+		}, nil); err != nil {
+			return start, nil, err
+		}
+		start = to
+	}
+	return start, nil, nil
+}

@@ -1,0 +1,101 @@
+package mvcc
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+)
+
+// IsRead says whether a call changes nothing.
+func IsRead(call proto.Message) bool {
+	switch call.(type) {
+	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:
+		return true
+	}
+	return false
+}
+
+// Keys are the plain keys that a call names, all of which must be in the region. A range is not among them.
+func Keys(call proto.Message) [][]byte {
+	switch r := call.(type) {
+	case *kvrpcpb.GetRequest:
+		return [][]byte{r.GetKey()}
+	case *kvrpcpb.CheckTxnStatusRequest:
+		return [][]byte{r.GetPrimaryKey()}
+	case *kvrpcpb.TxnHeartBeatRequest:
+		return [][]byte{r.GetPrimaryLock()}
+	case interface{ GetMutations() []*kvrpcpb.Mutation }:
+		keys := make([][]byte, 0, len(r.GetMutations()))
+		for _, m := range r.GetMutations() {
+			keys = append(keys, m.GetKey())
+		}
+		return keys
+	case interface{ GetKeys() [][]byte }:
+		return r.GetKeys()
+	}
+	return nil
+}
+
+const (
+	// keysMax is the most keys of a call. TiKV's client fills its batches up to 16 KiB, however small the keys are.
+	keysMax = 16 << 10
+	// callSizeMax is the largest call, in bytes. It fits into a log entry beside its first key.
+	callSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
+)
+
+// mutations are the kinds that can be prewritten.
+var mutations = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
+
+// Check says what is wrong with a call, whatever its region.
+func Check(call proto.Message) error {
+	keys, size := Keys(call), 0
+	if n := proto.Size(call); len(keys) > keysMax || n > callSizeMax {
+		return fmt.Errorf("the call has %d keys and %d B, want at most %d keys and %d B", len(keys), n, keysMax, callSizeMax)
+	}
+	if r, ok := call.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
+		return fmt.Errorf("the primary key has %d B, want at most %d B", len(r.GetPrimaryLock()), KeySizeMax)
+	}
+	for _, key := range keys {
+		if len(key) == 0 || len(key) > KeySizeMax {
+			return fmt.Errorf("the key has %d B, want 1 to %d B", len(key), KeySizeMax)
+		}
+		size += len(key)
+	}
+	switch r := call.(type) {
+	case *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest, *kvrpcpb.DeleteRangeRequest:
+		return nil
+	case *kvrpcpb.PrewriteRequest:
+		if n := len(r.GetPessimisticActions()); r.GetForUpdateTs() != 0 && n != len(keys) {
+			return fmt.Errorf("%d pessimistic_actions for %d mutations: want one for each", n, len(keys))
+		}
+		for _, m := range r.GetMutations() {
+			if !slices.Contains(mutations, m.GetOp()) {
+				return fmt.Errorf("mutations of kind %d are not supported", m.GetOp())
+			}
+			if err := region.CheckValue(m.GetValue()); err != nil {
+				return err
+			}
+			size += len(m.GetValue())
+		}
+	case *kvrpcpb.PessimisticLockRequest:
+		for _, m := range r.GetMutations() {
+			if m.GetOp() != kvrpcpb.Op_PessimisticLock {
+				return fmt.Errorf("locks of kind %d are not supported", m.GetOp())
+			}
+		}
+	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,
+		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
+		*kvrpcpb.ResolveLockRequest:
+	default:
+		return fmt.Errorf("%T is no transactional call", call)
+	}
+	if len(keys) == 0 || size > region.BatchBytesMax {
+		return fmt.Errorf("the call has %d keys and %d B of keys and values, want a key at least and at most %d B",
+			len(keys), size, region.BatchBytesMax)
+	}
+	return nil
+}

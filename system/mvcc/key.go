@@ -1,0 +1,158 @@
+package mvcc
+
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+
+	"ordeal/internal/proto/region"
+)
+
+// An encoded key is a sequence of groups. Each has groupSize bytes of the key, filled up with zeros, and a byte that is
+// groupFull less the number of those zeros. The last group has at least one. This is how TiKV encodes keys.
+const (
+	groupSize = 8
+	groupFull = 0xff
+)
+
+// KeySizeMax is the longest key, in bytes: encoded it is no longer than any key may be.
+const KeySizeMax = region.MaxKeySize/(groupSize+1)*groupSize - groupSize
+
+// Encode returns the encoded key.
+func Encode(key []byte) []byte {
+	b := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
+	for {
+		n := min(len(key), groupSize)
+		b = append(b, key[:n]...)
+		b = append(b, make([]byte, groupSize-n)...)
+		b = append(b, byte(groupFull-(groupSize-n)))
+		if key = key[n:]; n < groupSize {
+			return b
+		}
+	}
+}
+
+// EncodeEnd encodes the end of a range, where an empty key is the end of the key space.
+func EncodeEnd(key []byte) []byte {
+	if len(key) == 0 {
+		return nil
+	}
+	return Encode(key)
+}
+
+// border is the length of the encoded key that b begins with, 0 if there is none.
+func border(b []byte) int {
+	for i := groupSize; i < len(b); i += groupSize + 1 {
+		if b[i] == groupFull {
+			continue
+		}
+		zeros := groupFull - int(b[i])
+		if zeros > groupSize || len(bytes.Trim(b[i-zeros:i], "\x00")) > 0 {
+			return 0
+		}
+		return i + 1
+	}
+	return 0
+}
+
+// Border returns the encoded key that a record's key begins with.
+func Border(record []byte) []byte { return record[:border(record)] }
+
+// IsBorder says whether a region may begin at b.
+func IsBorder(b []byte) bool { return len(b) > 0 && border(b) == len(b) }
+
+// Decode returns the key that was encoded.
+func Decode(encoded []byte) []byte {
+	n := border(encoded)
+	if n == 0 {
+		panic(fmt.Sprintf("mvcc: %x is no encoded key", encoded))
+	}
+	key := make([]byte, 0, n)
+	for i := 0; i < n; i += groupSize + 1 {
+		zeros := groupFull - int(encoded[i+groupSize])
+		key = append(key, encoded[i:i+groupSize-zeros]...)
+	}
+	return key
+}
+
+// The kinds of records behind an encoded key.
+const (
+	recordState   = 0
+	recordVersion = 1
+	recordEnd     = 2
+	recordValue   = 3
+)
+
+func stateKey(encoded []byte) []byte { return append(encoded[:len(encoded):len(encoded)], recordState) }
+
+func timeKey(encoded []byte, kind byte, ts uint64) []byte {
+	return binary.BigEndian.AppendUint64(append(encoded[:len(encoded):len(encoded)], kind), ^ts)
+}
+
+// splitRecord returns the parts of a record's key. ts is 0 for a state.
+func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
+	if !IsRecord(b) {
+		panic(fmt.Sprintf("mvcc: %x is no key of a record", b))
+	}
+	n := border(b)
+	if encoded, kind = b[:n], b[n]; kind != recordState {
+		ts = ^binary.BigEndian.Uint64(b[n+1:])
+	}
+	return encoded, kind, ts
+}
+
+// IsRecord says whether b is the key of a record.
+func IsRecord(b []byte) bool {
+	n := border(b)
+	rest := b[n:]
+	return n > 0 && (len(rest) == 1 && rest[0] == recordState || len(rest) == 1+8 && rest[0] != recordState)
+}
+
+// version is what was committed at some time.
+type version struct {
+	startTS uint64
+	// kind says what it is; only versionPut has the value here.
+	kind  byte
+	value []byte
+}
+
+const (
+	versionPut    = 'p'
+	versionApart  = 'r'
+	versionDelete = 'd'
+)
+
+// shortValueMax is the longest value, in bytes, that has no record of its own, as in TiKV.
+const shortValueMax = 255
+
+func (v version) marshal() []byte {
+	b := binary.BigEndian.AppendUint64(make([]byte, 0, 9+len(v.value)), v.startTS)
+	return append(append(b, v.kind), v.value...)
+}
+
+// readVersion reads a version, whose value lies in b.
+func readVersion(b []byte) version {
+	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionApart, versionDelete}, rune(b[8])) {
+		panic(fmt.Sprintf("mvcc: %x is no version", b[:min(len(b), 9)]))
+	}
+	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
+}
+
+// valueOf returns the value in a version, nil for a deletion.
+func valueOf(data Reader, encoded []byte, v version) ([]byte, error) {
+	switch v.kind {
+	case versionDelete:
+		return nil, nil
+	case versionApart:
+		return longValue(data, encoded, v.startTS)
+	}
+	return v.value, nil
+}
+
+func longValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
+	value, ok, err := data.Read(timeKey(encoded, recordValue, start))
+	if err == nil && !ok {
+		panic(fmt.Sprintf("mvcc: the value that transaction %d has written to %x is gone", start, encoded))
+	}
+	return value, err
+}

@@ -1,0 +1,409 @@
+package mvcc
+
+import (
+	"bytes"
+	"fmt"
+	"maps"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+)
+
+// memory is a region's data.
+type memory map[string][]byte
+
+func (m memory) Read(key []byte) ([]byte, bool, error) {
+	v, ok := m[string(key)]
+	return v, ok, nil
+}
+
+func (m memory) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+	keys := slices.Sorted(maps.Keys(m))
+	if reverse {
+		slices.Reverse(keys)
+	}
+	for _, k := range keys {
+		if k >= string(start) && (len(end) == 0 || k < string(end)) && !fn([]byte(k), m[k]) {
+			break
+		}
+	}
+	return nil
+}
+
+// execute evaluates a command and applies its writes.
+func execute[R proto.Message](t *testing.T, m memory, call proto.Message) R {
+	answer, writes, err := Execute(m, call)
+	require.NoError(t, err)
+	m.apply(writes)
+	return answer.(R)
+}
+
+func (m memory) apply(writes []*ordealpb.Op) {
+	for _, w := range writes {
+		switch w.GetKind() {
+		case ordealpb.Op_DELETE:
+			delete(m, string(w.GetKey()))
+		case ordealpb.Op_COMPARE_AND_DELETE:
+			if bytes.Equal(m[string(w.GetKey())], w.GetExpect()) {
+				delete(m, string(w.GetKey()))
+			}
+		default:
+			m[string(w.GetKey())] = w.GetValue()
+		}
+	}
+}
+
+// commit writes a key.
+func commit(t *testing.T, data memory, start, at uint64, key, value string) {
+	t.Helper()
+	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
+		Mutations: []*kvrpcpb.Mutation{{Key: []byte(key), Value: []byte(value)}}, PrimaryLock: []byte(key), StartVersion: start,
+	}).GetErrors())
+	require.Nil(t, execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{
+		StartVersion: start, CommitVersion: at, Keys: [][]byte{[]byte(key)},
+	}).GetError())
+}
+
+// transaction is a client's, which may die after each step.
+type transaction struct {
+	start, commit uint64
+	keys          []string
+	// since is the timestamp after which nobody else may commit a key. A pessimistic transaction has it from the locks that it
+	// takes first; forUpdate is the last of them.
+	since       map[string]uint64
+	pessimistic bool
+	forUpdate   uint64
+	// locked is how many keys are locked, and done how many are committed.
+	locked, done int
+}
+
+// model runs clients against a region and knows what must come of it.
+type model struct {
+	t    *testing.T
+	rng  *rand.Rand
+	data memory
+	last uint64
+	open []*transaction
+	// all are those that ever began: a message of theirs may arrive late, or again.
+	all []*transaction
+	// committed are the transactions whose primary was committed.
+	committed []*transaction
+	// seen is what was read at each timestamp: later commits must not change it.
+	seen map[uint64]map[string]string
+	// safePoint is the timestamp before which versions were removed.
+	safePoint uint64
+}
+
+const modelTTL = 3 // milliseconds
+
+// now returns a new timestamp; time passes now and then.
+func (m *model) now() uint64 {
+	if m.last++; m.rng.IntN(20) == 0 {
+		m.last += 1 << 18
+	}
+	return m.last
+}
+
+func value(start uint64, key string) string {
+	if start%5 == 0 {
+		return "" // deleted
+	}
+	return strings.Repeat(fmt.Sprintf("%s by %d ", key, start), 1+int(start%3)*20)
+}
+
+// want is the value of a key at a timestamp, "" if it does not exist.
+func (m *model) want(key string, ts uint64) string {
+	newest := &transaction{}
+	for _, x := range m.committed {
+		if x.commit <= ts && x.commit > newest.commit && slices.Contains(x.keys, key) {
+			newest = x
+		}
+	}
+	if newest.commit == 0 {
+		return ""
+	}
+	return value(newest.start, key)
+}
+
+func (m *model) begin() {
+	all := []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"}
+	m.rng.Shuffle(len(all), func(i, j int) { all[i], all[j] = all[j], all[i] })
+	x := &transaction{start: m.now(), keys: all[:1+m.rng.IntN(3)], since: map[string]uint64{}, pessimistic: m.rng.IntN(3) == 0}
+	if !x.pessimistic {
+		for _, key := range x.keys {
+			x.since[key] = x.start
+		}
+	}
+	m.open = append(m.open, x)
+	m.all = append(m.all, m.open[len(m.open)-1])
+}
+
+// lock takes a pessimistic lock.
+func (m *model) lock(x *transaction, key string) bool {
+	if x.start < m.safePoint {
+		return false
+	}
+	x.forUpdate = m.now()
+	resp := execute[*kvrpcpb.PessimisticLockResponse](m.t, m.data, &kvrpcpb.PessimisticLockRequest{
+		Mutations: []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: []byte(key)}}, PrimaryLock: []byte(x.keys[0]),
+		StartVersion: x.start, ForUpdateTs: x.forUpdate, MinCommitTs: x.forUpdate + 1, LockTtl: modelTTL, ReturnValues: true,
+	})
+	if errs := resp.GetErrors(); len(errs) > 0 {
+		return m.meet(x, errs[0])
+	}
+	require.Equal(m.t, m.want(key, x.forUpdate), string(resp.GetValues()[0]))
+	x.since[key] = x.forUpdate
+	return true
+}
+
+// meet handles what keeps a transaction from locking a key: it resolves the lock of another one, and gives up otherwise.
+func (m *model) meet(x *transaction, e *kvrpcpb.KeyError) bool {
+	if e.GetLocked() == nil {
+		m.rollback(x)
+		return false
+	}
+	m.resolve(e.GetLocked(), m.now())
+	return true
+}
+
+// step is the next call of a transaction's client. It returns whether there will be another one.
+func (m *model) step(x *transaction) bool {
+	if len(x.since) < len(x.keys) {
+		return m.lock(x, x.keys[len(x.since)])
+	}
+	if x.locked < len(x.keys) {
+		if errs := m.prewrite(x, x.keys[x.locked]); len(errs) > 0 {
+			return m.meet(x, errs[0])
+		}
+		x.locked++
+		return true
+	}
+	if x.commit == 0 {
+		x.commit = m.now()
+		return true
+	}
+	resp := execute[*kvrpcpb.CommitResponse](m.t, m.data, &kvrpcpb.CommitRequest{
+		StartVersion: x.start, CommitVersion: x.commit, Keys: [][]byte{[]byte(x.keys[x.done])},
+	})
+	switch e := resp.GetError(); {
+	case e.GetCommitTsExpired() != nil && x.done == 0:
+		x.commit = 0
+		return true
+	case e != nil:
+		require.Zero(m.t, x.done, "a secondary of a committed transaction was refused: %v", e)
+		require.NotNil(m.t, e.GetTxnLockNotFound())
+		return false
+	}
+	if x.done == 0 {
+		m.committed = append(m.committed, x)
+	}
+	x.done++
+	return x.done < len(x.keys)
+}
+
+func (m *model) prewrite(x *transaction, key string) []*kvrpcpb.KeyError {
+	op := kvrpcpb.Op_Put
+	if value(x.start, key) == "" {
+		op = kvrpcpb.Op_Del
+	}
+	if x.start < m.safePoint {
+		return []*kvrpcpb.KeyError{tooOld(x.start, m.safePoint)}
+	}
+	return execute[*kvrpcpb.PrewriteResponse](m.t, m.data, &kvrpcpb.PrewriteRequest{
+		ForUpdateTs: x.forUpdate, PessimisticActions: []kvrpcpb.PrewriteRequest_PessimisticAction{
+			kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK,
+		},
+		Mutations: []*kvrpcpb.Mutation{{Op: op, Key: []byte(key), Value: []byte(value(x.start, key))}}, StartVersion: x.start,
+		PrimaryLock: []byte(x.keys[0]), LockTtl: modelTTL, MinCommitTs: x.start + 1,
+	}).GetErrors()
+}
+
+func (m *model) rollback(x *transaction) {
+	var keys [][]byte
+	for _, k := range x.keys {
+		keys = append(keys, []byte(k))
+	}
+	resp := execute[*kvrpcpb.BatchRollbackResponse](m.t, m.data, &kvrpcpb.BatchRollbackRequest{StartVersion: x.start, Keys: keys})
+	require.Nil(m.t, resp.GetError())
+}
+
+// resolve does what a client does that meets a lock. It returns whether the lock is out of the way.
+func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
+	pessimistic := l.GetLockType() == kvrpcpb.Op_PessimisticLock
+	status := execute[*kvrpcpb.CheckTxnStatusResponse](m.t, m.data, &kvrpcpb.CheckTxnStatusRequest{
+		PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: caller, CurrentTs: m.now(), RollbackIfNotExist: true,
+		ResolvingPessimisticLock: pessimistic,
+	})
+	require.Nil(m.t, status.GetError())
+	if status.GetLockTtl() > 0 {
+		return status.GetAction() == kvrpcpb.Action_MinCommitTSPushed
+	}
+	if pessimistic {
+		execute[*kvrpcpb.PessimisticRollbackResponse](m.t, m.data, &kvrpcpb.PessimisticRollbackRequest{
+			StartVersion: l.GetLockVersion(), ForUpdateTs: l.GetLockForUpdateTs(), Keys: [][]byte{l.GetKey()},
+		})
+		return true
+	}
+	execute[*kvrpcpb.ResolveLockResponse](m.t, m.data, &kvrpcpb.ResolveLockRequest{
+		StartVersion: l.GetLockVersion(), CommitVersion: status.GetCommitVersion(), Keys: [][]byte{l.GetKey()},
+	})
+	return true
+}
+
+// read scans everything at a timestamp and compares what it finds.
+func (m *model) read(ts uint64) {
+	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(200)}
+	scan := &kvrpcpb.ScanRequest{Version: ts, Limit: uint32(1 + m.rng.IntN(4)), Reverse: m.rng.IntN(2) == 0, Context: &kvrpcpb.Context{}}
+	got := map[string]string{}
+	for range 1000 {
+		answer, next, err := Read(region, scan)
+		require.NoError(m.t, err)
+		blocked := false
+		for _, p := range answer.(*kvrpcpb.ScanResponse).GetPairs() {
+			if l := p.GetError().GetLocked(); l != nil {
+				blocked = true
+				if m.resolve(l, ts) {
+					scan.Context.ResolvedLocks = append(scan.Context.ResolvedLocks, l.GetLockVersion())
+				}
+				continue
+			}
+			got[string(p.GetKey())] = string(p.GetValue())
+		}
+		if blocked {
+			scan.Context.ResolvedLocks = slices.DeleteFunc(scan.Context.ResolvedLocks, func(start uint64) bool {
+				return slices.ContainsFunc(m.committed, func(x *transaction) bool { return x.start == start })
+			})
+			continue
+		}
+		if !next.More {
+			m.seen[ts] = got
+			m.compare(ts, got)
+			return
+		}
+		scan.StartKey = next.Key
+	}
+	m.t.Fatal("a read does not get past the locks")
+}
+
+func (m *model) compare(ts uint64, got map[string]string) {
+	for _, key := range []string{"a", "b", "c", "longer-than-eight", "longer-than-eight2"} {
+		require.Equal(m.t, m.want(key, ts), got[key], "%s at %d", key, ts)
+		answer, _, err := Read(Region{Snapshot: m.data}, &kvrpcpb.GetRequest{Key: []byte(key), Version: ts, NeedCommitTs: true})
+		require.NoError(m.t, err)
+		if get := answer.(*kvrpcpb.GetResponse); get.GetError() == nil {
+			require.Equal(m.t, m.want(key, ts), string(get.GetValue()))
+		}
+	}
+}
+
+// collectGarbage resolves all locks up to a safe point, and removes what only earlier reads need, some at a time.
+func (m *model) collectGarbage(safePoint uint64) {
+	m.last += modelTTL << 19 // all locks expire
+	answer, _, err := Read(Region{Snapshot: m.data, BytesMax: 1 << 20}, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
+	require.NoError(m.t, err)
+	for _, l := range answer.(*kvrpcpb.ScanLockResponse).GetLocks() {
+		m.resolve(l, 0)
+	}
+	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(400)}
+	m.safePoint = safePoint
+	m.open = slices.DeleteFunc(m.open, func(x *transaction) bool { return x.start < safePoint })
+	for from := []byte(nil); ; {
+		found, next, err := FindGarbage(region, from, safePoint, safePoint)
+		require.NoError(m.t, err)
+		require.Empty(m.t, found.Locks)
+		m.data.apply(found.Ops)
+		if next == nil {
+			return
+		}
+		from = next
+	}
+}
+
+// checkIsolation: of two committed transactions that write a key, one has locked it, or begun, after the other's commit.
+func (m *model) checkIsolation() {
+	for i, x := range m.committed {
+		for _, y := range m.committed[:i] {
+			for _, k := range x.keys {
+				if slices.Contains(y.keys, k) && x.since[k] < y.commit && y.since[k] < x.commit {
+					m.t.Fatalf("%+v and %+v both wrote %s", x, y, k)
+				}
+			}
+		}
+	}
+}
+
+// TestAgainstModel runs clients that die at any moment, and readers at any timestamp.
+func TestAgainstModel(t *testing.T) {
+	t.Parallel()
+	total := 0
+	for seed := range uint64(100) {
+		m := &model{t: t, rng: rand.New(rand.NewPCG(seed, 0)), data: memory{}, seen: map[uint64]map[string]string{}}
+		for range 300 {
+			switch n := m.rng.IntN(10); {
+			case n == 0 || len(m.open) == 0:
+				m.begin()
+			case n == 1:
+				m.read(m.now())
+			case n == 2:
+				m.read(max(m.safePoint, 1+m.rng.Uint64N(m.now())))
+			case n == 3 && m.rng.IntN(10) == 0:
+				m.collectGarbage(max(m.safePoint, 1+m.rng.Uint64N(m.now())))
+			case n == 3:
+				late := m.all[m.rng.IntN(len(m.all))]
+				if late.locked > 0 {
+					m.prewrite(late, late.keys[m.rng.IntN(late.locked)])
+				}
+			default:
+				i := m.rng.IntN(len(m.open))
+				if dies := m.rng.IntN(20) == 0; !m.step(m.open[i]) || dies {
+					m.open = slices.Delete(m.open, i, i+1)
+				}
+			}
+		}
+		m.open = nil
+		m.last += modelTTL << 19
+		m.read(m.now())
+		for ts, got := range m.seen {
+			if ts >= m.safePoint {
+				m.compare(ts, got)
+			}
+		}
+		m.checkIsolation()
+		m.collectGarbage(m.now())
+		require.LessOrEqual(t, len(m.data), 3*5, "a key that exists needs its state, a version and a long value: %v", m.data)
+		total += len(m.committed)
+	}
+	require.Greater(t, total, 500, "few transactions were committed: the test sees little")
+}
+
+// TestAllOrNone: a command for a good key and a bad one changes neither.
+func TestAllOrNone(t *testing.T) {
+	t.Parallel()
+	keys := [][]byte{[]byte("good"), []byte("bad")}
+	mutations := []*kvrpcpb.Mutation{{Key: keys[0]}, {Key: keys[1]}}
+	for _, call := range []proto.Message{
+		&kvrpcpb.PrewriteRequest{StartVersion: 5, PrimaryLock: keys[0], Mutations: mutations},
+		&kvrpcpb.PessimisticLockRequest{StartVersion: 5, ForUpdateTs: 5, PrimaryLock: keys[0], Mutations: mutations},
+		&kvrpcpb.CommitRequest{StartVersion: 7, CommitVersion: 20, Keys: keys},
+		&kvrpcpb.BatchRollbackRequest{StartVersion: 10, Keys: keys},
+	} {
+		data := memory{}
+		commit(t, data, 10, 11, "bad", "")
+		if call, ok := call.(*kvrpcpb.CommitRequest); ok {
+			require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
+				StartVersion: call.GetStartVersion(), PrimaryLock: keys[0], Mutations: mutations[:1],
+			}).GetErrors())
+		}
+		before := maps.Clone(data)
+		answer := execute[proto.Message](t, data, call)
+		require.Contains(t, fmt.Sprint(answer), "error", "%T", call)
+		require.Equal(t, before, data, "%T", call)
+	}
+}

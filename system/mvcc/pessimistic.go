@@ -1,0 +1,99 @@
+package mvcc
+
+import (
+	"fmt"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+)
+
+// pessimisticLock locks keys whose new values are not known yet, all or none. Such a lock stops other writers, but no reads.
+// It needs no record of its end: the transaction has promised nothing about the key.
+func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
+	resp, size := &kvrpcpb.PessimisticLockResponse{}, 0
+	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
+	for _, m := range req.GetMutations() {
+		r := c.load(m.GetKey())
+		if why := c.lockedAlready(r, req, m); why != nil && (!force || why.GetConflict() == nil) {
+			resp.Errors = append(resp.Errors, why)
+			continue
+		}
+		var value []byte
+		// With force the key is locked as of its last commit, if that is newer, and the client hears what it holds by now.
+		conflict, forUpdate := r.CommitTs > req.GetForUpdateTs(), max(r.CommitTs, req.GetForUpdateTs())
+		if b, ok := c.read(timeKey(r.encoded, recordVersion, r.ValueTs)); ok && (conflict || req.GetReturnValues()) {
+			var err error
+			if value, err = valueOf(c.data, r.encoded, readVersion(b)); c.err == nil {
+				c.err = err
+			}
+		}
+		if size += len(value); size > region.BatchBytesMax {
+			resp.Errors = []*kvrpcpb.KeyError{{
+				Abort: fmt.Sprintf("the values of the keys have more than %d B: lock fewer keys at once", region.BatchBytesMax),
+			}}
+			break
+		}
+		exists := r.ValueTs != 0
+		if conflict {
+			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{
+				Type: kvrpcpb.PessimisticLockKeyResultType_LockResultLockedWithConflict, Value: value, Existence: exists,
+				LockedWithConflictTs: forUpdate,
+			})
+		} else if force {
+			resp.Results = append(resp.Results, &kvrpcpb.PessimisticLockKeyResult{Value: value, Existence: exists})
+		} else if req.GetReturnValues() || req.GetCheckExistence() {
+			resp.Values, resp.NotFounds = append(resp.Values, value), append(resp.NotFounds, !exists)
+		}
+		if !exists && req.GetLockOnlyIfExists() {
+			continue
+		}
+		r.Lock = &kvrpcpb.LockInfo{
+			PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(), LockType: kvrpcpb.Op_PessimisticLock,
+			LockTtl:         max(req.GetLockTtl(), r.Lock.GetLockTtl()),
+			LockForUpdateTs: max(forUpdate, r.Lock.GetLockForUpdateTs()),
+			MinCommitTs:     max(req.GetMinCommitTs(), r.Lock.GetMinCommitTs()),
+		}
+		c.save(r)
+	}
+	if len(resp.GetErrors()) > 0 {
+		c.writes = nil
+		resp = &kvrpcpb.PessimisticLockResponse{Errors: resp.GetErrors()}
+		if force { // clients lock one key at a time so, and want a result beside the error
+			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed}}
+		}
+	}
+	return resp
+}
+
+// lockedAlready says why a transaction can't get a pessimistic lock.
+func (c *command) lockedAlready(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
+	start := req.GetStartVersion()
+	switch _, ended := c.ended(r, start); {
+	case ended || r.locks(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
+		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d takes no locks any more", start)}
+	case r.Lock != nil && !r.locks(start):
+		return r.locked()
+	case r.CommitTs > req.GetForUpdateTs():
+		return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_PessimisticRetry)
+	case r.ValueTs != 0 && m.GetAssertion() == kvrpcpb.Assertion_NotExist:
+		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: m.GetKey()}}
+	}
+	return nil
+}
+
+func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
+	for _, key := range req.GetKeys() {
+		r := c.load(key)
+		if r.locks(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
+			r.Lock.GetLockForUpdateTs() <= req.GetForUpdateTs() {
+			c.unlock(r)
+		}
+	}
+	return &kvrpcpb.PessimisticRollbackResponse{}
+}
+
+// unlock removes a lock.
+func (c *command) unlock(r record) {
+	r.Lock, r.Value, r.ValueApart = nil, nil, false
+	c.save(r)
+}

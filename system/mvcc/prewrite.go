@@ -1,0 +1,175 @@
+package mvcc
+
+import (
+	"fmt"
+	"slices"
+
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+// prewrite locks keys, all or none.
+//
+// Clients may ask for a commit in one phase, or one that is certain as soon as all keys are locked. They take it from the
+// answer, which has no min_commit_ts, that they have to commit in two phases.
+func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
+	resp := &kvrpcpb.PrewriteResponse{}
+	for i, m := range req.GetMutations() {
+		r, action := c.load(m.GetKey()), kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK
+		if req.GetForUpdateTs() != 0 {
+			action = req.GetPessimisticActions()[i]
+		}
+		old := r.Lock
+		if !r.locks(req.GetStartVersion()) {
+			old = nil
+		} else if old.GetLockType() != kvrpcpb.Op_PessimisticLock {
+			continue // the client repeats itself
+		}
+		if why := c.obstacle(r, req, i, action); why != nil {
+			resp.Errors = append(resp.Errors, why)
+			continue
+		}
+		if m.GetOp() == kvrpcpb.Op_CheckNotExists {
+			continue
+		}
+		kind := m.GetOp()
+		if kind == kvrpcpb.Op_Insert {
+			kind = kvrpcpb.Op_Put
+		}
+		if r.Value, r.ValueApart = m.GetValue(), len(m.GetValue()) > shortValueMax; r.ValueApart {
+			c.put(timeKey(r.encoded, recordValue, req.GetStartVersion()), r.Value)
+			r.Value = nil
+		}
+		r.Lock = &kvrpcpb.LockInfo{
+			PrimaryLock: req.GetPrimaryLock(), LockVersion: req.GetStartVersion(),
+			LockTtl: max(req.GetLockTtl(), old.GetLockTtl()), MinCommitTs: max(req.GetMinCommitTs(), old.GetMinCommitTs()),
+			TxnSize: req.GetTxnSize(), LockType: kind, LockForUpdateTs: req.GetForUpdateTs(),
+		}
+		c.save(r)
+	}
+	if len(resp.GetErrors()) > 0 {
+		c.writes = nil
+	}
+	// What a client believed of one key may be wrong only because it has lost the lock of another.
+	failed := func(e *kvrpcpb.KeyError) bool { return e.GetAssertionFailed() != nil }
+	if others := slices.DeleteFunc(slices.Clone(resp.GetErrors()), failed); len(others) > 0 {
+		resp.Errors = others
+	}
+	return resp
+}
+
+// lostLock is the error for a transaction that has lost a pessimistic lock. Clients know it by these words.
+func lostLock(start uint64) *kvrpcpb.KeyError {
+	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d has lost it", start)}
+}
+
+// obstacle says why a transaction can't write the key of a mutation. It may have a pessimistic lock.
+func (c *command) obstacle(r record, req *kvrpcpb.PrewriteRequest, mutation int,
+	action kvrpcpb.PrewriteRequest_PessimisticAction) *kvrpcpb.KeyError {
+	start, m := req.GetStartVersion(), req.GetMutations()[mutation]
+	for _, want := range req.GetForUpdateTsConstraints() {
+		if int(want.GetIndex()) == mutation && (!r.locks(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
+			return lostLock(start) // somebody may have committed between that lock and this one
+		}
+	}
+	if !r.locks(start) {
+		// A pessimistic lock that was lost does no harm if nobody has committed since the transaction began.
+		mustBeLocked := action == kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK
+		if mustBeLocked && (r.Lock != nil || r.CommitTs > start) {
+			return lostLock(start)
+		}
+		if r.Lock != nil {
+			why := r.locked()
+			if req.GetForUpdateTs() != 0 {
+				why.Locked.LockTtl = 0 // as in TiKV: the client asks the primary at once and does not wait
+			}
+			return why
+		}
+		if action == kvrpcpb.PrewriteRequest_DO_CONSTRAINT_CHECK && r.CommitTs > start {
+			return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_Optimistic)
+		}
+		if _, ok := c.ended(r, start); ok {
+			return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_SelfRolledBack)
+		}
+	}
+	exists := r.ValueTs != 0
+	if exists && (m.GetOp() == kvrpcpb.Op_Insert || m.GetOp() == kvrpcpb.Op_CheckNotExists) {
+		return &kvrpcpb.KeyError{AlreadyExist: &kvrpcpb.AlreadyExist{Key: m.GetKey()}}
+	}
+	if req.GetAssertionLevel() == kvrpcpb.AssertionLevel_Strict &&
+		(exists && m.GetAssertion() == kvrpcpb.Assertion_NotExist || !exists && m.GetAssertion() == kvrpcpb.Assertion_Exist) {
+		return c.assertionFailed(r, start, m)
+	}
+	return nil
+}
+
+// conflict is the error for a transaction that comes too late to change a key.
+func (r record) conflict(start uint64, primary []byte, why kvrpcpb.WriteConflict_Reason) *kvrpcpb.KeyError {
+	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
+		StartTs: start, ConflictTs: r.StartTs, ConflictCommitTs: r.CommitTs, Key: r.key, Primary: primary, Reason: why,
+	}}
+}
+
+func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
+	failed := &kvrpcpb.AssertionFailed{
+		StartTs: start, Key: m.GetKey(), Assertion: m.GetAssertion(), ExistingCommitTs: r.ValueTs,
+	}
+	if b, ok := c.read(timeKey(r.encoded, recordVersion, r.ValueTs)); ok {
+		failed.ExistingStartTs = readVersion(b).startTS
+	}
+	return &kvrpcpb.KeyError{AssertionFailed: failed}
+}
+
+// physical is the time in a timestamp, in milliseconds.
+func physical(ts uint64) uint64 { return ts >> 18 }
+
+// checkTxnStatus says what became of a transaction, by its primary. It rolls the transaction back if its lock has expired,
+// so that whoever waits for a dead client goes on; and it makes a living one commit above the caller, who then need not
+// wait.
+func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
+	r, start := c.load(req.GetPrimaryKey()), req.GetLockTs()
+	if !r.locks(start) {
+		return c.checkEnded(r, req)
+	}
+	if req.GetVerifyIsPrimary() && string(r.Lock.GetPrimaryLock()) != string(req.GetPrimaryKey()) {
+		return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{
+			PrimaryMismatch: &kvrpcpb.PrimaryMismatch{LockInfo: r.lockInfo()},
+		}}
+	}
+	lock := r.lockInfo()
+	if physical(start)+lock.GetLockTtl() < physical(req.GetCurrentTs()) {
+		if req.GetResolvingPessimisticLock() && lock.GetLockType() == kvrpcpb.Op_PessimisticLock {
+			c.unlock(r)
+			return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpirePessimisticRollback, LockInfo: lock}
+		}
+		c.end(r, start, 0)
+		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_TTLExpireRollback, LockInfo: lock}
+	}
+	resp := &kvrpcpb.CheckTxnStatusResponse{LockTtl: lock.GetLockTtl(), LockInfo: lock}
+	caller := req.GetCallerStartTs()
+	if least := lock.GetMinCommitTs(); least != 0 && caller != 0 && caller != latest && caller >= least {
+		lock.MinCommitTs = max(caller+1, req.GetCurrentTs())
+		r.Lock.MinCommitTs = lock.MinCommitTs
+		c.save(r)
+	}
+	if caller == latest || caller != 0 && lock.GetMinCommitTs() > caller {
+		resp.Action = kvrpcpb.Action_MinCommitTSPushed
+	}
+	return resp
+}
+
+// checkEnded answers for a transaction without a lock on its primary.
+func (c *command) checkEnded(r record, req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
+	commit, ok := c.ended(r, req.GetLockTs())
+	switch {
+	case ok:
+		return &kvrpcpb.CheckTxnStatusResponse{CommitVersion: commit}
+	case req.GetRollbackIfNotExist() && req.GetResolvingPessimisticLock():
+		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistDoNothing}
+	case req.GetRollbackIfNotExist():
+		c.end(r, req.GetLockTs(), 0)
+		return &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}
+	}
+	return &kvrpcpb.CheckTxnStatusResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
+		StartTs: req.GetLockTs(), PrimaryKey: req.GetPrimaryKey(),
+	}}}
+}

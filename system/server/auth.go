@@ -1,0 +1,124 @@
+package server
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"net"
+	"net/http"
+	"net/url"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/credentials"
+	"google.golang.org/grpc/peer"
+	"google.golang.org/grpc/status"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/mvcc"
+	"ordeal/system/tikvrpc"
+	"ordeal/world/secure"
+)
+
+// authorize reports who may not do what needs a role. Without certificates everybody may do everything.
+func authorize(ctx context.Context, needs secure.Role) error {
+	who, _ := peer.FromContext(ctx)
+	if who == nil {
+		return nil
+	}
+	shown, ok := who.AuthInfo.(credentials.TLSInfo)
+	if !ok {
+		return nil
+	}
+	return permitted(secure.RoleOf(&shown.State), needs)
+}
+
+func permitted(has, needs secure.Role) error {
+	if has >= needs {
+		return nil
+	}
+	return status.Errorf(codes.PermissionDenied,
+		"your certificate has the role %s, and this needs %s: the role is its organizational unit (OU)", has, needs)
+}
+
+// needs is the role that a call needs.
+func needs(req tikvrpc.Request) secure.Role {
+	switch req.(type) {
+	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawGetKeyTTLRequest,
+		*kvrpcpb.RawChecksumRequest:
+		return secure.Read
+	case *kvrpcpb.SplitRegionRequest:
+		return secure.Administer
+	}
+	if mvcc.IsRead(req) {
+		return secure.Read
+	}
+	return secure.Write
+}
+
+// guarded lets people read pages, and change things only with the role for it.
+func (c Config) guarded(pages http.Handler) http.Handler {
+	// A page of somebody else, open in a browser that reaches this port, must not order anything.
+	pages = http.NewCrossOriginProtection().Handler(pages)
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
+			// A site can make its own name resolve to loopback (DNS rebinding); its requests then look same-origin.
+			tell(w, http.StatusForbidden, "open this page as localhost or 127.0.0.1, not as "+r.Host)
+			return
+		}
+		needs := secure.Administer
+		if r.Method == http.MethodGet || r.Method == http.MethodHead {
+			needs = secure.Read
+		}
+		if state, ok := r.Context().Value(stateKey{}).(*tls.ConnectionState); ok {
+			if err := permitted(secure.RoleOf(state), needs); err != nil {
+				tell(w, http.StatusForbidden, status.Convert(err).Message())
+				return
+			}
+		}
+		pages.ServeHTTP(w, r)
+	})
+}
+
+// isLoopback says whether the Host of a request names this machine without DNS.
+func isLoopback(host string) bool {
+	name := (&url.URL{Host: host}).Hostname()
+	return name == "localhost" || net.ParseIP(name).IsLoopback()
+}
+
+// stateKey is where requests over HTTP have the state of their connection, if it is encrypted.
+type stateKey struct{}
+
+func withState(ctx context.Context, c net.Conn) context.Context {
+	if c, ok := c.(*conn); ok && c.state != nil {
+		return context.WithValue(ctx, stateKey{}, c.state)
+	}
+	return ctx
+}
+
+// shaken tells gRPC who is at the other end of a connection whose handshake has been done.
+type shaken struct {
+	credentials.TransportCredentials
+}
+
+func (shaken) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+	own, ok := c.(*conn)
+	if !ok || own.state == nil {
+		return nil, nil, errors.New("the connection is not encrypted")
+	}
+	return c, credentials.TLSInfo{
+		State: *own.state, CommonAuthInfo: credentials.CommonAuthInfo{SecurityLevel: credentials.PrivacyAndIntegrity},
+	}, nil
+}
+
+func (s shaken) Clone() credentials.TransportCredentials { return s }
+
+// exposed says why a server must not listen at an address.
+func (c Config) exposed(at net.Addr) error {
+	tcp, ok := at.(*net.TCPAddr)
+	if c.Identity != nil || c.Insecure || !ok || tcp.IP.IsLoopback() {
+		return nil
+	}
+	return fmt.Errorf("server: %s can be reached from other machines, where everybody could read and change everything: "+
+		"use certificates, or say that it may be insecure", at)
+}

@@ -1,0 +1,91 @@
+package server_test
+
+import (
+	"fmt"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"ordeal/cluster/servertest"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/world"
+)
+
+// BenchmarkBatchCommands measures puts and gets on one stream, with 64 of them in a message, as TiKV's client sends them
+// under load. Stores, PD and client share the machine.
+func BenchmarkBatchCommands(b *testing.B) {
+	const perMessage, messages = 64, 8
+	c := servertest.Start(b, nil)
+	conn, about := leader(b, c)
+	for name, request := range map[string]func(key []byte) *tikvpb.BatchCommandsRequest_Request{
+		"put": func(key []byte) *tikvpb.BatchCommandsRequest_Request {
+			return &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{
+				RawPut: &kvrpcpb.RawPutRequest{Context: about, Key: key, Value: make([]byte, 128)},
+			}}
+		},
+		"get": func(key []byte) *tikvpb.BatchCommandsRequest_Request {
+			return &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{
+				RawGet: &kvrpcpb.RawGetRequest{Context: about, Key: key},
+			}}
+		},
+	} {
+		b.Run(name, func(b *testing.B) {
+			stream, err := conn.NewStream(b.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands")
+			require.NoError(b, err)
+			room := make(chan struct{}, perMessage*messages)
+			var answers sync.WaitGroup
+			answers.Go(func() {
+				for done := 0; done < b.N; {
+					got := &tikvpb.BatchCommandsResponse{}
+					if err := stream.RecvMsg(got); err != nil {
+						b.Error(err)
+						return
+					}
+					for range got.GetResponses() {
+						<-room
+						done++
+					}
+				}
+			})
+			batch := &tikvpb.BatchCommandsRequest{}
+			for i := range b.N {
+				room <- struct{}{}
+				batch.RequestIds = append(batch.RequestIds, uint64(i))
+				batch.Requests = append(batch.Requests, request(fmt.Appendf(nil, "%08d", i%100_000)))
+				if len(batch.Requests) == perMessage || i == b.N-1 {
+					require.NoError(b, stream.SendMsg(batch))
+					batch.Reset()
+				}
+			}
+			answers.Wait()
+		})
+	}
+}
+
+// leader connects to the store that leads the first region, and returns the context of calls to it.
+func leader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
+	b.Helper()
+	dial := func(at string) *grpc.ClientConn {
+		conn, err := grpc.NewClient(at, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		require.NoError(b, err)
+		b.Cleanup(func() { require.NoError(b, conn.Close()) })
+		return conn
+	}
+	got := &pdpb.GetRegionResponse{}
+	pd := dial(c.PDs[0])
+	for got.GetLeader().GetStoreId() == 0 {
+		require.NoError(b, pd.Invoke(b.Context(), "/pdpb.PD/GetRegion", &pdpb.GetRegionRequest{}, got))
+	}
+	return dial(c.Stores[world.NodeID(got.GetLeader().GetStoreId())]), &kvrpcpb.Context{
+		RegionId: got.GetRegion().GetId(), Peer: got.GetLeader(), MaxExecutionDurationMs: 20_000,
+		RegionEpoch: &metapb.RegionEpoch{
+			ConfVer: got.GetRegion().GetRegionEpoch().GetConfVer(), Version: got.GetRegion().GetRegionEpoch().GetVersion(),
+		},
+	}
+}

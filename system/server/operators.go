@@ -1,0 +1,171 @@
+package server
+
+import (
+	"context"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/kvclient"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// operatorRequest is what people want done with a region; which fields count depends on the name.
+type operatorRequest struct {
+	Name     string   `json:"name"`
+	Region   uint64   `json:"region_id"`
+	From     uint64   `json:"from_store_id"`
+	To       uint64   `json:"to_store_id"`
+	Source   uint64   `json:"source_region_id"`
+	Target   uint64   `json:"target_region_id"`
+	Policy   string   `json:"policy"`
+	SplitKey []string `json:"keys"`
+}
+
+// order starts an operator.
+func (d *pdService) order(r *http.Request) (any, error) {
+	var o operatorRequest
+	if err := decode(r, &o); err != nil {
+		return nil, err
+	}
+	req := &ordealpb.OperatorRequest{RegionId: o.Region}
+	switch o.Name {
+	case "transfer-leader":
+		req.What = &ordealpb.OperatorRequest_LeadFrom{LeadFrom: o.To}
+	case "transfer-peer":
+		req.What = &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: o.From, ToStore: o.To}}
+	case "merge-region":
+		req.RegionId, req.What = o.Source, &ordealpb.OperatorRequest_MergeInto{MergeInto: o.Target}
+	case "scatter-region":
+		req.What = &ordealpb.OperatorRequest_Scatter{Scatter: true}
+	case "split-region":
+		if len(o.SplitKey) > 0 {
+			return d.splitAt(r.Context(), o.SplitKey)
+		}
+		req.What = &ordealpb.OperatorRequest_Split{Split: true}
+	default:
+		return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("there is no operator %q: want transfer-leader, "+
+			"transfer-peer, merge-region, scatter-region or split-region", o.Name)}
+	}
+	return d.operator(r.Context(), req)
+}
+
+func (d *pdService) cancelOrder(r *http.Request) (any, error) {
+	id, err := number(r, "id")
+	if err != nil {
+		return nil, err
+	}
+	req := &ordealpb.OperatorRequest{RegionId: id, What: &ordealpb.OperatorRequest_Cancel{Cancel: true}}
+	return d.operator(r.Context(), req)
+}
+
+func (d *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}})
+	if err == nil {
+		err = refusedBy(resp.GetOperator().GetHeader())
+	}
+	return resp.GetOperator().GetOperator(), err
+}
+
+// splitAt cuts a region at keys in hexadecimal.
+func (d *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
+	keys := make([][]byte, len(texts))
+	for i, text := range texts {
+		var err error
+		if keys[i], err = hex.DecodeString(text); err != nil {
+			return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("key %q is not in hexadecimal: %v", text, err)}
+		}
+	}
+	_, err := d.ask.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		_, err := kvclient.New(p, d.ask.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax}).BatchSplit(keys, false)
+		return nil, err
+	})
+	return "split", err
+}
+
+func (d *pdService) emptyStore(r *http.Request) (any, error) {
+	id, err := number(r, "id")
+	if err != nil {
+		return nil, err
+	}
+	req := &ordealpb.RemoveStoreRequest{StoreId: id}
+	resp, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RemoveStore{RemoveStore: req}})
+	if err == nil {
+		err = refusedBy(resp.GetRemoveStore().GetHeader())
+	}
+	return "the store is being emptied", err
+}
+
+func (d *pdService) showSchedulers(r *http.Request) (any, error) {
+	p, err := d.policy(r.Context(), &ordealpb.PolicyRequest{})
+	return append([]string{}, p.GetSchedulers()...), err
+}
+
+func (d *pdService) addScheduler(r *http.Request) (any, error) {
+	var s struct {
+		Name  string `json:"name"`
+		Store uint64 `json:"store_id"`
+	}
+	if err := decode(r, &s); err != nil {
+		return nil, err
+	}
+	if name := strings.TrimSuffix(s.Name, "-scheduler"); s.Store > 0 {
+		s.Name = fmt.Sprintf("%s-%d", name, s.Store)
+	} else {
+		s.Name = name
+	}
+	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Add{Add: s.Name}})
+	return "added", err
+}
+
+func (d *pdService) removeScheduler(r *http.Request) (any, error) {
+	name := strings.TrimSuffix(r.PathValue("name"), "-scheduler")
+	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: name}})
+	return "removed", err
+}
+
+// pauseScheduler keeps a scheduler from running for some seconds; 0 lets it run on.
+func (d *pdService) pauseScheduler(r *http.Request) (any, error) {
+	var s struct {
+		Delay uint64 `json:"delay"`
+	}
+	if err := decode(r, &s); err != nil {
+		return nil, err
+	}
+	pause := &ordealpb.SchedulerPause{Name: strings.TrimSuffix(r.PathValue("name"), "-scheduler"), Milliseconds: 1000 * s.Delay}
+	_, err := d.policy(r.Context(), &ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Pause{Pause: pause}})
+	return "paused", err
+}
+
+func (d *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Policy{Policy: req}})
+	if err == nil {
+		err = refusedBy(resp.GetPolicy().GetHeader())
+	}
+	return resp.GetPolicy().GetPolicy(), err
+}
+
+// transferLeader hands PD over to the member of that name.
+func (d *pdService) transferLeader(r *http.Request) (any, error) {
+	var id uint64
+	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
+		return nil, &badRequest{http.StatusBadRequest, "there is no member " + r.PathValue("name") + ": want a name like pd-100"}
+	}
+	req := &ordealpb.TransferPDLeaderRequest{MemberId: id}
+	resp, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_TransferPdLeader{TransferPdLeader: req}})
+	if err == nil {
+		err = refusedBy(resp.GetTransferPdLeader().GetHeader())
+	}
+	return "the transfer has begun", err
+}
+
+func decode(r *http.Request, into any) error {
+	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
+		return &badRequest{http.StatusBadRequest, "the body is not the JSON that is wanted: " + err.Error()}
+	}
+	return nil
+}

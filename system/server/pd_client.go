@@ -1,0 +1,95 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"maps"
+	"slices"
+	"sync/atomic"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/system/tikvrpc"
+	"ordeal/world"
+)
+
+// askedMax is how many questions may be open at a time.
+const askedMax = 1024
+
+// pdClient asks the PD members, in their own frames.
+type pdClient struct {
+	cfg Config
+	// last is the node that led when it was asked last.
+	last atomic.Uint64
+	open chan struct{}
+}
+
+func newAsker(cfg Config) *pdClient {
+	a := &pdClient{cfg: cfg, open: make(chan struct{}, askedMax)}
+	if a.last.Store(uint64(cfg.Node)); cfg.Shards > 0 {
+		a.last.Store(uint64(a.members()[0]))
+	}
+	return a
+}
+
+// members are the nodes of the members now.
+func (a *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(a.cfg.Members())) }
+
+// member asks one member.
+func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.AskMember(p, id, req) })
+}
+
+// leader asks the member that leads, and looks for it as long as it takes, within front.LeaderMax.
+func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		resp, at, err := tikvrpc.AskLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)
+		if err == nil {
+			a.last.Store(uint64(at))
+		}
+		return resp, err
+	})
+}
+
+var (
+	errBusy  = errors.New("too many calls to the placement driver wait for an answer: come again later")
+	errEnded = errors.New("this member of the placement driver is shutting down")
+)
+
+// run runs f as a proc and waits for it, but no longer than ctx allows.
+func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
+	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderMax+tikvrpc.MemberMax) // a world that has ended runs nothing
+	defer cancel()
+	select {
+	case a.open <- struct{}{}:
+	default:
+		return nil, errBusy
+	}
+	type result struct {
+		resp *ordealpb.PDResponse
+		err  error
+	}
+	ended := make(chan result, 1)
+	a.cfg.World.Go(a.cfg.Node, "client", func(p world.Proc) {
+		r := result{err: errEnded}
+		defer func() {
+			<-a.open
+			ended <- r
+		}()
+		r.resp, r.err = f(p)
+	})
+	select {
+	case r := <-ended:
+		return r.resp, r.err
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// addresses is where the members are, for our own client.
+func (a *pdClient) addresses() []world.Addr {
+	var all []world.Addr
+	for _, id := range a.members() {
+		all = append(all, world.Addr{Node: id})
+	}
+	return all
+}

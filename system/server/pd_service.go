@@ -1,0 +1,206 @@
+package server
+
+import (
+	"context"
+	"errors"
+	"io"
+	"slices"
+	"strings"
+
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+	"ordeal/world/secure"
+)
+
+// pdService serves the clients of one member of PD. Any member takes any call: it passes on what is for
+// the one that leads.
+type pdService struct {
+	cfg Config
+	ask *pdClient
+}
+
+func newPD(cfg Config) *pdService { return &pdService{cfg: cfg, ask: newAsker(cfg)} }
+
+func (d *pdService) register(r grpc.ServiceRegistrar) {
+	r.RegisterService(&grpc.ServiceDesc{
+		ServiceName: "pdpb.PD",
+		HandlerType: (*any)(nil),
+		Methods: []grpc.MethodDesc{
+			unary("GetMembers", reader(d.getMembers)),
+			unary("IsBootstrapped", reader(d.isBootstrapped)),
+			unary("AllocID", reader(d.allocID)),
+			unary("GetStore", reader(d.getStore)),
+			unary("GetAllStores", reader(d.getAllStores)),
+			unary("GetRegion", reader(d.getRegion)),
+			unary("GetPrevRegion", reader(d.getPrevRegion)),
+			unary("GetRegionByID", reader(d.getRegionByID)),
+			unary("ScanRegions", reader(d.scanRegions)),
+			unary("SplitRegions", d.splitRegions),
+			unary("GetGCState", d.getGCState),
+			unary("AdvanceTxnSafePoint", d.advanceTxnSafePoint),
+			unary("UpdateGCSafePoint", d.updateGCSafePoint),
+			unary("UpdateServiceGCSafePoint", d.updateServiceGCSafePoint),
+			unary("SetGCBarrier", d.setGCBarrier),
+			unary("DeleteGCBarrier", d.deleteGCBarrier),
+		},
+		Streams: []grpc.StreamDesc{{
+			StreamName: "Tso", ServerStreams: true, ClientStreams: true,
+			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, d.tso) },
+		}, {
+			StreamName: "QueryRegion", ServerStreams: true, ClientStreams: true,
+			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, d.queryRegion) },
+		}},
+	}, d)
+	d.registerEtcd(r)
+}
+
+// getMembers is answered by this very member, as clients look for one that does.
+func (d *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
+	resp, err := d.ask.member(ctx, d.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
+	if err != nil {
+		return nil, unavailable(err)
+	}
+	got := resp.GetGetMembers()
+	for _, m := range got.GetMembers() {
+		d.locate(m)
+	}
+	if l := got.GetLeader(); l != nil {
+		d.locate(l)
+		got.EtcdLeader = l
+	}
+	return got, nil
+}
+
+// locate says where clients reach a member.
+func (d *pdService) locate(m *pdpb.Member) {
+	m.ClientUrls = nil
+	if at := d.cfg.Members()[world.NodeID(m.GetMemberId())]; at != "" {
+		scheme := "http://"
+		if d.cfg.Identity != nil {
+			scheme = "https://"
+		}
+		m.ClientUrls = []string{scheme + at}
+	}
+}
+
+func (d *pdService) isBootstrapped(ctx context.Context, req *pdpb.IsBootstrappedRequest) (*pdpb.IsBootstrappedResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_IsBootstrapped{IsBootstrapped: req}})
+	return resp.GetIsBootstrapped(), unavailable(err)
+}
+
+func (d *pdService) allocID(ctx context.Context, req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}})
+	return resp.GetAllocId(), unavailable(err)
+}
+
+func (d *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetStore{GetStore: req}})
+	got := resp.GetGetStore()
+	forClients(got.GetStore())
+	return got, unavailable(err)
+}
+
+func (d *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetAllStores{GetAllStores: req}})
+	got := resp.GetGetAllStores()
+	for _, s := range got.GetStores() {
+		forClients(s)
+	}
+	return got, unavailable(err)
+}
+
+// forClients gives a store the address that clients reach it at, and leaves out what only our own stores have to know.
+func forClients(s *metapb.Store) {
+	if s == nil {
+		return
+	}
+	s.PeerAddress, s.Address = s.GetAddress(), ""
+	s.Labels = slices.DeleteFunc(s.GetLabels(), func(l *metapb.StoreLabel) bool {
+		if l.GetKey() == region.ClientsLabel {
+			s.Address, s.StatusAddress = l.GetValue(), l.GetValue()
+		}
+		return slices.Contains([]string{region.ClientsLabel, region.ShardsLabel, region.DiskLabel}, l.GetKey())
+	})
+}
+
+func (d *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegion{GetRegion: req}})
+	return resp.GetGetRegion(), unavailable(err)
+}
+
+// getPrevRegion returns the region in front of the one that holds a key.
+func (d *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
+	got, err := d.getRegion(ctx, req)
+	start := got.GetRegion().GetStartKey()
+	if err != nil || len(start) == 0 {
+		return &pdpb.GetRegionResponse{Header: got.GetHeader()}, err
+	}
+	return d.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: before(start)})
+}
+
+// before returns a key below start that no border lies above of: borders are no longer than keys.
+func before(start []byte) []byte {
+	last := len(start) - 1
+	key := slices.Clone(start[:last])
+	if start[last] == 0 {
+		return key
+	}
+	key = append(key, start[last]-1)
+	return append(key, strings.Repeat("\xff", region.MaxKeySize)...)
+}
+
+func (d *pdService) getRegionByID(ctx context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegionById{GetRegionById: req}})
+	return resp.GetGetRegionById(), unavailable(err)
+}
+
+func (d *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsRequest) (*pdpb.ScanRegionsResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_ScanRegions{ScanRegions: req}})
+	return resp.GetScanRegions(), unavailable(err)
+}
+
+func (d *pdService) tso(ctx context.Context, req *pdpb.TsoRequest) (*pdpb.TsoResponse, error) {
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: req}})
+	return resp.GetTso(), unavailable(err)
+}
+
+// answerEach serves a stream of requests, one after the other, for those who may read.
+func answerEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
+	if err := authorize(stream.Context(), secure.Read); err != nil {
+		return err
+	}
+	for {
+		req := new(Q)
+		if err := stream.RecvMsg(req); err != nil {
+			if errors.Is(err, io.EOF) {
+				return nil
+			}
+			return err
+		}
+		resp, err := serve(stream.Context(), req)
+		if err != nil {
+			return err
+		}
+		if err := stream.SendMsg(resp); err != nil {
+			return err
+		}
+	}
+}
+
+// unavailable is the status of a call that PD did not answer. Nil stays nil.
+func unavailable(err error) error {
+	switch {
+	case err == nil:
+		return nil
+	case errors.Is(err, context.DeadlineExceeded), errors.Is(err, context.Canceled):
+		return status.FromContextError(err).Err()
+	}
+	return status.Error(codes.Unavailable, err.Error())
+}

@@ -1,0 +1,154 @@
+package server
+
+import (
+	"context"
+	"math"
+	"net/http"
+	"strconv"
+
+	"google.golang.org/grpc/codes"
+	"google.golang.org/grpc/status"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/world/secure"
+)
+
+// savedSafePoint is the key in etcd where older clients find the safe point of transactions, in decimal.
+const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
+
+// safePoints raises the safe points, for those who may write, and returns them.
+func (d *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
+	return d.askSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
+}
+
+func (d *pdService) askSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+	role := secure.Write
+	if req.GetRaise() == nil && req.GetBarrier() == nil {
+		role = secure.Read
+	}
+	if err := authorize(ctx, role); err != nil {
+		return nil, err
+	}
+	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: req}})
+	return resp.GetSafePoints(), unavailable(err)
+}
+
+func (d *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
+	return d.safePoints(ctx, req.GetHeader(), nil)
+}
+
+func (d *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTxnSafePointRequest) (*pdpb.AdvanceTxnSafePointResponse, error) {
+	old, err := d.safePoints(ctx, req.GetHeader(), nil)
+	if err != nil {
+		return nil, err
+	}
+	now, err := d.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: req.GetTarget()})
+	return &pdpb.AdvanceTxnSafePointResponse{Header: now.GetHeader(),
+		OldTxnSafePoint: old.GetGcState().GetTxnSafePoint(), NewTxnSafePoint: now.GetGcState().GetTxnSafePoint(),
+	}, err
+}
+
+// updateGCSafePoint is the only call of older clients that collect garbage: the safe point of transactions rises with it.
+func (d *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
+	ts := req.GetSafePoint()
+	now, err := d.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
+	return &pdpb.UpdateGCSafePointResponse{Header: now.GetHeader(), NewSafePoint: now.GetGcState().GetGcSafePoint()}, err
+}
+
+func (d *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
+	b := &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId(), BarrierTs: req.GetBarrierTs(), TtlSeconds: max(req.GetTtlSeconds(), 1)}
+	now, err := d.askSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
+	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
+}
+
+func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarrierRequest) (*pdpb.DeleteGCBarrierResponse, error) {
+	old, err := d.safePoints(ctx, req.GetHeader(), nil)
+	if err != nil {
+		return nil, err
+	}
+	resp := &pdpb.DeleteGCBarrierResponse{}
+	for _, b := range old.GetGcState().GetGcBarriers() {
+		if b.GetBarrierId() == req.GetBarrierId() {
+			resp.DeletedBarrierInfo = b
+		}
+	}
+	now, err := d.askSafePoints(ctx, &ordealpb.SafePointsRequest{
+		Header: req.GetHeader(), Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
+	})
+	resp.Header = now.GetHeader()
+	return resp, err
+}
+
+// gcWorker is the service that raises the safe point of transactions in this way, and sets no barrier.
+const gcWorker = "gc_worker"
+
+func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
+	*pdpb.UpdateServiceGCSafePointResponse, error) {
+	ask, id := &ordealpb.SafePointsRequest{Header: req.GetHeader()}, string(req.GetServiceId())
+	now, err := d.askSafePoints(ctx, ask)
+	if err != nil {
+		return nil, err
+	}
+	switch {
+	case id == gcWorker:
+		ask.Raise = &pdpb.GCState{TxnSafePoint: req.GetSafePoint()}
+	case req.GetTTL() <= 0:
+		ask.Barrier = &pdpb.GCBarrierInfo{BarrierId: id}
+	case req.GetSafePoint() >= now.GetGcState().GetTxnSafePoint():
+		ask.Barrier = &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: req.GetSafePoint(), TtlSeconds: req.GetTTL()}
+	}
+	now, err = d.askSafePoints(ctx, ask)
+	return &pdpb.UpdateServiceGCSafePointResponse{
+		Header: now.GetHeader(), ServiceId: []byte(gcWorker), TTL: math.MaxInt64, MinSafePoint: now.GetGcState().GetTxnSafePoint(),
+	}, err
+}
+
+// etcdRange finds the safe point of transactions, and nothing else.
+func (d *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
+	now, err := d.safePoints(ctx, nil, nil)
+	resp := &pdpb.EtcdRangeResponse{Header: d.etcdHeader(now.GetHeader())}
+	if ts := now.GetGcState().GetTxnSafePoint(); ts != 0 && string(req.GetKey()) == savedSafePoint {
+		resp.Kvs = []*pdpb.EtcdKeyValue{{Key: req.GetKey(), Value: strconv.AppendUint(nil, ts, 10)}}
+		resp.Count = 1
+	}
+	return resp, err
+}
+
+func (d *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
+	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
+	if err != nil || string(req.GetKey()) != savedSafePoint {
+		return nil, status.Errorf(codes.InvalidArgument, "the only key is %s, and its value a timestamp", savedSafePoint)
+	}
+	now, err := d.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
+	return &pdpb.EtcdPutResponse{Header: d.etcdHeader(now.GetHeader())}, err
+}
+
+func (d *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
+	return &pdpb.EtcdHeader{ClusterId: h.GetClusterId(), MemberId: uint64(d.cfg.Node)}
+}
+
+// showMinResolvedTS shows the timestamp before which no transaction commits any more, of the cluster and, with scope, of each
+// store. It is the safe point of GC: the locks of all transactions from before are resolved. Of later ones nothing is known.
+func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
+	now, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{
+		SafePoints: &ordealpb.SafePointsRequest{},
+	}})
+	if err != nil {
+		return nil, err
+	}
+	ts := now.GetSafePoints().GetGcState().GetGcSafePoint()
+	shown := map[string]any{"min_resolved_ts": ts, "is_real_time": true}
+	if r.URL.Query().Get("scope") != "" {
+		all, err := d.getAllStores(r.Context(), &pdpb.GetAllStoresRequest{ExcludeTombstoneStores: true})
+		if err != nil {
+			return nil, err
+		}
+		of := map[uint64]uint64{}
+		for _, s := range all.GetStores() {
+			of[s.GetId()] = ts
+		}
+		shown["stores_min_resolved_ts"] = of
+	}
+	return shown, nil
+}

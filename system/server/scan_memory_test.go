@@ -1,0 +1,67 @@
+package server_test
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"ordeal/cluster/servertest"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/system/server"
+)
+
+// TestUnreadScansWait: a client that reads no answers gets few of them, while others scan and write. It gets the rest when it
+// reads.
+func TestUnreadScansWait(t *testing.T) {
+	t.Parallel()
+	const scans, values, unreadMost = 24, 2, 4 + 4 // 8 MiB of a connection, and the scans that run at a time
+	var answered atomic.Int64
+	c := servertest.Start(t, func(s *server.Config) {
+		s.Answered = func(call string, _ time.Duration, reason string) {
+			if call == "RawScan" && reason == "" {
+				answered.Add(1)
+			}
+		}
+	})
+	kv := connect(t, c, nil)
+	for i := range values {
+		require.NoError(t, kv.Put(t.Context(), fmt.Append(nil, i), make([]byte, 1<<20)))
+	}
+	found, about := leader(t, c)
+	const window = 64 << 10 // else gRPC lets it grow, and takes the answers
+	conn, err := grpc.NewClient(found.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()),
+		grpc.WithStaticStreamWindowSize(window))
+	require.NoError(t, err)
+	defer conn.Close()
+	ended := make(chan error, scans)
+	read := make(chan struct{})
+	for range scans {
+		s, err := conn.NewStream(t.Context(), &grpc.StreamDesc{}, "/tikvpb.Tikv/RawScan")
+		require.NoError(t, err)
+		require.NoError(t, s.SendMsg(&kvrpcpb.RawScanRequest{Context: about, Limit: values}))
+		go func() {
+			<-read
+			ended <- s.RecvMsg(&kvrpcpb.RawScanResponse{})
+		}()
+	}
+	require.Eventually(t, func() bool { return answered.Load() >= 4 }, time.Minute, time.Millisecond)
+	for range scans {
+		pairs, err := kv.Scan(t.Context(), nil, nil, values)
+		require.NoError(t, err)
+		require.Len(t, pairs, values)
+		require.NoError(t, kv.Put(t.Context(), []byte("small"), nil))
+	}
+	require.LessOrEqual(t, answered.Load(), int64(scans+unreadMost))
+	close(read)
+	for range scans {
+		require.NoError(t, <-ended)
+	}
+	got := &kvrpcpb.RawScanResponse{}
+	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", &kvrpcpb.RawScanRequest{Context: about, Limit: values}, got))
+	require.Nil(t, got.GetRegionError().GetServerIsBusy(), "answers that were read still count")
+}

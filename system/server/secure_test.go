@@ -1,0 +1,126 @@
+package server_test
+
+import (
+	"crypto/tls"
+	"io"
+	"net/http"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster/servertest"
+	"ordeal/internal/testutil"
+	"ordeal/system/client"
+	"ordeal/system/server"
+	"ordeal/world/secure"
+)
+
+func open(t *testing.T, f secure.Files) *secure.Identity {
+	t.Helper()
+	i, err := secure.Open(f)
+	require.NoError(t, err)
+	return i
+}
+
+func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Client {
+	t.Helper()
+	kv, err := client.New(c.PDs, client.Options{TLS: secure, Timeout: 10 * time.Second})
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, kv.Close()) })
+	return kv
+}
+
+func TestCertificatesSayWhatOneMayDo(t *testing.T) {
+	t.Parallel()
+	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
+	servers := open(t, ours.Issue(t, "node"))
+	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
+	ctx, key := t.Context(), []byte("a")
+
+	writer := ours.Issue(t, "write")
+	require.NoError(t, connect(t, c, open(t, writer).Client()).Put(ctx, key, []byte("1")))
+	reader := connect(t, c, open(t, ours.Issue(t, "read")).Client())
+	value, _, err := reader.Get(ctx, key)
+	require.NoError(t, err)
+	require.Equal(t, "1", string(value))
+	err = reader.Put(ctx, key, []byte("2"))
+	require.ErrorIs(t, err, client.ErrNotDone)
+	require.ErrorContains(t, err, "your certificate has the role read, and this needs write")
+
+	for name, config := range map[string]*tls.Config{
+		"no role": open(t, ours.Issue(t, "")).Client(), "another authority": open(t, stranger.Issue(t, "node")).Client(),
+		"no certificate": {InsecureSkipVerify: true}, "no encryption": nil,
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			kv, err := client.New(c.PDs, client.Options{TLS: config, Timeout: 300 * time.Millisecond})
+			require.NoError(t, err)
+			defer kv.Close()
+			_, _, err = kv.Get(ctx, key)
+			require.ErrorIs(t, err, client.ErrNotDone)
+		})
+	}
+
+	t.Log("the same over HTTP")
+	for _, row := range []struct {
+		role, method string
+		want         int
+	}{
+		{"read", http.MethodGet, http.StatusOK},
+		{"write", http.MethodPost, http.StatusForbidden},
+		{"administer", http.MethodPost, http.StatusBadRequest}, // allowed, but it says nothing
+	} {
+		web := &http.Client{Transport: &http.Transport{TLSClientConfig: open(t, ours.Issue(t, row.role)).Client(), ForceAttemptHTTP2: true}}
+		path := map[string]string{http.MethodGet: "regions", http.MethodPost: "operators"}[row.method]
+		req, err := http.NewRequest(row.method, "https://"+c.PDs[0]+"/pd/api/v1/"+path, nil)
+		require.NoError(t, err)
+		resp, err := web.Do(req)
+		require.NoError(t, err)
+		body, err := io.ReadAll(resp.Body)
+		require.NoError(t, err)
+		require.NoError(t, resp.Body.Close())
+		web.CloseIdleConnections()
+		require.Equal(t, row.want, resp.StatusCode, "%s by %s: %s", row.method, row.role, body)
+	}
+}
+
+// TestCertificatesAreReadAgain renews the certificate of a client while it has one open.
+func TestCertificatesAreReadAgain(t *testing.T) {
+	t.Parallel()
+	ours := testutil.NewAuthority(t)
+	files := ours.Issue(t, "read")
+	identity := open(t, files)
+	servers := open(t, ours.Issue(t, "node"))
+	c := servertest.Start(t, func(s *server.Config) { s.Identity = servers })
+	require.Error(t, connect(t, c, identity.Client()).Put(t.Context(), []byte("a"), nil))
+	ours.Renew(t, files, "write")
+	require.Eventually(t, func() bool {
+		return connect(t, c, identity.Client()).Put(t.Context(), []byte("a"), nil) == nil
+	}, 30*time.Second, 100*time.Millisecond)
+}
+
+// TestOtherSitesOrderNothing: a browser may start operators only from the cluster's own page, at PD and at stores.
+func TestOtherSitesOrderNothing(t *testing.T) {
+	t.Parallel()
+	c := servertest.Start(t, nil)
+	for _, at := range []string{c.PDs[0], c.Stores[1]} {
+		for _, row := range []struct {
+			host, origin, site string
+			want               int
+		}{
+			{at, "http://" + at, "same-origin", http.StatusBadRequest}, // allowed, but it says nothing
+			{at, "http://other.example", "cross-site", http.StatusForbidden},
+			{at, "http://other.example", "", http.StatusForbidden},
+			{"other.example", "http://other.example", "same-origin", http.StatusForbidden},
+		} {
+			req, err := http.NewRequest(http.MethodPost, "http://"+at+"/pd/api/v1/operators", nil)
+			require.NoError(t, err)
+			req.Host, req.Close, req.Header = row.host, true, http.Header{"Origin": {row.origin}, "Sec-Fetch-Site": {row.site}}
+			resp, err := http.DefaultClient.Do(req)
+			require.NoError(t, err)
+			require.NoError(t, resp.Body.Close())
+			require.Equal(t, row.want, resp.StatusCode, "%+v", row)
+		}
+	}
+}

@@ -1,0 +1,224 @@
+package server_test
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/grpc"
+	"google.golang.org/protobuf/encoding/protowire"
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/cluster/servertest"
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+)
+
+// caller calls the store that leads the region of a key, and again if that has changed.
+type caller struct {
+	*testing.T
+	cluster *servertest.Cluster
+	conn    *grpc.ClientConn
+	about   *kvrpcpb.Context
+}
+
+func connectToLeader(t *testing.T, c *servertest.Cluster) *caller {
+	conn, about := leader(t, c)
+	return &caller{T: t, cluster: c, conn: conn, about: about}
+}
+
+// call makes a call in one message of BatchCommands, beside one that no store has.
+func call[R interface{ GetRegionError() *errorpb.Error }](
+	c *caller, req proto.Message, answer func(*tikvpb.BatchCommandsResponse_Response) R,
+) R {
+	c.Helper()
+	for {
+		context := req.ProtoReflect().Descriptor().Fields().ByName("context")
+		req.ProtoReflect().Set(context, protoreflect.ValueOfMessage(c.about.ProtoReflect()))
+		got := answer(c.batch(req))
+		if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil || e.GetKeyNotInRegion() != nil {
+			return got
+		}
+		c.conn, c.about = leader(c.T, c.cluster)
+	}
+}
+
+func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response {
+	c.Helper()
+	stream, err := c.conn.NewStream(c.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands",
+		grpc.MaxCallRecvMsgSize(64<<20))
+	require.NoError(c, err)
+	const coprocessor = 22
+	unknown := &tikvpb.BatchCommandsRequest_Request{}
+	unknown.ProtoReflect().SetUnknown(protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), nil))
+	require.NoError(c, stream.SendMsg(&tikvpb.BatchCommandsRequest{
+		RequestIds: []uint64{1, 2},
+		Requests:   []*tikvpb.BatchCommandsRequest_Request{unknown, wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, req)},
+	}))
+	all := map[uint64]*tikvpb.BatchCommandsResponse_Response{}
+	for len(all) < 2 {
+		got := &tikvpb.BatchCommandsResponse{}
+		require.NoError(c, stream.RecvMsg(got))
+		for i, id := range got.GetRequestIds() {
+			all[id] = got.GetResponses()[i]
+		}
+	}
+	// A call that is not known is answered alone. In coprocessor.Response field 1 is data, and 2 is region_error.
+	refusal := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType),
+		wire.Marshal(region.Invalid(0, "stores don't have this call")))
+	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
+		all[1].ProtoReflect().GetUnknown())
+	return all[2]
+}
+
+func (c *caller) commit(start, commit uint64, keys int, size int) {
+	c.Helper()
+	prewrite := &kvrpcpb.PrewriteRequest{PrimaryLock: key(0), StartVersion: start, LockTtl: 1000, MinCommitTs: start + 1}
+	commits := &kvrpcpb.CommitRequest{StartVersion: start, CommitVersion: commit}
+	for i := range keys {
+		m := &kvrpcpb.Mutation{Key: key(i), Value: append(make([]byte, size), byte(i))}
+		prewrite.Mutations = []*kvrpcpb.Mutation{m}
+		locked := call(c, prewrite, (*tikvpb.BatchCommandsResponse_Response).GetPrewrite)
+		require.Nil(c, locked.GetRegionError())
+		require.Empty(c, locked.GetErrors())
+		commits.Keys = append(commits.Keys, m.GetKey())
+	}
+	if commit != 0 {
+		got := call(c, commits, (*tikvpb.BatchCommandsResponse_Response).GetCommit)
+		require.Nil(c, got.GetRegionError())
+		require.Nil(c, got.GetError())
+	}
+}
+
+func key(i int) []byte { return fmt.Appendf(nil, "key %02d", i) }
+
+// TestLargeAnswersAreWhole: clients take fewer pairs than they asked for to mean that the region has no more.
+func TestLargeAnswersAreWhole(t *testing.T) {
+	t.Parallel()
+	c := connectToLeader(t, servertest.StartTxn(t))
+	const keys = 12
+	c.commit(10, 20, keys, region.MaxValueSize-1)
+	check := func(pairs []*kvrpcpb.KvPair, first, last int) {
+		t.Helper()
+		step := 1
+		if last < first {
+			step = -1
+		}
+		for i, p := range pairs {
+			require.Equal(t, key(first+i*step), p.GetKey())
+			require.EqualValues(t, first+i*step, p.GetValue()[region.MaxValueSize-1])
+		}
+		require.Len(t, pairs, (last-first)*step+1)
+	}
+	scan := &kvrpcpb.ScanRequest{Version: 30, Limit: keys - 1}
+	check(call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScan).GetPairs(), 0, keys-2)
+	scan.Reverse = true
+	check(call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScan).GetPairs(), keys-1, 1)
+	get := &kvrpcpb.BatchGetRequest{Version: 30}
+	for i := range keys {
+		get.Keys = append(get.Keys, key(i))
+	}
+	check(call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetBatchGet).GetPairs(), 0, keys-1)
+}
+
+// TestLocksOfARegion: the garbage collector finds the locks of a region, and ends those of many transactions at once.
+func TestLocksOfARegion(t *testing.T) {
+	t.Parallel()
+	c := connectToLeader(t, servertest.StartTxn(t))
+	c.commit(10, 0, 7, 1)
+	scan := &kvrpcpb.ScanLockRequest{MaxVersion: 10}
+	require.Len(t, call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks(), 7)
+	scan.Limit = 3
+	require.Len(t, call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks(), 3)
+	scan.MaxVersion = 9
+	require.Empty(t, call(c, scan, (*tikvpb.BatchCommandsResponse_Response).GetScanLock).GetLocks())
+	get := &kvrpcpb.GetRequest{Version: 30, Key: key(6)}
+	require.EqualValues(t, 10, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetError().GetLocked().GetLockVersion())
+	resolve := &kvrpcpb.ResolveLockRequest{TxnInfos: []*kvrpcpb.TxnInfo{{Txn: 5}, {Txn: 10, Status: 20}}}
+	require.Nil(t, call(c, resolve, (*tikvpb.BatchCommandsResponse_Response).GetResolveLock).GetRegionError())
+	require.NotEmpty(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetValue())
+
+	cut := &kvrpcpb.DeleteRangeRequest{StartKey: key(1)}
+	require.Nil(t, call(c, cut, (*tikvpb.BatchCommandsResponse_Response).GetDeleteRange).GetRegionError())
+	require.True(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetNotFound())
+}
+
+// TestDeadlock: of two transactions that wait for each other, one hears of it, and the other one gets on when that has rolled back.
+func TestDeadlock(t *testing.T) {
+	t.Parallel()
+	c := connectToLeader(t, servertest.StartTxn(t))
+	lock := func(c caller, start uint64, i int) *kvrpcpb.KeyError {
+		got := call(&c, &kvrpcpb.PessimisticLockRequest{
+			Mutations:   []*kvrpcpb.Mutation{{Op: kvrpcpb.Op_PessimisticLock, Key: key(i)}},
+			PrimaryLock: key(int(start)), StartVersion: start, ForUpdateTs: start, LockTtl: 10_000,
+		}, (*tikvpb.BatchCommandsResponse_Response).GetPessimisticLock)
+		if len(got.GetErrors()) == 0 {
+			return nil
+		}
+		return got.GetErrors()[0]
+	}
+	require.Nil(t, lock(*c, 1, 1))
+	require.Nil(t, lock(*c, 2, 2))
+	type end struct {
+		start uint64
+		*kvrpcpb.KeyError
+	}
+	ends := make(chan end, 2)
+	for start := range uint64(2) {
+		go func() {
+			e := lock(*c, start+1, 2-int(start))
+			for e.GetLocked() != nil { // it has waited as long as a call may
+				e = lock(*c, start+1, 2-int(start))
+			}
+			ends <- end{start + 1, e}
+		}()
+	}
+	victim := <-ends
+	circle := victim.GetDeadlock().GetWaitChain()
+	require.Len(t, circle, 2, "%v", victim.KeyError)
+	require.Equal(t, [2]uint64{3 - victim.start, victim.start}, [2]uint64{circle[0].GetTxn(), circle[1].GetTxn()})
+	require.Equal(t, key(int(victim.start)), victim.GetDeadlock().GetDeadlockKey())
+	call(c, &kvrpcpb.PessimisticRollbackRequest{
+		StartVersion: victim.start, ForUpdateTs: victim.start, Keys: [][]byte{key(int(victim.start))},
+	}, (*tikvpb.BatchCommandsResponse_Response).GetPessimisticRollback)
+	require.Nil(t, (<-ends).GetDeadlock())
+}
+
+func TestBordersOfTransactionalRegionsAreEncoded(t *testing.T) {
+	t.Parallel()
+	c := connectToLeader(t, servertest.StartTxn(t))
+	split := func(raw bool, key []byte) *kvrpcpb.SplitRegionResponse {
+		for {
+			got := &kvrpcpb.SplitRegionResponse{}
+			require.NoError(t, c.conn.Invoke(t.Context(), "/tikvpb.Tikv/SplitRegion", &kvrpcpb.SplitRegionRequest{
+				Context: c.about, SplitKeys: [][]byte{key}, IsRawKv: raw,
+			}, got))
+			if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
+				return got
+			}
+			c.conn, c.about = leader(t, c.cluster)
+		}
+	}
+	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "not encoded")
+	parts := split(false, key(1)).GetRegions()
+	require.Len(t, parts, 2)
+	require.Equal(t, mvcc.Encode(key(1)), parts[0].GetEndKey())
+	require.Equal(t, parts[0].GetEndKey(), parts[1].GetStartKey())
+	get := &kvrpcpb.GetRequest{Version: 30, Key: key(1)}
+	require.NotNil(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetRegionError().GetKeyNotInRegion())
+}
+
+func TestCallsOfTheOtherKindAreRefused(t *testing.T) {
+	t.Parallel()
+	c := connectToLeader(t, servertest.StartTxn(t))
+	put := call(c, &kvrpcpb.RawPutRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetRawPut)
+	require.Contains(t, put.GetError(), "this cluster was started with -api=txn")
+	c = connectToLeader(t, servertest.Start(t, nil))
+	get := call(c, &kvrpcpb.GetRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetGet)
+	require.Contains(t, get.GetRegionError().GetMessage(), "this cluster was started with -api=raw")
+}

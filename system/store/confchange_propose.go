@@ -1,0 +1,250 @@
+package store
+
+import (
+	"errors"
+	"fmt"
+	"ordeal/internal/event"
+	"slices"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/raft"
+)
+
+// membership changes the peers of regions, and which of them leads.
+type membership struct{ *Store }
+
+// proposeConfChange checks a membership change against the region and appends it. A change that the region can never
+// make is an error for good; one that it can't make at the moment is an error that is worth another try.
+func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request, req *request) error {
+	if !p.takesChanges() {
+		return regionError{region.ProposalInMergingMode(p.region.GetId())}
+	}
+	if why := refuseChanges(p.region, c); why != "" {
+		return errors.New("change peer: " + why + " in " + region.Format(p.region))
+	}
+	if why := s.delayChanges(p, c); why != "" {
+		return regionError{region.ServerIsBusy(why)}
+	}
+	// gofail: var errorConfChange struct{}
+	// if s.at("errorConfChange", p.region.GetId()) {
+	//	return regionError{region.ServerIsBusy("a failpoint refuses changes of members")}
+	// }
+
+	cmd := &ordealpb.Command{
+		Epoch: p.region.GetRegionEpoch(),
+		Admin: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_ChangePeerV2{ChangePeerV2: c}},
+	}
+	cc := raftChange(c)
+	cc.Context = wire.Marshal(cmd)
+	s.nextToken++
+	if err := p.group.ProposeConfChange(s.nextToken, cc); err != nil {
+		return regionError{s.ops.groupError(p, err)}
+	}
+	if region.Voters(p.region) == 2 && region.Voters(changed(p.region, c)) == 1 {
+		s.recordPeerState(p, stateSecondVoterGoes)
+	}
+	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
+	s.markReady(p)
+	return nil
+}
+
+// refuseChanges says why a change can't be made to r, or nothing.
+func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
+	cc := raftChange(c)
+	switch joint := region.Joint(r); {
+	case cc.Leaves() && !joint:
+		return "there is no joint configuration to leave"
+	case cc.Leaves():
+		return ""
+	case joint:
+		return "the joint configuration must be left first"
+	case len(cc.Changes) > region.PeersMax:
+		return "too many changes at once"
+	}
+	voting := false
+	for i, one := range c.GetChanges() {
+		for _, other := range c.GetChanges()[:i] {
+			a, b := one.GetPeer(), other.GetPeer()
+			if a.GetStoreId() == b.GetStoreId() || a.GetId() == b.GetId() {
+				return "two changes of one peer or on one store"
+			}
+		}
+		if why := refuseChange(r, one, cc.EntersJoint()); why != "" {
+			return why
+		}
+		on := region.FindPeer(r, one.GetPeer().GetStoreId())
+		voting = voting || one.GetChangeType() == pdpb.ConfChangeType_AddNode || (on != nil && region.Votes(on))
+	}
+	after := changed(r, c)
+	switch {
+	case cc.EntersJoint() && !voting:
+		// Then no peer's role would show that the configuration is a joint one.
+		return "a joint change without a change of voters"
+	case region.Voters(after) == 0:
+		return "the last voter stays"
+	case len(after.GetPeers()) > region.PeersMax:
+		return "no more peers are allowed"
+	}
+	return ""
+}
+
+// refuseChange says why one change can't be made to r, or nothing.
+func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) string {
+	id := c.GetPeer().GetId()
+	on := region.FindPeer(r, c.GetPeer().GetStoreId())
+	if c.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
+		switch {
+		case on == nil || on.GetId() != id:
+			return "no such peer to remove"
+		case joint && region.Votes(on):
+			return "a joint change demotes a voter and does not remove it"
+		}
+		return ""
+	}
+	wantsVote := c.GetChangeType() == pdpb.ConfChangeType_AddNode
+	switch {
+	case id == 0 || c.GetPeer().GetStoreId() == 0:
+		return "a new peer needs an id and a store"
+	case on != nil && on.GetId() != id:
+		return "the store has another peer"
+	case on != nil && region.Votes(on) == wantsVote:
+		return "the peer is there already"
+	case on == nil && region.FindPeerByID(r, id) != nil:
+		return "the peer is there already, on another store"
+	}
+	return ""
+}
+
+// delayChanges says why a valid change must wait, or nothing. It must wait if it takes the vote from the leader, which
+// first hands leadership over; if it gives a vote to a learner that lags; and if fewer than a majority of the voters of
+// either configuration are known to keep up.
+func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) string {
+	after := changed(p.region, c)
+	self := region.FindPeerByID(after, p.meta.GetId())
+	if (self == nil || !region.Votes(self)) && region.Votes(p.meta) ||
+		len(c.GetChanges()) == 0 && p.meta.GetRole() == metapb.PeerRole_DemotingVoter {
+		return s.transferBeforeRemoval(p, after)
+	}
+	followers := map[uint64]raft.PeerProgress{}
+	for _, f := range p.group.Followers() {
+		followers[f.Peer] = f
+	}
+	for _, one := range c.GetChanges() {
+		m := region.FindPeerByID(p.region, one.GetPeer().GetId())
+		if m == nil || one.GetChangeType() != pdpb.ConfChangeType_AddNode {
+			continue
+		}
+		f := followers[m.GetId()]
+		if !s.isHealthyFollower(p, f) || f.Match+s.cfg.PromoteLagMax < p.group.LastIndex() {
+			return fmt.Sprintf("learner %s has not caught up", region.FormatPeer(m))
+		}
+		// A peer that was quarantined says so, but the message may be lost, and a leader that is the only voter would
+		// then give a vote to a peer that is out of service. Hibernating peers answer twice in an election timeout.
+		if s.ticks-p.lastContact[f.Peer] > uint64(s.cfg.ElectionTicks)/2+1 {
+			return fmt.Sprintf("learner %s has not answered just now", region.FormatPeer(m))
+		}
+	}
+	if region.Voters(p.region) == 1 && !raftChange(c).EntersJoint() {
+		return "" // a new peer of a single voter has never caught up yet
+	}
+	return s.quorumDanger(p, after, followers)
+}
+
+// quorumDanger says why the region could commit nothing after the change, or nothing.
+func (s *membership) quorumDanger(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
+	cs := confState(after, p.meta, false)
+	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
+		well := 0
+		for _, id := range half {
+			if f, ok := followers[id]; id == p.meta.GetId() || (ok && s.isHealthyFollower(p, f)) {
+				well++
+			}
+		}
+		if len(half) > 0 && well <= len(half)/2 {
+			return fmt.Sprintf("only %d of %d voters would keep up after the change", well, len(half))
+		}
+	}
+	return ""
+}
+
+// isHealthyFollower says whether a follower was heard from in the last election timeout, is not quarantined, and needs no
+// snapshot.
+func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
+	last, ok := p.lastContact[f.Peer]
+	return ok && !slices.Contains(p.quarantinedMembers, f.Peer) && s.ticks-last <= uint64(s.cfg.ElectionTicks) &&
+		!f.Snapshotting && f.Match >= p.group.Truncated().Index
+}
+
+// transferBeforeRemoval lets a leader that is about to lose its vote transfer leadership to the most advanced peer that keeps its
+// vote. Who asked for the change finds the new leader and asks again. It returns why the change must wait.
+func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string {
+	var to *metapb.Peer
+	best := uint64(0)
+	for _, f := range p.group.Followers() {
+		m := region.FindPeerByID(p.region, f.Peer)
+		then := region.FindPeerByID(after, f.Peer)
+		votes := m != nil && region.Votes(m) && then != nil && region.Votes(then)
+		if votes && s.isHealthyFollower(p, f) && !s.failedTransferee(p, f.Peer) && f.Match > best {
+			to, best = m, f.Match
+		}
+	}
+	if to == nil {
+		return "the leader would lose its vote, and nobody can take over"
+	}
+	if err := s.transferLeader(p, to); err != nil {
+		return "the leader would lose its vote, and can't hand over: " + err.Error()
+	}
+	return "the leader would lose its vote and hands over to " + region.FormatPeer(to)
+}
+
+// transfereePause is for how many election timeouts leadership is not transferred again to a peer that failed to take
+// it. Where links are cut, that peer may reach this leader but no majority, and PD would ask for the same transfer
+// again at once.
+const transfereePause = 10
+
+// transferee is the peer to which leadership was transferred last, at a tick, unless it has led since.
+type transferee struct {
+	peer, at uint64
+}
+
+// failedTransferee says whether leadership was transferred to a peer recently, and p was elected again instead.
+func (s *membership) failedTransferee(p *peer, id uint64) bool {
+	return p.transferee.peer == id && p.elected > p.transferee.at &&
+		s.ticks-p.elected < uint64(transfereePause*s.cfg.ElectionTicks)
+}
+
+// transferLeader starts to transfer leadership. It is not replicated: the answer says only that the attempt has
+// started.
+//
+// A leader without a majority does not try: with each attempt the library waits another election timeout before it
+// checks whether the leader must step down. Followers of which a new leader has heard nothing yet count as heard from
+// at its first report to PD.
+func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
+	m := region.FindPeerByID(p.region, to.GetId())
+	if m == nil {
+		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
+	}
+	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
+		return regionError{region.ServerIsBusy("no majority of the region answers its leader")}
+	}
+	if s.failedTransferee(p, m.GetId()) {
+		return regionError{region.ServerIsBusy("that peer could not be elected a moment ago")}
+	}
+	switch err := p.group.TransferLeader(m.GetId()); {
+	case errors.Is(err, raft.ErrRefused):
+		return fmt.Errorf("transfer leader: %s leads already or has no vote in %s",
+			region.FormatPeer(m), region.Format(p.region))
+	case err != nil:
+		return regionError{s.ops.groupError(p, err)}
+	}
+	s.cfg.Events.LeaderTransferStarted.Tell(event.LeaderTransferStarted{
+		Store: s.id(), Region: p.region.GetId(), Term: p.group.Term(), Applied: p.applied.Index, Peer: m.GetId(),
+	})
+	p.transferee = transferee{m.GetId(), s.ticks}
+	s.markReady(p)
+	return nil
+}

@@ -1,0 +1,75 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+)
+
+// A store uses the state in its memory, and reads that on its disk only at a restart. Observers compare the two.
+
+// DiffWithDisk returns a region of which the store's memory differs from its disk, and how; "" if there is none. It is for
+// observers, between two turns. What is in a damaged block is not compared.
+func (n *Node) DiffWithDisk() (id uint64, how string) {
+	for _, s := range n.shards {
+		for _, p := range s.sortedPeers {
+			if how = s.unlike(p); how != "" {
+				return p.region.GetId(), how
+			}
+		}
+	}
+	return 0, ""
+}
+
+func (s *Store) unlike(p *peer) (how string) {
+	if !p.initialised() {
+		return ""
+	}
+	defer func() {
+		if corruption(recover()) != nil {
+			how = ""
+		}
+	}()
+	id, is, at := p.region.GetId(), p.localState(), p.applyState()
+	state, _ := s.eng.Get(engine.RegionStateKey(id))
+	applied, _ := s.eng.Get(engine.ApplyStateKey(id))
+	if !bytes.Equal(state, wire.Marshal(is)) {
+		was := &ordealpb.RegionLocalState{}
+		if err := proto.Unmarshal(state, was); err != nil {
+			return fmt.Sprintf("the region state on disk can't be read: %v", err)
+		}
+		return regionStateDiff(is, was)
+	}
+	if !bytes.Equal(applied, wire.Marshal(at)) {
+		was := &ordealpb.ApplyState{}
+		if err := proto.Unmarshal(applied, was); err != nil {
+			return fmt.Sprintf("the apply state on disk can't be read: %v", err)
+		}
+		if at.GetAppliedIndex() == was.GetAppliedIndex() && at.GetTruncatedIndex() != was.GetTruncatedIndex() {
+			return event.Disagree("truncated index", at.GetTruncatedIndex(), was.GetTruncatedIndex())
+		}
+		return event.Disagree("apply state", at, was)
+	}
+	return ""
+}
+
+// regionStateDiff names the first part in which a region's state in memory and that on disk differ.
+func regionStateDiff(is, was *ordealpb.RegionLocalState) string {
+	a, b := is.GetRegion(), was.GetRegion()
+	switch {
+	case is.GetState() != was.GetState() || !proto.Equal(is.GetMerge(), was.GetMerge()):
+		return event.Disagree("merge state", is.GetState(), was.GetState())
+	case a.GetRegionEpoch().GetVersion() != b.GetRegionEpoch().GetVersion():
+		return event.Disagree("key range", region.Format(a), region.Format(b))
+	case !proto.Equal(a, b):
+		return event.Disagree("membership", region.Format(a), region.Format(b))
+	}
+	return event.Disagree("region state", is, was)
+}

@@ -1,0 +1,186 @@
+package store
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+)
+
+// The functions of this file depend on nothing but a request and the region that it is for.
+
+// isRead says whether a request leaves everything as it is and so may be answered by any peer.
+func isRead(body *ordealpb.Request) bool {
+	return body.GetGet() != nil || body.GetBatchGet() != nil || body.GetScan() != nil ||
+		body.GetTxn() != nil && mvcc.IsRead(wire.Inner(body.GetTxn()))
+}
+
+// readsMany says whether a request is a scan or a batch of reads.
+func readsMany(body *ordealpb.Request) bool {
+	txn := body.GetTxn()
+	return body.GetScan() != nil || body.GetBatchGet() != nil ||
+		txn.GetScan() != nil || txn.GetBatchGet() != nil || txn.GetScanLock() != nil
+}
+
+// grows says whether a request adds data that stay.
+func grows(body *ordealpb.Request) bool {
+	return body.GetPut() != nil || body.GetBatchPut() != nil || (body.GetCas() != nil && !body.GetCas().GetDelete()) ||
+		body.GetTxn().GetPrewrite() != nil
+}
+
+// check says what is wrong with a data request, whatever its region.
+func check(body *ordealpb.Request) error {
+	if r, ok := wire.Body(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
+		return fmt.Errorf("there is no column family %q, only the default one", r.GetCf())
+	}
+	if body.GetPut().GetTtl() != 0 || len(body.GetBatchPut().GetTtls()) > 0 || body.GetCas().GetTtl() != 0 {
+		return errors.New("pairs do not expire: no time to live is allowed")
+	}
+	switch b := body.GetBody().(type) {
+	case *ordealpb.Request_Get:
+		return region.CheckKey(b.Get.GetKey())
+	case *ordealpb.Request_BatchGet:
+		return region.CheckBatchGet(b.BatchGet.GetKeys())
+	case *ordealpb.Request_Scan:
+		if b.Scan.GetReverse() {
+			return region.CheckRange(b.Scan.GetEndKey(), b.Scan.GetStartKey())
+		}
+		return region.CheckRange(b.Scan.GetStartKey(), b.Scan.GetEndKey())
+	case *ordealpb.Request_Put:
+		return errors.Join(region.CheckKey(b.Put.GetKey()), region.CheckValue(b.Put.GetValue()))
+	case *ordealpb.Request_BatchPut:
+		return region.CheckBatchPut(b.BatchPut.GetPairs())
+	case *ordealpb.Request_Delete:
+		return region.CheckKey(b.Delete.GetKey())
+	case *ordealpb.Request_DeleteRange:
+		return region.CheckRange(b.DeleteRange.GetStartKey(), b.DeleteRange.GetEndKey())
+	case *ordealpb.Request_Cas:
+		return errors.Join(region.CheckKey(b.Cas.GetKey()), region.CheckValue(b.Cas.GetValue()),
+			region.CheckValue(b.Cas.GetPreviousValue()))
+	case *ordealpb.Request_Txn:
+		return mvcc.Check(wire.Inner(b.Txn))
+	}
+	return errors.New("a request without a body")
+}
+
+// outside returns a key of a data request that is not in r. Of a scan only the start must be in r; of a reverse scan,
+// the end.
+func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
+	switch b := body.GetBody().(type) {
+	case *ordealpb.Request_Get:
+		key = b.Get.GetKey()
+	case *ordealpb.Request_Put:
+		key = b.Put.GetKey()
+	case *ordealpb.Request_Delete:
+		key = b.Delete.GetKey()
+	case *ordealpb.Request_Cas:
+		key = b.Cas.GetKey()
+	case *ordealpb.Request_BatchGet:
+		for _, k := range b.BatchGet.GetKeys() {
+			if !region.Contains(r, k) {
+				return k, true
+			}
+		}
+		return nil, false
+	case *ordealpb.Request_BatchPut:
+		for _, kv := range b.BatchPut.GetPairs() {
+			if !region.Contains(r, kv.GetKey()) {
+				return kv.GetKey(), true
+			}
+		}
+		return nil, false
+	case *ordealpb.Request_Scan:
+		key = b.Scan.GetStartKey()
+		if b.Scan.GetReverse() {
+			return key, !region.EndsIn(r, key)
+		}
+	case *ordealpb.Request_DeleteRange:
+		key = b.DeleteRange.GetStartKey()
+		if end := b.DeleteRange.GetEndKey(); !region.EndsIn(r, end) {
+			return end, true
+		}
+	case *ordealpb.Request_Txn:
+		return txnOutside(r, wire.Inner(b.Txn))
+	}
+	return key, !region.Contains(r, key)
+}
+
+// logged returns the operation that a request puts into the log, or nil for a read.
+func logged(body *ordealpb.Request) *ordealpb.Op {
+	switch b := body.GetBody().(type) {
+	case *ordealpb.Request_Put:
+		return &ordealpb.Op{Kind: ordealpb.Op_PUT, Key: b.Put.GetKey(), Value: b.Put.GetValue()}
+	case *ordealpb.Request_BatchPut:
+		op := &ordealpb.Op{Kind: ordealpb.Op_BATCH_PUT}
+		for _, kv := range b.BatchPut.GetPairs() {
+			op.Pairs = append(op.Pairs, &ordealpb.KeyValue{Key: kv.GetKey(), Value: kv.GetValue()})
+		}
+		return op
+	case *ordealpb.Request_Delete:
+		return &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: b.Delete.GetKey()}
+	case *ordealpb.Request_DeleteRange:
+		return &ordealpb.Op{
+			Kind: ordealpb.Op_DELETE_RANGE, Key: b.DeleteRange.GetStartKey(), Value: b.DeleteRange.GetEndKey(),
+		}
+	case *ordealpb.Request_Cas:
+		op := &ordealpb.Op{
+			Kind: ordealpb.Op_COMPARE_AND_SWAP, Key: b.Cas.GetKey(), Value: b.Cas.GetValue(),
+			Expect: b.Cas.GetPreviousValue(), ExpectAbsent: b.Cas.GetPreviousNotExist(),
+		}
+		if b.Cas.GetDelete() {
+			op.Kind, op.Value = ordealpb.Op_COMPARE_AND_DELETE, nil
+		}
+		return op
+	case *ordealpb.Request_Txn:
+		return loggedTxn(b.Txn)
+	}
+	return nil
+}
+
+// opOutside returns a key that an operation would write and that is not in r.
+func opOutside(r *metapb.Region, op *ordealpb.Op) (key []byte, out bool) {
+	switch op.GetKind() {
+	case ordealpb.Op_BATCH_PUT:
+		for _, kv := range op.GetPairs() {
+			if !region.Contains(r, kv.GetKey()) {
+				return kv.GetKey(), true
+			}
+		}
+		return nil, false
+	case ordealpb.Op_DELETE_RANGE:
+		if !region.EndsIn(r, op.GetValue()) {
+			return op.GetValue(), true
+		}
+	}
+	return op.GetKey(), !region.Contains(r, op.GetKey())
+}
+
+// opSize is the bytes of keys and values in an operation.
+func opSize(op *ordealpb.Op) int {
+	n := len(op.GetKey()) + len(op.GetValue()) + len(op.GetExpect())
+	for _, kv := range op.GetPairs() {
+		n += len(kv.GetKey()) + len(kv.GetValue())
+	}
+	return n
+}
+
+// maxKey returns the larger of two keys.
+func maxKey(a, b []byte) []byte {
+	if bytes.Compare(a, b) >= 0 {
+		return a
+	}
+	return b
+}
+
+// clipEnd returns the smaller of two ends of ranges, where an empty one is the end of the key space.
+func clipEnd(a, b []byte) []byte {
+	if len(a) == 0 || (len(b) > 0 && bytes.Compare(b, a) < 0) {
+		return b
+	}
+	return a
+}

@@ -1,0 +1,87 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// Once a packet was taken it belongs to the world: later turns reuse the outbox's memory and must not change it.
+func TestOutboxMemory(t *testing.T) {
+	t.Parallel()
+	a, b := world.Addr{Node: 1}, world.Addr{Node: 2}
+	var box outbox
+	gather := func(region uint64, to ...world.Addr) []world.Send {
+		for _, addr := range to {
+			box.add(addr, &ordealpb.RaftMessage{RegionId: region, Message: []byte("message")})
+		}
+		return box.take(nil, 1)
+	}
+	regions := func(sends []world.Send) (of []uint64) {
+		for _, s := range sends {
+			p, err := wire.UnmarshalPacket(s.Payload)
+			require.NoError(t, err)
+			for _, m := range p.GetRaft() {
+				of = append(of, m.GetRegionId())
+			}
+		}
+		return of
+	}
+	first := gather(1, b, a, b)
+	require.Equal(t, []world.Addr{b, a}, []world.Addr{first[0].To, first[1].To}, "packets are in order of first use")
+	second := gather(2, a)
+	require.Len(t, second, 1, "a store for which nothing was gathered gets no packet")
+	require.Equal(t, []uint64{2}, regions(second))
+	require.Equal(t, []uint64{1, 1, 1}, regions(first))
+	require.Empty(t, box.take(nil, 1))
+}
+
+// Other messages follow the Raft messages in the same packet.
+func TestOutboxRest(t *testing.T) {
+	t.Parallel()
+	to := world.Addr{Node: 1}
+	var box outbox
+	box.packet(to, 0).SnapshotAcks = []*ordealpb.SnapshotAck{{Id: 3}}
+	box.add(to, &ordealpb.RaftMessage{RegionId: 7})
+	sends := box.take(nil, 1)
+	require.Len(t, sends, 1)
+	p, err := wire.UnmarshalPacket(sends[0].Payload)
+	require.NoError(t, err)
+	require.Equal(t, uint64(7), p.GetRaft()[0].GetRegionId())
+	require.Equal(t, uint64(3), p.GetSnapshotAcks()[0].GetId())
+}
+
+// The messages of many regions for one store in a turn may be more than a world carries in one packet.
+func TestOutboxCutsPackets(t *testing.T) {
+	t.Parallel()
+	const each, regions = packetMax/2 + 1, 7
+	to, other := world.Addr{Node: 1}, world.Addr{Node: 2}
+	var box outbox
+	for id := range uint64(regions) {
+		box.add(to, &ordealpb.RaftMessage{RegionId: id + 1, Message: make([]byte, each)})
+	}
+	box.add(other, &ordealpb.RaftMessage{RegionId: 1})
+	for range regions {
+		p := box.packet(to, each)
+		p.SnapshotChunks = append(p.SnapshotChunks, &ordealpb.SnapshotChunk{Data: make([]byte, each)})
+	}
+	messages, chunks := 0, 0
+	for _, s := range box.take(nil, 1) {
+		require.Less(t, len(s.Payload), packetMax+each+1024)
+		p, err := wire.UnmarshalPacket(s.Payload)
+		require.NoError(t, err)
+		for _, m := range p.GetRaft() {
+			if s.To == to {
+				messages++
+				require.EqualValues(t, messages, m.GetRegionId(), "they stay in order")
+			}
+		}
+		chunks += len(p.GetSnapshotChunks())
+	}
+	require.Equal(t, regions, messages)
+	require.Equal(t, regions, chunks)
+}

@@ -1,0 +1,65 @@
+package store
+
+import (
+	"ordeal/internal/engine"
+	"ordeal/internal/proto/region"
+)
+
+// overlay holds the data that the turn's batch will write, so that commands see the effects of earlier commands of the
+// same turn. Each commit empties it.
+type overlay struct {
+	// values are the writes to single keys since their range was last deleted.
+	values map[string]overlayValue
+	// deleted are the ranges that were deleted.
+	deleted []keyRange
+}
+
+type overlayValue struct {
+	value  []byte
+	exists bool
+}
+
+type keyRange struct{ start, end []byte }
+
+// reset empties the overlay and keeps its memory.
+func (s *applier) reset() {
+	clear(s.overlay.values)
+	s.overlay.deleted = s.overlay.deleted[:0]
+}
+
+// read returns the value of key, including the writes of this turn, or an error if the data can't be trusted.
+func (s *applier) read(key []byte) ([]byte, bool, error) {
+	if v, ok := s.overlay.values[string(key)]; ok {
+		return v.value, v.exists, nil
+	}
+	for _, r := range s.overlay.deleted {
+		if region.InRange(key, r.start, r.end) {
+			return nil, false, nil
+		}
+	}
+	return s.eng.Read(engine.DataKey(key))
+}
+
+func (s *applier) put(key, value []byte) {
+	s.overlay.values[string(key)] = overlayValue{value: value, exists: true}
+	s.batch.Put(engine.DataKey(key), value)
+}
+
+func (s *applier) del(key []byte) {
+	s.overlay.values[string(key)] = overlayValue{}
+	s.batch.Delete(engine.DataKey(key))
+}
+
+// delRange deletes [start, end); an empty end is the end of the key space. Writes to a key take effect in their order:
+// the overlay drops the earlier ones and keeps the later ones.
+func (s *applier) delRange(start, end []byte) {
+	//tidy:maporder which keys are forgotten does not depend on the order
+	for key := range s.overlay.values {
+		if region.InRange([]byte(key), start, end) {
+			delete(s.overlay.values, key)
+		}
+	}
+	s.overlay.deleted = append(s.overlay.deleted, keyRange{start, end})
+	lo, hi := engine.DataRange(start, end)
+	s.batch.DeleteRange(lo, hi)
+}

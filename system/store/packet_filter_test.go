@@ -1,0 +1,49 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// TestDivide: each letter of a packet is sent, kept or lost for itself.
+func TestDivide(t *testing.T) {
+	t.Parallel()
+	to := world.Addr{Node: 1}
+	var box outbox
+	for region := range uint64(3) {
+		box.add(to, &ordealpb.RaftMessage{RegionId: 1 + region})
+	}
+	box.packet(to, 0).SnapshotChunks = []*ordealpb.SnapshotChunk{{RegionId: 4, Id: 7}, {RegionId: 4, Id: 8}}
+	packet := box.take(nil, 1)[0].Payload
+
+	sent, kept := FilterPacket(packet, func(PacketMessage) FilterAction { return FilterPass })
+	require.Equal(t, packet, sent)
+	require.Nil(t, kept)
+	sent, kept = FilterPacket(packet, func(PacketMessage) FilterAction { return FilterDrop })
+	require.Nil(t, sent)
+	require.Nil(t, kept)
+
+	sent, kept = FilterPacket(packet, func(l PacketMessage) FilterAction {
+		require.Equal(t, l.Region == 4, l.Kind == MessageSnapshot)
+		switch {
+		case l.Region == 1 || l.Stream == 8:
+			return FilterHold
+		case l.Region == 2:
+			return FilterDrop
+		}
+		return FilterPass
+	})
+	now, err := wire.UnmarshalPacket(sent)
+	require.NoError(t, err)
+	later, err := wire.UnmarshalPacket(kept)
+	require.NoError(t, err)
+	require.Equal(t, []uint64{3, 7}, []uint64{now.GetRaft()[0].GetRegionId(), now.GetSnapshotChunks()[0].GetId()})
+	require.Equal(t, []uint64{1, 8}, []uint64{later.GetRaft()[0].GetRegionId(), later.GetSnapshotChunks()[0].GetId()})
+	require.Len(t, now.GetRaft(), 1)
+	require.Len(t, later.GetRaft(), 1)
+}

@@ -1,0 +1,181 @@
+package store
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+// newcomer is a store of one shard. The test plays its PD.
+type newcomer struct {
+	t       *testing.T
+	disk    *engine.SimDisk
+	s       *Store
+	refused []string
+	lives   uint64
+	// change sets up the store otherwise; it may be nil.
+	change func(*Config)
+}
+
+func (n *newcomer) boot() {
+	e, err := n.disk.Open()
+	require.NoError(n.t, err)
+	cfg := DefaultConfig()
+	cfg.StoreID = 3
+	cfg.PD = []world.Addr{{Node: pdNode}}
+	cfg.Events = &event.Bus{}
+	cfg.Events.RegistrationRefused.On(func(e event.RegistrationRefused) { n.refused = append(n.refused, e.Why) })
+	if n.change != nil {
+		n.change(&cfg)
+	}
+	n.lives++
+	n.s, err = New(cfg, world.Env{Nonce: n.lives << 16}, e)
+	require.NoError(n.t, err)
+}
+
+// step returns what the store sends to PD, at once and behind its barriers.
+func (n *newcomer) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
+	var in []world.Event
+	for _, m := range payloads {
+		b, err := proto.Marshal(m)
+		require.NoError(n.t, err)
+		in = append(in, world.Event{Kind: world.EventMessage, Payload: b})
+	}
+	var out world.Effects
+	n.s.Step(0, in, &out)
+	read := func(sends []world.Send) (all []*ordealpb.PDRequest) {
+		for _, s := range sends {
+			if s.To.Node != pdNode {
+				continue
+			}
+			req := &ordealpb.PDRequest{}
+			require.NoError(n.t, proto.Unmarshal(s.Payload, req))
+			all = append(all, req)
+		}
+		return all
+	}
+	for _, b := range out.Barriers {
+		durable = append(durable, read(b.Then)...)
+	}
+	return read(out.Sends), durable
+}
+
+func diskOf(m *metapb.Store) string {
+	for _, l := range m.GetLabels() {
+		if l.GetKey() == region.DiskLabel {
+			return l.GetValue()
+		}
+	}
+	return ""
+}
+
+// heartbeat is a leader's heartbeat to a peer that the store should have.
+func heartbeat() *ordealpb.StorePacket {
+	return &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
+		RegionId: 7, FromPeer: &metapb.Peer{Id: 70, StoreId: 1}, ToPeer: &metapb.Peer{Id: 71, StoreId: 3},
+		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
+		Message:     []byte{1 << 3, 8, 2 << 3, 71, 3 << 3, 70, 4 << 3, 6}, // MsgHeartbeat to 71, from 70, in term 6
+	}}}
+}
+
+func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
+	t.Parallel()
+	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
+	n.boot()
+	now, durable := n.step(heartbeat())
+	require.Empty(t, now, "its disk may forget who it is")
+	require.Len(t, durable, 1)
+	first := diskOf(durable[0].GetPutStore().GetStore())
+	require.NotEmpty(t, first)
+	require.Empty(t, n.s.peers, "it takes no part before it is registered")
+
+	no := &pdpb.Error{Type: pdpb.ErrorType_DUPLICATED_ENTRY, Message: "another disk"}
+	answer := &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{Error: no}}}}
+	n.step(&ordealpb.StorePacket{Pd: answer}, heartbeat())
+	require.Equal(t, []string{"another disk"}, n.refused)
+	require.Empty(t, n.s.peers)
+
+	// After a restart it asks again, with the same disk, and is accepted.
+	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
+	n.boot()
+	now, durable = n.step()
+	again := append(now, durable...)
+	require.Len(t, again, 1)
+	require.Equal(t, first, diskOf(again[0].GetPutStore().GetStore()))
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: again[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+		PutStore: &pdpb.PutStoreResponse{}}}}, heartbeat())
+	require.Len(t, n.s.peers, 1)
+
+	// From then on it needs no answer of PD to take part.
+	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
+	n.boot()
+	require.True(t, n.s.admitted())
+}
+
+// TestTombstoneAsksRarely: a store that was started again after its removal asked PD at every tick, for ever.
+func TestTombstoneAsksRarely(t *testing.T) {
+	t.Parallel()
+	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
+	n.boot()
+	_, asked := n.step()
+	no := &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_STORE_TOMBSTONE}}
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: asked[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+		PutStore: &pdpb.PutStoreResponse{Header: no}}}})
+	for tick := 1; tick <= n.s.cfg.StoreHeartbeatTicks; tick++ {
+		require.Empty(t, n.s.pd.calls, "tick %d", tick)
+		n.s.Step(0, []world.Event{{Kind: world.EventTimer, Token: tokenTick}}, &world.Effects{})
+	}
+	require.Len(t, n.s.pd.calls, 1)
+}
+
+// TestRegistrationIsTriedAgain: a store whose question to PD could not be sent asks with its next heartbeat.
+func TestRegistrationIsTriedAgain(t *testing.T) {
+	t.Parallel()
+	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
+	n.boot()
+	s := n.s
+	for i := range uint64(MaxPDCalls) {
+		s.pd.calls = append(s.pd.calls, pdCall{id: 1<<40 + i})
+	}
+	s.out = &world.Effects{}
+	s.pd.register()
+	require.Empty(t, s.reports)
+	s.pd.calls = nil
+	s.pd.heartbeatStore()
+	require.Len(t, s.reports, 1)
+}
+
+// TestStoreLearnsItsCluster: a store belongs to the cluster whose PD has registered it first, and says so from then on.
+func TestStoreLearnsItsCluster(t *testing.T) {
+	t.Parallel()
+	n := &newcomer{t: t, disk: engine.NewSimDisk(), change: func(c *Config) { c.ClusterID = 0 }}
+	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
+	n.boot()
+	_, durable := n.step()
+	require.Len(t, durable, 1)
+	require.Zero(t, durable[0].GetPutStore().GetHeader().GetClusterId())
+	require.Zero(t, n.s.node.ClusterID())
+	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
+		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{ClusterId: 7}}}}})
+	require.Equal(t, uint64(7), n.s.node.ClusterID())
+
+	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
+	n.boot()
+	now, durable := n.step()
+	again := append(now, durable...)
+	require.Len(t, again, 1)
+	require.Equal(t, uint64(7), again[0].GetPutStore().GetHeader().GetClusterId())
+}

@@ -1,0 +1,617 @@
+package store
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"testing"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+var (
+	randomScripts = flag.Int("stories", 40, "how many random stories TestStories tells")
+	firstSeed     = flag.Int("story", 1, "the seed of the first one")
+)
+
+// randomScript is a script that is drawn from a seed: regions split, merge and move while disks stand still, power is lost and
+// messages arrive late. It costs a hundredth of a run of the whole cluster, so it reaches states that need four things
+// at a time.
+type randomScript struct {
+	*script
+	rng  *rand.Rand
+	told []string
+	puts int
+	// last is about the last value that was written to a key.
+	last map[string]string
+	// stores is how many stores there ever were, least how many voters a region keeps at least.
+	stores, least int
+	// rots says that replicas are damaged in this story. They are all on one store, ill, until it has found and removed
+	// them. A damaged block may go unnoticed until the end.
+	rots          bool
+	ill           *machine
+	found, rotten bool
+}
+
+// TestRandomScripts: no store panics, no invariant breaks, no read is stale and no acknowledged write is lost. Once all
+// faults have ended every region is complete, accepts writes, and is on no other store than PD knows. A failure prints
+// the story as a script.
+func TestRandomScripts(t *testing.T) {
+	t.Parallel()
+	for seed := *firstSeed; seed < *firstSeed+*randomScripts; seed++ {
+		t.Run(fmt.Sprint(seed), func(t *testing.T) {
+			z := &randomScript{script: &script{t: t}, rng: rand.New(rand.NewPCG(uint64(seed), 0)), last: map[string]string{}}
+			z.clients = &history{}
+			defer func() {
+				if x := recover(); x != nil {
+					t.Errorf("panic: %v", x)
+				}
+				if t.Failed() {
+					t.Log("the story:\n" + strings.Join(z.told, "\n"))
+				}
+			}()
+			defer z.close()
+			z.begin()
+			for range 30 + z.rng.IntN(100) {
+				if z.turn(); t.Failed() {
+					return
+				}
+			}
+			if z.end(); !t.Failed() {
+				z.look()
+			}
+		})
+	}
+}
+
+// close frees the simulated disks.
+func (z *randomScript) close() {
+	for _, m := range z.machines {
+		if !m.down {
+			z.must(m.disk.Close())
+		}
+	}
+}
+
+// tell carries out a command, and returns what it printed. If a region has no leader, as may happen when regions come
+// and go, nothing is asked.
+func (z *randomScript) tell(format string, args ...any) string {
+	cmd := fmt.Sprintf(format, args...)
+	words := strings.Fields(cmd)
+	for _, w := range words[1:] {
+		name, id, _ := strings.Cut(w, "=")
+		if name != "into" && (name != "region" || !slices.Contains([]string{"split", "merge", "change", "transfer", "check"}, words[0])) {
+			continue
+		}
+		if _, v := z.leads(z.number(id), ""); v == nil {
+			return ""
+		}
+	}
+	z.told = append(z.told, cmd+"\n----")
+	z.told = append(z.told, z.do(cmd))
+	return z.told[len(z.told)-1]
+}
+
+// one is true once in n times, at random.
+func (z *randomScript) one(n int) bool { return z.rng.IntN(n) == 0 }
+
+func (z *randomScript) begin() {
+	z.least = 1 + z.rng.IntN(2)
+	if z.rots = z.one(3); z.rots {
+		z.least = 3 // without the quarantined peer there must be a majority
+	}
+	options := ""
+	for _, o := range []string{"shards=3", "hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
+		if z.one(3) {
+			options += " " + o
+		}
+	}
+	if !z.rots && z.one(3) {
+		options += " split-keys=6 merge-keys=2 rest=10" // it could split at the changed key
+	}
+	z.stores = 3 + z.rng.IntN(3)
+	z.tell("cluster stores=%d log=%d%s", z.stores, 6+z.rng.IntN(20), options)
+	z.tell("split region=1 key=(g,p)")
+	z.tell("tick n=40")
+	for _, r := range z.led() {
+		z.tell("transfer region=%d to=s%d", r.GetId(), 1+z.rng.IntN(3))
+	}
+	for _, m := range z.machines {
+		if z.cfg.LeaseReads && z.one(2) {
+			z.tell("slow s%d", m.id)
+		}
+	}
+	z.tell("tick n=3")
+}
+
+// turn is the next random step.
+func (z *randomScript) turn() {
+	led := z.led()
+	if len(led) == 0 {
+		z.tell("tick n=10")
+		return
+	}
+	r := led[z.rng.IntN(len(led))]
+	switch k := z.rng.IntN(100); {
+	case k < 16:
+		z.ask(z.store(), r)
+	case k < 20:
+		z.depose(r)
+	case k < 27:
+		z.meanwhile(r, func() { z.split(r) })
+	case k < 43:
+		z.merge(r, led)
+	case k < 55:
+		z.meanwhile(r, func() { z.move(r) })
+	case k < 66:
+		z.trouble()
+	case k < 75:
+		z.message()
+	case k < 78:
+		z.power(z.store())
+	case k < 81 && z.rots && z.one(4):
+		z.rot(z.store())
+	case k < 81 && z.rots:
+		z.spoil(r)
+	case k < 81 && z.one(3):
+		z.wipe(z.store())
+	case k < 91:
+		z.tell("tick n=%d", 1+z.rng.IntN(12))
+	default:
+		z.tell("tick s%d n=%d", z.store().id, 1+z.rng.IntN(25))
+	}
+}
+
+// led are the regions that have a leader, by id.
+func (z *randomScript) led() (rs []*metapb.Region) {
+	best := map[uint64]event.Peer{}
+	for _, m := range z.machines {
+		for _, v := range m.node.Peers() {
+			if id := v.Region.GetId(); !m.down && v.Leader && v.Term >= best[id].Term {
+				best[id] = v
+			}
+		}
+	}
+	for id := range z.pd.next {
+		if v, ok := best[id]; ok {
+			rs = append(rs, v.Region)
+		}
+	}
+	return rs
+}
+
+func (z *randomScript) store() *machine { return z.machines[z.rng.IntN(len(z.machines))] }
+
+// keys are those of r that clients use. Regions begin at keys as well, and none before the second one.
+func (z *randomScript) keys(r *metapb.Region) (keys []string) {
+	for k := 'a'; k <= 'z'; k++ {
+		if region.Contains(r, []byte(string(k))) {
+			keys = append(keys, string(k))
+		}
+	}
+	return keys
+}
+
+// split cuts r at one key or several.
+func (z *randomScript) split(r *metapb.Region) {
+	keys := z.keys(r)[1:]
+	z.rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
+	if keys = keys[:min(len(keys), 1+z.rng.IntN(4)/2)]; len(keys) > 0 {
+		slices.Sort(keys)
+		z.tell("split region=%d key=(%s)%s", r.GetId(), strings.Join(keys, ","), []string{"", " right"}[z.rng.IntN(2)])
+	}
+}
+
+// ask sends one random operation to r, or two at once.
+func (z *randomScript) ask(m *machine, r *metapb.Region) {
+	if m.down {
+		return
+	}
+	if z.one(4) {
+		z.tell("turn s%d\n%s\n%s", m.id, z.operation(r), z.operation(r))
+		return
+	}
+	verb, rest, _ := strings.Cut(z.operation(r), " ")
+	z.tell("%s s%d %s", verb, m.id, rest)
+}
+
+// operation is a random operation on r. It writes new values.
+func (z *randomScript) operation(r *metapb.Region) string {
+	keys := z.keys(r)
+	one, other := keys[z.rng.IntN(len(keys))], keys[z.rng.IntN(len(keys))]
+	old := cmp.Or(z.last[one], "none")
+	z.puts++
+	v := fmt.Sprint(z.puts)
+	from := []string{"", " from=anybody"}[z.rng.IntN(2)]
+	switch z.rng.IntN(12) {
+	case 0:
+		return "get " + one + from
+	case 1:
+		return "scan " + dash(r.GetStartKey()) + " " + dash(r.GetEndKey()) + from
+	case 2:
+		return fmt.Sprintf("rscan %s %s region=%d%s", dash(r.GetEndKey()), dash(r.GetStartKey()), r.GetId(), from)
+	case 3:
+		return "mget " + one + " " + other + from
+	case 4:
+		return "cad " + one + " " + old
+	case 5:
+		return "delete-range " + min(one, other) + " " + max(one, other) + "0"
+	case 6:
+		z.last[one] = v
+		return "cas " + one + " " + old + " " + v
+	case 7:
+		if one != other {
+			z.last[one], z.last[other] = v, v
+			return "mput " + one + " " + v + " " + other + " " + v
+		}
+	}
+	z.last[one] = v
+	return "put " + one + " " + v
+}
+
+// dash is a key as scripts write it.
+func dash(key []byte) string { return cmp.Or(string(key), "-") }
+
+// put writes something to r.
+func (z *randomScript) put(m *machine, r *metapb.Region) {
+	if keys := z.keys(r); !m.down {
+		z.puts++
+		z.tell("put s%d %s %d", m.id, keys[z.rng.IntN(len(keys))], z.puts)
+	}
+}
+
+// depose cuts off the leader of r. It sends it a request when the others may have elected another leader: after an
+// election timeout, or at once if leadership was being transferred.
+func (z *randomScript) depose(r *metapb.Region) {
+	old, _ := z.leads(r.GetId(), "")
+	next, keys := z.store(), z.keys(r)
+	key := keys[z.rng.IntN(len(keys))]
+	if z.one(3) { // one peer campaigns before the others, which have just promised not to vote, and may forget that
+		z.tell("cut s%d s%d", old.id, next.id)
+		z.tell("tick n=%d", 7+z.rng.IntN(6))
+	}
+	if z.one(2) {
+		z.tell("linger")
+	}
+	z.tell("get s%d %s", old.id, key)
+	transfers := z.one(3) && region.FindPeer(r, uint64(next.id)) != nil
+	if transfers {
+		z.tell("hold MsgTimeoutNow")
+		z.tell("transfer region=%d to=s%d", r.GetId(), next.id)
+	}
+	if z.one(3) {
+		m := z.store()
+		z.power(m)
+		z.power(m)
+	}
+	z.tell("cut s%d", old.id)
+	if transfers {
+		z.tell("deliver-late")
+	} else {
+		z.tell("tick n=%d", []int{1, 4, 9, 10, 11, 14}[z.rng.IntN(6)])
+	}
+	if now, _ := z.leads(r.GetId(), ""); now != nil && now != old {
+		z.puts++
+		z.tell("put s%d %s %d", now.id, key, z.puts)
+	}
+	if !old.down {
+		z.tell("get s%d %s%s", old.id, key, []string{"", " from=anybody"}[z.rng.IntN(2)])
+	}
+}
+
+// meanwhile changes r, often while its leader's disk stands still. Clients go on without knowing of the change, and so
+// does the leader until it has applied it. The leader may lose power when its disk has only a part of it.
+func (z *randomScript) meanwhile(r *metapb.Region, change func()) {
+	m, _ := z.leads(r.GetId(), "")
+	if z.one(2) {
+		change()
+		return
+	}
+	z.tell("stall s%d", m.id)
+	z.ask(m, r)
+	change()
+	z.ask(m, r)
+	z.ask(m, r)
+	for range z.rng.IntN(4) {
+		z.tell("sync-once s%d", m.id)
+	}
+	if z.one(4) {
+		z.power(m)
+		z.power(m)
+	}
+	z.tell("sync s%d", m.id)
+}
+
+// merge merges r into a neighbour, often while a store's disk stands still, which then may lose power.
+func (z *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
+	m := z.store()
+	for _, into := range led {
+		if !neighbours(r, into) || z.one(2) {
+			continue
+		}
+		if lead, _ := z.leads(r.GetId(), ""); lead != nil && z.one(2) {
+			m = lead
+		}
+		if z.one(2) {
+			z.tell("stall s%d", m.id)
+		}
+		if z.one(2) {
+			z.tell("hold MergeQuery")
+		}
+		z.put(m, r)
+		z.tell("merge region=%d into=%d", r.GetId(), into.GetId())
+		if z.one(2) {
+			z.ask(m, into)
+		}
+		if z.one(2) && !m.down {
+			z.power(m)
+			z.tell("tick n=%d", 1+z.rng.IntN(40))
+			z.tell("deliver-late")
+			z.power(m)
+		}
+		return
+	}
+}
+
+// move adds or removes a peer of r, transfers leadership, or changes voters.
+func (z *randomScript) move(r *metapb.Region) {
+	m := z.store()
+	if z.one(2) && z.forget(r) {
+		return
+	}
+	on := region.FindPeer(r, uint64(m.id))
+	switch {
+	case region.Joint(r) && z.one(2):
+		z.tell("change region=%d", r.GetId())
+	case on == nil && z.one(3):
+		z.tell("change region=%d add-learner=s%d", r.GetId(), m.id)
+	case on == nil || !region.Votes(on):
+		z.tell("change region=%d add=s%d", r.GetId(), m.id)
+	case z.one(3):
+		z.tell("transfer region=%d to=s%d", r.GetId(), m.id)
+	case z.one(3) && region.Voters(r) >= z.least:
+		z.swap(r, m)
+	case z.one(3) && region.Voters(r) >= z.least:
+		z.replace(r, m)
+	case region.Voters(r) > z.least:
+		z.tell("change region=%d remove=s%d", r.GetId(), m.id)
+	}
+}
+
+// swap replaces a voter of r by a learner, through a joint configuration.
+func (z *randomScript) swap(r *metapb.Region, from *machine) {
+	for _, p := range r.GetPeers() {
+		if !region.Votes(p) {
+			z.tell("change region=%d add=s%d add-learner=s%d%s", r.GetId(), p.GetStoreId(), from.id, []string{"", " explicit"}[z.rng.IntN(2)])
+			return
+		}
+	}
+}
+
+// replace replaces a voter of r by a new peer without data, in one step.
+func (z *randomScript) replace(r *metapb.Region, from *machine) {
+	if to := z.store(); region.FindPeer(r, uint64(to.id)) == nil {
+		z.tell("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id, []string{"", " explicit"}[z.rng.IntN(2)])
+	}
+}
+
+// spoil changes a value in a store's replica of r, and has the replicas compared before anybody can read it.
+func (z *randomScript) spoil(r *metapb.Region) {
+	z.tell("discard")
+	z.tell("heal")
+	z.tell("sync")
+	z.tell("tick n=20") // a majority must have all of it, or nobody knows which replica is wrong
+	_, v := z.leads(r.GetId(), "")
+	down := z.anyDown()
+	if z.ill != nil && z.found && !z.rotten && !down && len(z.ill.node.Quarantined()) == 0 {
+		z.ill.spoiled, z.ill, z.found = false, nil, false
+	}
+	m := cmp.Or(z.ill, z.store())
+	if down || v == nil || v.Merging || region.FindPeer(v.Region, uint64(m.id)) == nil || region.Voters(v.Region) < 3 {
+		return // replicas can't be compared while a region is frozen
+	}
+	r, z.ill = v.Region, m
+	z.tell("spoil s%d %s0 %s", m.id, r.GetStartKey(), spoiled) // all borders are letters
+	z.tell("check region=%d", r.GetId())
+	z.tell("tick n=3")
+	z.found = len(m.node.Quarantined()) > 0
+}
+
+// anyDown says whether a store has no power.
+func (z *randomScript) anyDown() bool {
+	return slices.ContainsFunc(z.machines, func(m *machine) bool { return m.down })
+}
+
+// spare says whether all regions can do without m's replicas, for good.
+func (z *randomScript) spare(m *machine) bool {
+	if z.anyDown() {
+		return false
+	}
+	z.tell("discard")
+	z.tell("heal")
+	z.tell("sync")
+	if z.tell("tick n=30"); z.unrest() != "" {
+		return false
+	}
+	for _, r := range z.led() {
+		_, lead := z.leads(r.GetId(), "")
+		for _, p := range r.GetPeers() {
+			if z.view(z.machine(world.NodeID(p.GetStoreId())), r.GetId()).Applied != lead.Applied {
+				return false
+			}
+		}
+		if region.Joint(r) || region.Voters(r) < 3 && region.FindPeer(r, uint64(m.id)) != nil {
+			return false
+		}
+	}
+	return true
+}
+
+// rot damages a block of users' data on a store's disk.
+func (z *randomScript) rot(m *machine) {
+	if z.rotten || z.ill != nil && z.ill != m || !z.spare(m) {
+		return
+	}
+	z.ill, z.rotten = m, true
+	z.tell("crash s%d keep=all", m.id)
+	z.tell("rot s%d from=a", m.id)
+	z.tell("restart s%d", m.id)
+}
+
+// wipe removes a store with its disk for good, and adds another one.
+func (z *randomScript) wipe(m *machine) {
+	if len(z.machines) == 3 && z.one(2) || !z.spare(m) {
+		return
+	}
+	z.tell("wipe s%d", m.id)
+	z.stores++
+	z.tell("add-store s%d", z.stores)
+	z.tell("tick n=15") // the others notice the silence
+}
+
+// forget removes a peer of r that was on a removed store, if there is one, as PD would.
+func (z *randomScript) forget(r *metapb.Region) bool {
+	for _, p := range r.GetPeers() {
+		if z.machine(world.NodeID(p.GetStoreId())) == nil {
+			z.tell("change region=%d remove=s%d", r.GetId(), p.GetStoreId())
+			return true
+		}
+	}
+	return false
+}
+
+// trouble begins or ends faults of links and disks.
+func (z *randomScript) trouble() {
+	m := z.store()
+	switch z.rng.IntN(7) {
+	case 0:
+		z.tell("cut s%d s%d", m.id, z.store().id)
+	case 1:
+		z.tell("heal")
+	case 2:
+		z.tell("stall s%d", m.id)
+	case 3:
+		if !m.down {
+			z.tell("sync-once s%d", m.id)
+		}
+	case 4:
+		z.tell("linger")
+	case 5:
+		z.tell("jump s%d", m.id)
+	default:
+		z.tell("sync")
+	}
+}
+
+// letter has messages of a kind arrive late, twice, or never.
+func (z *randomScript) message() {
+	if z.one(2) {
+		z.tell("deliver-late%s", []string{"", " keep", " reverse"}[z.rng.IntN(3)])
+		return
+	}
+	kinds := []string{
+		"MsgApp", "MsgAppResp", "MsgHeartbeat", "MsgHeartbeatResp", "MsgPreVote", "MsgVote", "MsgVoteResp", "MsgTimeoutNow",
+		"Chunk", "ChunkAck", "MergeQuery", "MergeAnswer", "Tombstone",
+	}
+	how, kind := []string{"hold", "copy", "drop", "drop-next"}[z.rng.IntN(4)], kinds[z.rng.IntN(len(kinds))]
+	if how != "copy" && strings.HasPrefix(kind, "MsgVote") {
+		how = "drop-next" // a peer whose votes get lost or wait for good starts elections that it can't win
+	}
+	z.tell("%s %s to=s%d", how, kind, z.store().id)
+}
+
+// power takes the power from a store, if all have it, or gives it back.
+func (z *randomScript) power(m *machine) {
+	down := 0
+	for _, o := range z.machines {
+		if o.down {
+			down++
+		}
+	}
+	switch {
+	case m.down:
+		z.tell("restart s%d", m.id)
+	case down == 0:
+		z.tell("crash s%d keep=%d", m.id, z.rng.IntN(6))
+	}
+}
+
+// end ends all faults, and waits until the cluster is idle.
+func (z *randomScript) end() {
+	z.tell("discard")
+	z.tell("heal")
+	z.tell("sync")
+	for _, m := range z.machines {
+		if m.down {
+			z.tell("restart s%d", m.id)
+		}
+	}
+	why := "not looked yet"
+	for round := range 25 {
+		if z.tell("tick n=100"); z.t.Failed() {
+			return
+		}
+		if why = z.unrest(); why == "" && (round > 0 || !z.rots) { // damaged blocks are searched for once, at least
+			return
+		}
+		for _, r := range z.led() {
+			switch { // PD would see to all that
+			case region.Joint(r):
+				z.tell("change region=%d", r.GetId())
+			case !z.forget(r) && z.rots:
+				z.tell("check region=%d", r.GetId())
+			}
+		}
+	}
+	z.t.Error("the stores do not come to rest: " + why + "\n" + z.do("regions"))
+}
+
+// look writes to every region, reads all of it on all of its stores, and judges the clients' history.
+func (z *randomScript) look() {
+	for _, r := range z.led() {
+		m, _ := z.leads(r.GetId(), "")
+		z.put(m, r)
+		for _, p := range r.GetPeers() {
+			z.tell("scan s%d %s %s from=anybody", p.GetStoreId(), dash(r.GetStartKey()), dash(r.GetEndKey()))
+		}
+	}
+	z.tell("tick n=100")
+	for _, c := range z.calls {
+		z.t.Errorf("%s: no answer", c.label)
+	}
+	z.clients.judge(z.t, z.inv)
+}
+
+// unrest says what is not as it should be, or nothing.
+func (z *randomScript) unrest() string {
+	want := map[string]uint64{}
+	for key, first := "", true; first || key != ""; first = false {
+		r := z.pd.holder([]byte(key))
+		if r == nil {
+			return "PD knows nobody who has " + key
+		}
+		for _, p := range r.GetPeers() {
+			want[fmt.Sprintf("s%d r%d", p.GetStoreId(), r.GetId())] = p.GetId()
+		}
+		key = string(r.GetEndKey())
+	}
+	for _, m := range z.machines {
+		for _, v := range m.node.Peers() {
+			on := fmt.Sprintf("s%d r%d", m.id, v.Region.GetId())
+			if want[on] != v.Peer || !v.Initialised || v.Merging {
+				return fmt.Sprintf("s%d has peer %d of %s, frozen: %t", m.id, v.Peer, region.Format(v.Region), v.Merging)
+			}
+			delete(want, on)
+		}
+	}
+	if len(want) > 0 {
+		return fmt.Sprintf("there is nothing of %v", want)
+	}
+	return ""
+}

@@ -1,0 +1,177 @@
+package store
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/cockroachdb/datadriven"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// inflightMessage is one message in flight between two stores, alone in its packet.
+type inflightMessage struct {
+	from, to world.NodeID
+	// kind is the name of its content: MsgHeartbeat and the like, Tombstone, Chunk, ChunkAck, Hibernate, Consent, Wake,
+	// Alive.
+	kind   string
+	region uint64
+	// seq is the number of a chunk, or of the one that is expected.
+	seq uint32
+	pkt *ordealpb.StorePacket
+}
+
+// lettersOf splits a packet into its messages.
+func messagesOf(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMessage {
+	var ls []inflightMessage
+	for _, m := range pkt.GetRaft() {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: kindName(m), region: m.GetRegionId(),
+			pkt: &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{m}}})
+	}
+	if pkt.GetAlive() != nil {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: "Alive", pkt: &ordealpb.StorePacket{Alive: pkt.GetAlive()}})
+	}
+	for _, c := range pkt.GetSnapshotChunks() {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: "Chunk", region: c.GetRegionId(), seq: c.GetSeq(),
+			pkt: &ordealpb.StorePacket{SnapshotChunks: []*ordealpb.SnapshotChunk{c}}})
+	}
+	for _, a := range pkt.GetSnapshotAcks() {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: "ChunkAck", region: a.GetRegionId(), seq: a.GetNext(),
+			pkt: &ordealpb.StorePacket{SnapshotAcks: []*ordealpb.SnapshotAck{a}}})
+	}
+	for _, q := range pkt.GetMergeQueries() {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: "MergeQuery", region: q.GetSourceId(),
+			pkt: &ordealpb.StorePacket{MergeQueries: []*ordealpb.MergeQuery{q}}})
+	}
+	for _, a := range pkt.GetMergeAnswers() {
+		ls = append(ls, inflightMessage{from: from, to: to, kind: "MergeAnswer", region: a.GetSourceId(),
+			pkt: &ordealpb.StorePacket{MergeAnswers: []*ordealpb.MergeAnswer{a}}})
+	}
+	return ls
+}
+
+// String describes the letter in a script's output.
+func (l inflightMessage) String() string {
+	what := l.kind
+	if what == "Chunk" {
+		what += fmt.Sprintf(" %d", l.seq)
+	}
+	return fmt.Sprintf("%s of region %d, s%d to s%d", what, l.region, l.from, l.to)
+}
+
+// trap says what to do with messages of one kind.
+type trap struct {
+	what     string // hold, copy or drop
+	kind     string
+	region   uint64
+	from, to world.NodeID
+	// seq is the number of the chunk that is meant; -1 is any.
+	seq  int
+	once bool
+}
+
+func (t trap) fits(l inflightMessage) bool {
+	return t.kind == l.kind && (t.region == 0 || t.region == l.region) && (t.from == 0 || t.from == l.from) &&
+		(t.to == 0 || t.to == l.to) && (t.seq < 0 || t.seq == int(l.seq))
+}
+
+// letters: "hold KIND [region=] [from=] [to=] [seq=]" keeps such messages back, "copy" keeps a copy of the next one,
+// "drop-next" drops the next one and "drop" all of them. "deliver-late" ends all that and delivers the kept messages,
+// "discard" drops them. "deliver-late keep" keeps them to be delivered once more, "deliver-late reverse" begins with
+// the last, "deliver-late only=KIND" delivers no others.
+func (s *script) letters(d *datadriven.TestData) {
+	switch d.Cmd {
+	case "deliver-late", "discard":
+		held, only := s.held, ""
+		d.MaybeScanArgs(s.t, "only", &only)
+		if s.traps = nil; !d.HasArg("keep") {
+			s.held = nil
+		}
+		for i := range held {
+			l := held[i]
+			if d.HasArg("reverse") {
+				l = held[len(held)-1-i]
+			}
+			if only != "" && l.kind != only {
+				continue
+			}
+			if d.Cmd == "deliver-late" {
+				s.say("(late: %v)", l)
+				s.deliver(l.from, l.to, l.pkt)
+			}
+		}
+		return
+	}
+	t := trap{
+		what: strings.TrimSuffix(d.Cmd, "-next"), kind: d.CmdArgs[0].Key, seq: -1,
+		once: d.Cmd == "copy" || d.Cmd == "drop-next",
+	}
+	d.MaybeScanArgs(s.t, "region", &t.region)
+	d.MaybeScanArgs(s.t, "seq", &t.seq)
+	for _, a := range d.CmdArgs {
+		switch a.Key {
+		case "from":
+			t.from = s.node(a.Vals[0])
+		case "to":
+			t.to = s.node(a.Vals[0])
+		}
+	}
+	s.traps = append(s.traps, t)
+}
+
+// spring applies the first trap that fits a message, and returns whether the message is delivered.
+func (s *script) spring(l inflightMessage) bool {
+	for i, t := range s.traps {
+		if !t.fits(l) {
+			continue
+		}
+		if t.once {
+			s.traps = append(s.traps[:i:i], s.traps[i+1:]...)
+		}
+		if t.what == "hold" && s.holds(l) {
+			return false // it is sent again if it is not acknowledged
+		}
+		if t.what != "drop" {
+			s.held = append(s.held, l)
+		}
+		s.say("(%s %v)", t.what, l)
+		return t.what == "copy"
+	}
+	return true
+}
+
+// holds says whether a chunk equal to l is kept back already.
+func (s *script) holds(l inflightMessage) bool {
+	for _, h := range s.held {
+		if l.kind == "Chunk" && h.from == l.from && h.to == l.to && proto.Equal(h.pkt, l.pkt) {
+			return true
+		}
+	}
+	return false
+}
+
+// kindName is the name of what a message carries, such as MsgHeartbeat, or Tombstone.
+func kindName(m *ordealpb.RaftMessage) string {
+	switch h := m.GetExtra().GetHibernate(); {
+	case m.GetIsTombstone():
+		return "Tombstone"
+	case m.GetExtra().GetWake() != nil:
+		return "Wake"
+	case h.GetConsent():
+		return "Consent"
+	case h != nil:
+		return "Hibernate"
+	case m.GetExtra().GetHashReport() != nil:
+		return "HashReport"
+	case m.GetExtra().GetQuarantined() != nil:
+		return "Quarantined"
+	}
+	msg := &raft.Message{}
+	if err := proto.Unmarshal(m.GetMessage(), msg); err != nil {
+		panic(err)
+	}
+	return msg.GetType().String()
+}

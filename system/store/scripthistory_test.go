@@ -1,0 +1,154 @@
+package store
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/cluster/invariants"
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+// history has the operations of clients and what they saw, on a clock that goes on with each request and each answer.
+// Each operation is recorded for a client of its own, and the effect of a batch on a key as an operation of its own.
+type history struct {
+	now world.Time
+	ops []*checker.Op
+}
+
+// historyStep is the time of a request or an answer: the precision of invariants.Observer.
+const historyStep = world.Time(time.Millisecond)
+
+// time is when something happens that stores do.
+func (h *history) time() world.Time { return h.now }
+
+// asked records a request whose client knows the region as r.
+func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
+	h.now += historyStep
+	var ops []*checker.Op
+	add := func(op checker.Op) {
+		op.Client, op.Invoke, op.Return, op.Outcome = len(h.ops)+1, h.now, checker.Never, checker.Unknown
+		h.ops = append(h.ops, &op)
+		ops = append(ops, &op)
+	}
+	switch b := req.GetBody().(type) {
+	case *ordealpb.Request_Get:
+		add(checker.Op{Kind: checker.Get, Key: string(b.Get.GetKey())})
+	case *ordealpb.Request_BatchGet:
+		for _, k := range b.BatchGet.GetKeys() {
+			add(checker.Op{Kind: checker.Get, Key: string(k)})
+		}
+	case *ordealpb.Request_Scan: // only the part in the region is answered
+		start, end := b.Scan.GetStartKey(), b.Scan.GetEndKey()
+		if b.Scan.GetReverse() {
+			start, end = maxKey(end, r.GetStartKey()), start
+		}
+		add(checker.Op{Kind: checker.Scan, Start: string(start), End: string(clipEnd(end, r.GetEndKey()))})
+	case *ordealpb.Request_Put:
+		add(checker.Op{Kind: checker.Put, Key: string(b.Put.GetKey()), Value: string(b.Put.GetValue())})
+	case *ordealpb.Request_BatchPut:
+		for _, kv := range b.BatchPut.GetPairs() {
+			add(checker.Op{Kind: checker.Put, Key: string(kv.GetKey()), Value: string(kv.GetValue())})
+		}
+	case *ordealpb.Request_DeleteRange:
+		for k := byte('a'); k <= 'z'; k++ { // there are no other keys
+			if key := []byte{k}; region.InRange(key, b.DeleteRange.GetStartKey(), b.DeleteRange.GetEndKey()) {
+				add(checker.Op{Kind: checker.Delete, Key: string(key)})
+			}
+		}
+	case *ordealpb.Request_Cas:
+		op := checker.Op{Kind: checker.CAS, Key: string(b.Cas.GetKey()), Value: string(b.Cas.GetValue())}
+		if b.Cas.GetDelete() {
+			op.Kind = checker.CAD
+		}
+		if !b.Cas.GetPreviousNotExist() {
+			op.Expect = new(string(b.Cas.GetPreviousValue()))
+		}
+		add(op)
+	}
+	return ops
+}
+
+// answered records the answer to what ops did.
+func (h *history) answered(ops []*checker.Op, resp *ordealpb.Response) {
+	h.now += historyStep
+	outcome := checker.Ok
+	switch err := refusal(resp); {
+	case err != nil && !region.Definite(err):
+		return // it may still take effect
+	case err != nil || wrong(resp) != "":
+		outcome = checker.Failed
+	}
+	for _, op := range ops {
+		if op.Return, op.Outcome = h.now, outcome; outcome == checker.Failed {
+			continue
+		}
+		w := resp.GetServedAt()
+		op.Region, op.Term, op.ApplyIndex = w.GetRegionId(), w.GetTerm(), w.GetApplyIndex()
+		op.Epoch = checker.Epoch{ConfVer: w.GetRegionEpoch().GetConfVer(), Version: w.GetRegionEpoch().GetVersion()}
+		switch b := resp.GetBody().(type) {
+		case *ordealpb.Response_Get:
+			op.Found, op.Read = !b.Get.GetNotFound(), string(b.Get.GetValue())
+		case *ordealpb.Response_BatchGet:
+			for _, kv := range b.BatchGet.GetPairs() {
+				if string(kv.GetKey()) == op.Key {
+					op.Found, op.Read = true, string(kv.GetValue())
+				}
+			}
+		case *ordealpb.Response_Cas:
+			op.Swapped = b.Cas.GetSucceed()
+			op.Found, op.Read = !op.Swapped && !b.Cas.GetPreviousNotExist(), ""
+			if op.Found {
+				op.Read = string(b.Cas.GetPreviousValue())
+			}
+		case *ordealpb.Response_Scan:
+			op.Pairs = pairs(b.Scan.GetKvs())
+		}
+	}
+}
+
+// pairs returns the pairs of a scan in ascending order, without those that the script has put on the disk.
+func pairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
+	for _, kv := range kvs {
+		if string(kv.GetValue()) == spoiled {
+			continue
+		}
+		ps = append(ps, checker.KV{Key: string(kv.GetKey()), Value: string(kv.GetValue())})
+	}
+	if len(ps) > 1 && ps[0].Key > ps[1].Key {
+		slices.Reverse(ps)
+	}
+	return ps
+}
+
+// refusal is the region error of an answer, or nil.
+func refusal(resp *ordealpb.Response) *errorpb.Error {
+	for _, r := range []interface{ GetRegionError() *errorpb.Error }{
+		resp.GetGet(), resp.GetBatchGet(), resp.GetScan(), resp.GetPut(), resp.GetBatchPut(), resp.GetCas(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetAdmin(),
+	} {
+		if err := r.GetRegionError(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// judge fails a test in which a read was stale, or an acknowledged write was lost.
+func (h *history) judge(t *testing.T, inv *invariants.Observer) {
+	all := &checker.History{}
+	for i, op := range h.ops {
+		op.ID = i + 1
+		all.Ops = append(all.Ops, *op)
+	}
+	for _, r := range []checker.Result{checker.Check(all, checker.Options{}), invariants.CheckLogOrder(all, inv)} {
+		if r.Verdict == checker.FAIL || r.Verdict == checker.UNKNOWN {
+			t.Errorf("%s: %v", r.Verdict, r.Reasons)
+		}
+	}
+}

@@ -1,0 +1,148 @@
+package store
+
+import (
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+)
+
+// apiName is the setting for the kind of calls.
+func apiName(txn bool) string {
+	if txn {
+		return region.APITxn
+	}
+	return region.APIRaw
+}
+
+// checkAPI refuses calls of the kind that the cluster does not take. Side by side they would read each other's data, and
+// splits of raw keys would leave borders that transactional clients can't decode.
+func (c *Config) checkAPI(body *ordealpb.Request) error {
+	if txn := body.GetTxn() != nil; txn != c.Txn {
+		return fmt.Errorf("this cluster was started with -api=%s, and the call needs one with -api=%s", apiName(c.Txn), apiName(txn))
+	}
+	return nil
+}
+
+// txnOutside returns a key of a transactional call, encoded, that is not in r. Reads take of their range what is in r.
+func txnOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
+	for _, k := range mvcc.Keys(call) {
+		if key := mvcc.Encode(k); !region.Contains(r, key) {
+			return key, true
+		}
+	}
+	if c, ok := call.(*kvrpcpb.DeleteRangeRequest); ok {
+		if end := mvcc.EncodeEnd(c.GetEndKey()); !region.EndsIn(r, end) {
+			return end, true
+		}
+		key = mvcc.Encode(c.GetStartKey())
+		return key, !region.Contains(r, key)
+	}
+	return nil, false
+}
+
+// loggedTxn returns the operation that a transactional call puts into the log, or nil for a read.
+func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
+	inner := wire.Inner(call)
+	if mvcc.IsRead(inner) {
+		return nil
+	}
+	op := &ordealpb.Op{Kind: ordealpb.Op_TXN, Value: wire.Marshal(call)}
+	if keys := mvcc.Keys(inner); len(keys) > 0 {
+		op.Key = mvcc.Encode(keys[0])
+	} else {
+		op.Key = mvcc.Encode(call.GetDeleteRange().GetStartKey())
+	}
+	return op
+}
+
+// applyTxn evaluates a transactional command and carries out what it writes.
+func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
+	call, err := wire.UnmarshalTxnCall(op.GetValue())
+	if err != nil {
+		panic("store: an entry has no transactional command: " + err.Error())
+	}
+	inner := wire.Inner(call)
+	if old := mvcc.Refuse(inner, p.garbage.safePoint); old != nil {
+		return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
+	}
+	answer, writes, err := mvcc.Execute(committed{s}, inner)
+	if err != nil {
+		return outcome{}, err
+	}
+	s.cfg.Events.TxnApplied.Tell(event.TxnApplied{
+		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Call: inner, Answer: answer, SafePoint: p.garbage.safePoint,
+	})
+	if endMayBeGone(inner, answer, p.garbage.safePoint) {
+		answer = &kvrpcpb.CommitResponse{
+			RegionError: region.UndeterminedResult("the transaction has ended, and the record of how may have been removed"),
+		}
+	}
+	if len(writes) > 0 {
+		p.garbage.written = s.turns
+	}
+	for _, w := range writes {
+		if _, err := s.applyOp(p, w); err != nil {
+			panic("store: a plain write has read something: " + err.Error())
+		}
+		s.wrote(p, w)
+	}
+	return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)}, nil
+}
+
+// endMayBeGone says whether a commit may have been refused only because it is a repetition: the transaction was committed,
+// and the record of that removed as garbage.
+func endMayBeGone(call, answer proto.Message, safePoint uint64) bool {
+	c, ok := call.(*kvrpcpb.CommitRequest)
+	return ok && c.GetStartVersion() < safePoint && answer.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
+}
+
+// committed is what a command sees: all commands before it, also those of this turn.
+type committed struct{ *applier }
+
+func (c committed) Read(key []byte) ([]byte, bool, error) {
+	return c.read(key)
+}
+
+// readTxn answers a transactional read.
+func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
+	answer, next, err := mvcc.Read(mvcc.Region{
+		Snapshot: snapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
+		SafePoint: p.garbage.safePoint,
+	}, wire.Inner(call))
+	return &ordealpb.Response{
+		Body: &ordealpb.Response_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)},
+		More: next.More, NextKey: next.Key,
+	}, err
+}
+
+// snapshot is the data on the disk, by the keys of their region.
+type snapshot struct{ *engine.Engine }
+
+func (e snapshot) Read(key []byte) ([]byte, bool, error) { return e.Engine.Read(engine.DataKey(key)) }
+
+func (e snapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+	lo, hi := engine.DataRange(start, end)
+	walk := e.ReadRange
+	if reverse {
+		walk = e.ReverseReadRange
+	}
+	return walk(lo, hi, func(k, v []byte) bool { return fn(engine.UserKey(k), v) })
+}
+
+// sizeKey is the key at which a region can be split for a record: those of one key stay together.
+func (c *Config) sizeKey(record []byte) []byte {
+	if c.Txn {
+		return mvcc.Border(record)
+	}
+	return record
+}

@@ -1,0 +1,101 @@
+package store
+
+import (
+	"fmt"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/mvcc"
+)
+
+func txnRequest(call proto.Message) *ordealpb.Request {
+	return &ordealpb.Request{Body: &ordealpb.Request_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)}}
+}
+
+// TestSplitOfATransactionalRegionBySize: it is split between keys, never between the records of one.
+func TestSplitOfATransactionalRegionBySize(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1 txn split-bytes=2000")
+	m := s.machine(1)
+	for i := range 20 {
+		key, start := fmt.Appendf(nil, "k%d", i%2), uint64(10*i+10)
+		about := s.context(m, 1, nil)
+		s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
+			Context: about, StartVersion: start, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key, Value: make([]byte, 100)}},
+		}))
+		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{
+			Context: about, StartVersion: start, CommitVersion: start + 5, Keys: [][]byte{key},
+		}))
+		s.settle()
+	}
+	s.do("tick n=30")
+	peers := m.node.Peers()
+	require.Len(t, peers, 2)
+	for _, p := range peers {
+		if end := p.Region.GetEndKey(); len(end) > 0 {
+			require.Equal(t, mvcc.Encode([]byte("k1")), end)
+		}
+	}
+}
+
+// collect sends a request to collect garbage to the first store, and returns what is printed of the answer.
+func (s *script) collect(safePoint uint64) string {
+	m := s.machine(1)
+	s.out.Reset()
+	s.send(m, "collect", &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: &ordealpb.AdminRequest{
+		Context: s.context(m, 1, nil),
+		Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: &ordealpb.CollectGarbageRequest{
+			SafePoint: safePoint, LocksUntil: safePoint,
+		}},
+	}}})
+	s.settle()
+	return s.out.String()
+}
+
+// TestLocksAreSearchedByTheLeaderOnly: one that may have been replaced knows of no later locks.
+func TestLocksAreSearchedByTheLeaderOnly(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=3 txn")
+	require.Contains(t, s.collect(10), "collect")
+	s.do("cut s1")
+	require.Empty(t, s.collect(10))
+}
+
+// TestRepeatedCommitAfterItsRecordIsGone: nobody knows how the transaction has ended, so the client must not be told that it
+// was rolled back.
+func TestRepeatedCommitAfterItsRecordIsGone(t *testing.T) {
+	t.Parallel()
+	s := &script{t: t}
+	s.do("cluster stores=1 txn")
+	m, key := s.machine(1), []byte("k")
+	about := s.context(m, 1, nil)
+	commit := func() string {
+		s.out.Reset()
+		s.send(m, "commit", txnRequest(&kvrpcpb.CommitRequest{Context: about, StartVersion: 10, CommitVersion: 15, Keys: [][]byte{key}}))
+		s.settle()
+		return s.out.String()
+	}
+	s.send(m, "prewrite", txnRequest(&kvrpcpb.PrewriteRequest{
+		Context: about, StartVersion: 10, PrimaryLock: key, Mutations: []*kvrpcpb.Mutation{{Key: key}},
+	}))
+	s.settle()
+	require.Contains(t, commit(), "ok")
+	s.collect(20)
+	require.Contains(t, commit(), "undetermined_result")
+}
+
+func TestCostOfTransactionalReads(t *testing.T) {
+	t.Parallel()
+	for _, call := range []proto.Message{&kvrpcpb.ScanRequest{}, &kvrpcpb.BatchGetRequest{}, &kvrpcpb.ScanLockRequest{}} {
+		require.EqualValues(t, 7+scanCost+requestOverhead, costOf(txnRequest(call), 7), "%T", call)
+	}
+	require.EqualValues(t, 7+requestOverhead, costOf(txnRequest(&kvrpcpb.GetRequest{}), 7))
+}

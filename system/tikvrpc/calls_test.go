@@ -1,0 +1,45 @@
+package tikvrpc
+
+import (
+	"io"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/world"
+)
+
+// ends are the errors with which a call has ended.
+type ends []error
+
+func (e *ends) Answered(_ *tikvpb.BatchCommandsResponse_Response, err error) { *e = append(*e, err) }
+
+// TestEndOfStream: each call ends once, and is refused only if the store can't have started it.
+func TestEndOfStream(t *testing.T) {
+	t.Parallel()
+	for notStarted, want := range map[bool]error{false: world.ErrReset, true: world.ErrRefused} {
+		var c Calls
+		var answered, givenUp, sent, unsent ends
+		add := func(e *ends) uint64 {
+			id, err := c.Add(&tikvpb.BatchCommandsRequest_Request{}, e)
+			require.NoError(t, err)
+			return id
+		}
+		ids := []uint64{add(&answered), add(&givenUp)}
+		add(&sent)
+		require.Len(t, c.Take(), 1)
+		add(&unsent)
+		c.GiveUp(ids[1])
+		c.Receive(&tikvpb.BatchCommandsResponse{RequestIds: ids, Responses: make([]*tikvpb.BatchCommandsResponse_Response, 2)})
+		c.End(io.EOF, notStarted)
+
+		require.Equal(t, ends{nil}, answered)
+		require.Equal(t, ends{world.ErrTimeout}, givenUp)
+		require.ErrorIs(t, sent[0], want)
+		require.ErrorIs(t, unsent[0], world.ErrRefused)
+		require.Empty(t, c.Take())
+		_, err := c.Add(&tikvpb.BatchCommandsRequest_Request{}, &unsent)
+		require.ErrorIs(t, err, world.ErrRefused)
+	}
+}

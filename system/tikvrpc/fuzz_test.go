@@ -1,0 +1,55 @@
+package tikvrpc
+
+import (
+	"testing"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
+)
+
+// FuzzBatch has strangers write messages: whatever they hold, each call in them becomes a request that a store can read,
+// and has an answer of its kind.
+func FuzzBatch(f *testing.F) {
+	put := &kvrpcpb.RawPutRequest{Context: &kvrpcpb.Context{RegionId: 1, MaxExecutionDurationMs: 7}, Key: []byte("a"), Value: []byte("1")}
+	seed, err := proto.Marshal(&tikvpb.BatchCommandsRequest{
+		RequestIds: []uint64{1, 2},
+		Requests: []*tikvpb.BatchCommandsRequest_Request{
+			{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: put}},
+			{Cmd: &tikvpb.BatchCommandsRequest_Request_RawScan{RawScan: &kvrpcpb.RawScanRequest{Limit: 1, Reverse: true}}},
+		},
+	})
+	if err != nil {
+		f.Fatal(err)
+	}
+	f.Add(seed)
+	f.Add([]byte("\x0a\x00"))
+	f.Fuzz(func(t *testing.T, message []byte) {
+		batch := &tikvpb.BatchCommandsRequest{}
+		if (proto.UnmarshalOptions{DiscardUnknown: true}).Unmarshal(message, batch) != nil {
+			return
+		}
+		for _, one := range batch.GetRequests() {
+			req := command(one)
+			if req == nil {
+				continue
+			}
+			if answer(Denied(req, "no")) == nil {
+				t.Fatalf("%T has no answer", req)
+			}
+			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {
+				continue
+			}
+			plain(req.GetContext())
+			read, err := wire.UnmarshalRequest(wire.MarshalRequest(wrap(req)))
+			if err != nil {
+				t.Fatalf("a store can't read %v: %v", req, err)
+			}
+			if !proto.Equal(read, wrap(req)) {
+				t.Fatalf("%v was read as %v", req, read)
+			}
+		}
+	})
+}

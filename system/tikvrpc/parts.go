@@ -1,0 +1,140 @@
+package tikvrpc
+
+import (
+	"bytes"
+	"context"
+	"hash/crc64"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+)
+
+// This file has the calls that the store executes in parts. Each part has a moment of its own.
+
+// scan answers as TiKV does: with fewer pairs than asked for only if the region has no more. Clients go on with the next
+// region then, and would miss what the store has cut off.
+func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.RawScanResponse {
+	all := &kvrpcpb.RawScanResponse{}
+	if start, end := bounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
+		return all // there is nothing to find
+	}
+	next := proto.Clone(req).(*kvrpcpb.RawScanRequest)
+	size := 0
+	for next.Limit > 0 {
+		resp := s.wait(ctx, wrap(next))
+		got := resp.GetScan()
+		if resp.GetError() != "" {
+			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
+		}
+		if got.GetRegionError() != nil {
+			return got
+		}
+		kvs := got.GetKvs()
+		all.Kvs = append(all.Kvs, kvs...)
+		if !resp.GetMore() || len(kvs) == 0 {
+			break
+		}
+		if size += proto.Size(got); size > scanBytesMax {
+			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
+				"the pairs have more than 32 MiB: ask for fewer with a lower limit")}
+		}
+		last := kvs[len(kvs)-1].GetKey()
+		if next.Limit -= min(next.Limit, uint32(len(kvs))); !next.GetReverse() {
+			last = append(bytes.Clone(last), 0)
+		}
+		next.StartKey = last
+	}
+	return all
+}
+
+// scanBytesMax is about the largest answer to one scan, in bytes.
+const scanBytesMax = 32 << 20
+
+// bounds is what a scan covers, in ascending order.
+func bounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
+	if req.GetReverse() {
+		return req.GetEndKey(), req.GetStartKey()
+	}
+	return req.GetStartKey(), req.GetEndKey()
+}
+
+// batchGet halves a batch whose pairs do not fit into one answer of the store.
+func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *kvrpcpb.RawBatchGetResponse {
+	if len(req.GetKeys()) == 0 {
+		return &kvrpcpb.RawBatchGetResponse{}
+	}
+	resp := s.wait(ctx, wrap(req))
+	if resp.GetError() == "" {
+		return resp.GetBatchGet()
+	}
+	half := len(req.GetKeys()) / 2
+	if half == 0 || region.CheckBatchGet(req.GetKeys()) != nil {
+		return &kvrpcpb.RawBatchGetResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
+	}
+	part := func(keys [][]byte) *kvrpcpb.RawBatchGetResponse {
+		return s.batchGet(ctx, &kvrpcpb.RawBatchGetRequest{Context: req.GetContext(), Keys: keys, Cf: req.GetCf()})
+	}
+	first := part(req.GetKeys()[:half])
+	if first.GetRegionError() != nil {
+		return first
+	}
+	second := part(req.GetKeys()[half:])
+	second.Pairs = append(first.GetPairs(), second.GetPairs()...)
+	return second
+}
+
+// batchDelete deletes the keys one by one, all at the same time. If the answer is an error, some may be deleted.
+func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequest) *kvrpcpb.RawBatchDeleteResponse {
+	if n := len(req.GetKeys()); n > region.BatchKeysMax {
+		return &kvrpcpb.RawBatchDeleteResponse{Error: region.CheckBatchGet(req.GetKeys()).Error()}
+	}
+	var each []*ordealpb.Request
+	for _, k := range req.GetKeys() {
+		each = append(each, wrap(&kvrpcpb.RawDeleteRequest{Context: req.GetContext(), Key: k, Cf: req.GetCf()}))
+	}
+	all := &kvrpcpb.RawBatchDeleteResponse{}
+	for _, resp := range s.waitAll(ctx, each...) {
+		one := resp.GetDelete()
+		// An unknown outcome of one key is that of the batch.
+		if e := one.GetRegionError(); e != nil && (all.RegionError == nil || e.GetUndeterminedResult() != nil) {
+			all.RegionError = e
+		}
+		if one.GetError() != "" {
+			all.Error = one.GetError()
+		}
+	}
+	return all
+}
+
+// crcTable is for the checksum of TiKV's protocol.
+var crcTable = crc64.MakeTable(crc64.ECMA)
+
+// checksumPairs is how many pairs are read at a time for a checksum.
+const checksumPairs = 1000
+
+func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *kvrpcpb.RawChecksumResponse {
+	sum := &kvrpcpb.RawChecksumResponse{}
+	for _, r := range req.GetRanges() {
+		next := &kvrpcpb.RawScanRequest{
+			Context: req.GetContext(), StartKey: r.GetStartKey(), EndKey: r.GetEndKey(), Limit: checksumPairs,
+		}
+		for more := true; more && ctx.Err() == nil; {
+			resp := s.wait(ctx, wrap(next))
+			got := resp.GetScan()
+			if resp.GetError() != "" || got.GetRegionError() != nil {
+				return &kvrpcpb.RawChecksumResponse{Error: resp.GetError(), RegionError: got.GetRegionError()}
+			}
+			for _, kv := range got.GetKvs() {
+				sum.Checksum ^= crc64.Update(crc64.Checksum(kv.GetKey(), crcTable), crcTable, kv.GetValue())
+				sum.TotalKvs++
+				sum.TotalBytes += uint64(len(kv.GetKey()) + len(kv.GetValue()))
+				next.StartKey = append(bytes.Clone(kv.GetKey()), 0)
+			}
+			more = resp.GetMore()
+		}
+	}
+	return sum
+}

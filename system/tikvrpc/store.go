@@ -1,0 +1,195 @@
+package tikvrpc
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/world"
+)
+
+// CallMax is how long a store may take for one call, if the client does not allow less.
+const CallMax = 10 * time.Second
+
+// Host is the process that a Store runs in. Only functions that were given to Go may block: in Sleep, Wait, AskPD and Scan.
+type Host interface {
+	Now() time.Time
+	ClusterID() uint64
+	IsOtherCluster(id uint64) bool
+	// AskShard is world.Proc.Call without waiting. then is called once, and must not block.
+	AskShard(to world.Addr, request []byte, timeout time.Duration, then func(reply []byte, err error))
+	Go(func())
+	Sleep(time.Duration)
+	// Wait calls start, and returns when done was called n times.
+	Wait(n int, start func(done func()))
+	// AskPD asks the member that leads.
+	AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
+	// Scan executes a read whose answer may be large, when there is memory for it. It may return a *HeldAnswer.
+	Scan(ctx context.Context, req Request, scan func() proto.Message) proto.Message
+}
+
+// Store executes TiKV's calls by requests to the shards of one store.
+type Store struct {
+	Host   Host
+	Node   world.NodeID
+	Shards int
+	// Answered, if not nil, hears of each answer: the call, how long it took, and the reason of its error or "".
+	Answered func(call string, took time.Duration, reason string)
+}
+
+// Request is any call of a store.
+type Request interface {
+	proto.Message
+	GetContext() *kvrpcpb.Context
+}
+
+// Start has the store execute a call. then gets the answer, once, and must not block. The answer may be a *HeldAnswer.
+func (s *Store) Start(ctx context.Context, req Request, then func(proto.Message)) {
+	if s.Answered != nil {
+		began, answer := s.Host.Now(), then
+		then = func(resp proto.Message) {
+			call := strings.TrimSuffix(string(req.ProtoReflect().Descriptor().Name()), "Request")
+			s.Answered(call, s.Host.Now().Sub(began), errorReason(resp))
+			answer(resp)
+		}
+	}
+	switch r := req.(type) {
+	case *kvrpcpb.RawScanRequest:
+		s.Host.Go(func() { then(s.Host.Scan(ctx, r, func() proto.Message { return s.scan(ctx, r) })) })
+	case *kvrpcpb.RawBatchGetRequest:
+		s.Host.Go(func() { then(s.Host.Scan(ctx, r, func() proto.Message { return s.batchGet(ctx, r) })) })
+	case *kvrpcpb.ScanRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanLockRequest:
+		s.Host.Go(func() { then(s.Host.Scan(ctx, req, func() proto.Message { return s.inParts(ctx, req) })) })
+	case *kvrpcpb.RawBatchDeleteRequest:
+		s.Host.Go(func() { then(s.batchDelete(ctx, r)) })
+	case *kvrpcpb.RawChecksumRequest:
+		s.Host.Go(func() { then(s.checksum(ctx, r)) })
+	case *kvrpcpb.RawGetKeyTTLRequest:
+		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
+		s.ask(ctx, wrap(get), func(resp *ordealpb.Response) {
+			got := resp.GetGet() // what is there does not expire
+			then(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
+		})
+	case *kvrpcpb.RawBatchPutRequest:
+		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
+			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire
+		}
+		s.ask(ctx, wrap(r), func(resp *ordealpb.Response) { then(unwrap(resp)) })
+	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
+		*kvrpcpb.PessimisticRollbackRequest:
+		s.Host.Go(func() { then(s.inParts(ctx, req)) })
+	default:
+		s.ask(ctx, wrap(req), func(resp *ordealpb.Response) { then(unwrap(resp)) })
+	}
+}
+
+// ask sends one request to the actor that has the region. then gets an answer of the request's kind, once, and must not
+// block.
+func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordealpb.Response)) {
+	about := wire.Context(req)
+	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
+		// The caller has a wrong address for its store. For this reason it asks PD again.
+		wrong := region.StoreNotMatch(about.GetPeer().GetStoreId(), 0)
+		wrong.Message = fmt.Sprintf("the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
+		then(wire.Failure(req, wrong, ""))
+		return
+	}
+	limit := CallMax
+	if ms := about.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallMax/time.Millisecond) {
+		limit = time.Duration(ms) * time.Millisecond
+	}
+	if end, ok := ctx.Deadline(); ok {
+		limit = min(limit, end.Sub(s.Host.Now()))
+	}
+	plain(about)
+	to := world.Addr{Node: s.Node, Actor: uint16(about.GetRegionId() % uint64(s.Shards))}
+	s.Host.AskShard(to, wire.MarshalRequest(req), limit, func(reply []byte, err error) {
+		if err != nil {
+			then(wire.Failure(req, withoutAnswer(err), ""))
+			return
+		}
+		resp, err := wire.UnmarshalResponse(reply)
+		if err != nil || resp.GetBody() == nil {
+			then(wire.Failure(req, nil, "the request is unreadable"))
+			return
+		}
+		then(resp)
+	})
+}
+
+// plain leaves out what clients tell of a call and stores don't need: messages without it are read in a fraction of the
+// time.
+func plain(c *kvrpcpb.Context) {
+	if c == nil {
+		return
+	}
+	c.MaxExecutionDurationMs, c.Term, c.ResourceGroupTag, c.ClusterId = 0, 0, nil, 0
+	c.ProtoReflect().SetUnknown(nil)
+}
+
+// wait is ask for those who can wait.
+func (s *Store) wait(ctx context.Context, req *ordealpb.Request) *ordealpb.Response {
+	if err := ctx.Err(); err != nil { // the client has gone, and needs no further part
+		return wire.Failure(req, region.ServerIsBusy(err.Error()), "")
+	}
+	return s.waitAll(ctx, req)[0]
+}
+
+// waitAll sends requests at the same time, and returns their answers, which come within CallMax.
+func (s *Store) waitAll(ctx context.Context, reqs ...*ordealpb.Request) []*ordealpb.Response {
+	answers := make([]*ordealpb.Response, len(reqs))
+	s.Host.Wait(len(reqs), func(done func()) {
+		for i, req := range reqs {
+			s.ask(ctx, req, func(resp *ordealpb.Response) {
+				answers[i] = resp
+				done()
+			})
+		}
+	})
+	return answers
+}
+
+// withoutAnswer says what a client may conclude from the silence of the store.
+func withoutAnswer(err error) *errorpb.Error {
+	if errors.Is(err, world.ErrRefused) {
+		return region.ServerIsBusy(err.Error())
+	}
+	return region.UndeterminedResult(fmt.Sprintf("the store did not answer: %v", err))
+}
+
+// errorReason names the error in an answer by its field in TiKV's protocol, such as not_leader; "" if there is none.
+func errorReason(resp proto.Message) string {
+	var why proto.Message
+	if r, ok := resp.(interface{ GetRegionError() *errorpb.Error }); ok && r.GetRegionError() != nil {
+		if why = r.GetRegionError(); r.GetRegionError().GetRaftEntryTooLarge() != nil {
+			return "invalid" // see region.Invalid
+		}
+	} else if r, ok := resp.(interface{ GetError() string }); ok && r.GetError() != "" {
+		return "invalid"
+	} else if r, ok := resp.(interface{ GetError() *kvrpcpb.KeyError }); ok && r.GetError() != nil {
+		why = r.GetError()
+	} else if r, ok := resp.(interface{ GetErrors() []*kvrpcpb.KeyError }); ok && len(r.GetErrors()) > 0 {
+		why = r.GetErrors()[0]
+	} else {
+		return ""
+	}
+	reason := "other"
+	why.ProtoReflect().Range(func(f protoreflect.FieldDescriptor, _ protoreflect.Value) bool {
+		if f.Message() != nil {
+			reason = string(f.Name())
+		}
+		return true
+	})
+	return reason
+}

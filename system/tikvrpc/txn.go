@@ -1,0 +1,173 @@
+package tikvrpc
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"fmt"
+	"math"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/system/mvcc"
+)
+
+// This file has the transactional calls that take several requests to the store. Each of them has a moment of its own, but
+// reads as of a timestamp find the same at any time. Reads of the latest version (MaxUint64) don't: their parts may be from
+// before and after a commit.
+
+// inParts executes such a call.
+func (s *Store) inParts(ctx context.Context, req Request) proto.Message {
+	switch r := req.(type) {
+	case *kvrpcpb.ScanRequest:
+		all, next := &kvrpcpb.ScanResponse{}, proto.CloneOf(r)
+		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+			all.Pairs = append(all.Pairs, part.GetScan().GetPairs()...)
+			next.StartKey, next.Limit = from, r.GetLimit()-uint32(len(all.GetPairs()))
+			return next.GetLimit() > 0
+		})
+		return all
+	case *kvrpcpb.BatchGetRequest:
+		all, next := &kvrpcpb.BatchGetResponse{}, proto.CloneOf(r)
+		all.RegionError = s.eachPart(ctx, next, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+			all.Pairs = append(all.Pairs, part.GetBatchGet().GetPairs()...)
+			done := 1 + slices.IndexFunc(next.Keys[1:], func(k []byte) bool { return bytes.Equal(k, from) })
+			next.Keys = next.Keys[done:]
+			return done > 0
+		})
+		return all
+	case *kvrpcpb.ScanLockRequest:
+		all := &kvrpcpb.ScanLockResponse{}
+		all.RegionError = s.eachLock(ctx, proto.CloneOf(r), func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+			all.Locks = append(all.Locks, locks...)
+			return nil
+		})
+		return all
+	case *kvrpcpb.ResolveLockRequest:
+		return s.resolveLock(ctx, r)
+	case *kvrpcpb.SplitRegionRequest:
+		return s.splitRegion(ctx, r)
+	case *kvrpcpb.PessimisticLockRequest:
+		return s.pessimisticLock(ctx, r)
+	case *kvrpcpb.PessimisticRollbackRequest:
+		return s.pessimisticRollback(ctx, r)
+	}
+	panic(fmt.Sprintf("front: %T has no parts", req))
+}
+
+// eachPart asks for one part after the other. take gets each, and the key from which on there is more, for which it changes
+// req; it returns false if it has enough.
+func (s *Store) eachPart(ctx context.Context, req Request,
+	take func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
+	for size := 0; ; {
+		resp := s.wait(ctx, wrap(req))
+		if err := unwrap(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
+			return err
+		}
+		if size += proto.Size(resp); size > scanBytesMax {
+			return region.Invalid(req.GetContext().GetRegionId(), "the answer has more than 32 MiB: ask for less")
+		}
+		if !resp.GetMore() {
+			take(resp.GetTxn(), nil)
+			return nil
+		}
+		if !take(resp.GetTxn(), resp.GetNextKey()) {
+			return nil
+		}
+	}
+}
+
+// eachLock gives the locks that a request finds to take, some at a time.
+func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
+	take func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
+	left := cmp.Or(req.GetLimit(), math.MaxUint32)
+	var refused *errorpb.Error
+	err := s.eachPart(ctx, req, func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool {
+		locks := part.GetScanLock().GetLocks()
+		refused = take(locks)
+		left -= uint32(len(locks))
+		req.StartKey, req.Limit = from, left
+		return refused == nil && left > 0
+	})
+	if err != nil {
+		return err
+	}
+	return refused
+}
+
+// resolveLock ends the locks of some transactions: those of keys, or all in the region.
+func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
+	if len(req.GetKeys()) > 0 {
+		return s.wait(ctx, wrap(req)).GetTxn().GetResolveLock()
+	}
+	ends := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
+	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
+	return &kvrpcpb.ResolveLockResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+		for _, end := range ends {
+			err := s.forTxn(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
+				return s.wait(ctx, wrap(&kvrpcpb.ResolveLockRequest{
+					Context: req.GetContext(), StartVersion: end.GetTxn(), CommitVersion: end.GetStatus(), Keys: keys,
+				})).GetTxn().GetResolveLock().GetRegionError()
+			})
+			if err != nil {
+				return err
+			}
+		}
+		return nil
+	})}
+}
+
+// splitRegion splits a region at plain keys, or at raw ones.
+func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) *kvrpcpb.SplitRegionResponse {
+	split := &ordealpb.SplitRequest{}
+	for _, key := range req.GetSplitKeys() {
+		if !req.GetIsRawKv() {
+			key = mvcc.Encode(key)
+		}
+		split.SplitKeys = append(split.SplitKeys, key)
+	}
+	resp := s.wait(ctx, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: &ordealpb.AdminRequest{
+		Context: req.GetContext(), Body: &ordealpb.AdminRequest_Split{Split: split},
+	}}}).GetAdmin()
+	answer := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
+	if resp.GetError() != "" {
+		answer.RegionError = region.Invalid(req.GetContext().GetRegionId(), resp.GetError())
+	}
+	return answer
+}
+
+func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
+	if len(req.GetKeys()) > 0 {
+		return s.wait(ctx, wrap(req)).GetTxn().GetPessimisticRollback()
+	}
+	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: req.GetStartVersion()}
+	return &kvrpcpb.PessimisticRollbackResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
+		return s.forTxn(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
+			return s.wait(ctx, wrap(&kvrpcpb.PessimisticRollbackRequest{
+				Context: req.GetContext(), StartVersion: req.GetStartVersion(), ForUpdateTs: req.GetForUpdateTs(), Keys: keys,
+			})).GetTxn().GetPessimisticRollback().GetRegionError()
+		})
+	})}
+}
+
+// forTxn gives the keys that a transaction has locked to end, some at a time.
+func (s *Store) forTxn(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
+	var keys [][]byte
+	for _, l := range locks {
+		if l.GetLockVersion() == start {
+			keys = append(keys, l.GetKey())
+		}
+	}
+	for some := range slices.Chunk(keys, region.BatchKeysMax) {
+		if err := end(some); err != nil {
+			return err
+		}
+	}
+	return nil
+}

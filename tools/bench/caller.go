@@ -1,0 +1,127 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"sync/atomic"
+
+	"google.golang.org/grpc"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/tikvpb"
+)
+
+// caller is a connection to a store, shared by many clients.
+type caller interface {
+	put(context.Context, *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error)
+	get(context.Context, *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error)
+}
+
+func newCaller(c *grpc.ClientConn, batched bool) (caller, error) {
+	if !batched {
+		return single{c}, nil
+	}
+	stream, err := c.NewStream(context.Background(), &grpc.StreamDesc{ServerStreams: true, ClientStreams: true},
+		"/tikvpb.Tikv/BatchCommands")
+	if err != nil {
+		return nil, fmt.Errorf("BatchCommands: %w", err)
+	}
+	b := &batcher{stream: stream, calls: make(chan call, batchWaitMax)}
+	go b.send()
+	go b.receive()
+	return b, nil
+}
+
+// single makes one call a request.
+type single struct{ c *grpc.ClientConn }
+
+func (s single) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+	resp := &kvrpcpb.RawPutResponse{}
+	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawPut", req, resp)
+}
+
+func (s single) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+	resp := &kvrpcpb.RawGetResponse{}
+	return resp, s.c.Invoke(ctx, "/tikvpb.Tikv/RawGet", req, resp)
+}
+
+const (
+	// batchMax is how many requests go into one message, as with TiKV's client.
+	batchMax = 128
+	// batchWaitMax is how many may wait to be sent.
+	batchWaitMax = 1024
+)
+
+// batcher puts the requests that wait into one message, as TiKV's client does.
+type batcher struct {
+	stream grpc.ClientStream
+	calls  chan call
+	last   atomic.Uint64
+	open   sync.Map // of chan *tikvpb.BatchCommandsResponse_Response, by id
+}
+
+type call struct {
+	id  uint64
+	req *tikvpb.BatchCommandsRequest_Request
+}
+
+func (b *batcher) send() {
+	for first := range b.calls {
+		m := &tikvpb.BatchCommandsRequest{}
+		for one, more := first, true; more; {
+			m.Requests, m.RequestIds = append(m.Requests, one.req), append(m.RequestIds, one.id)
+			if len(m.Requests) == batchMax {
+				break
+			}
+			select {
+			case one = <-b.calls:
+			default:
+				more = false
+			}
+		}
+		if b.stream.SendMsg(m) != nil {
+			return // those who wait get no answer in time
+		}
+	}
+}
+
+func (b *batcher) receive() {
+	for {
+		m := &tikvpb.BatchCommandsResponse{}
+		if b.stream.RecvMsg(m) != nil {
+			return
+		}
+		for i, id := range m.GetRequestIds() {
+			if to, ok := b.open.LoadAndDelete(id); ok {
+				to.(chan *tikvpb.BatchCommandsResponse_Response) <- m.GetResponses()[i]
+			}
+		}
+	}
+}
+
+func (b *batcher) ask(ctx context.Context, req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
+	id, answer := b.last.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
+	b.open.Store(id, answer)
+	select {
+	case b.calls <- call{id, req}:
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+	select {
+	case resp := <-answer:
+		return resp, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+func (b *batcher) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
+	resp, err := b.ask(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: req}})
+	return resp.GetRawPut(), err
+}
+
+func (b *batcher) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
+	resp, err := b.ask(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: req}})
+	return resp.GetRawGet(), err
+}

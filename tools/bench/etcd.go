@@ -1,0 +1,155 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strings"
+	"sync"
+
+	pb "go.etcd.io/etcd/api/v3/etcdserverpb"
+	"google.golang.org/grpc"
+	"google.golang.org/grpc/credentials/insecure"
+
+	"ordeal/harness/adapters/etcd"
+	"ordeal/harness/process"
+)
+
+// etcdVersion is the newest release of the line that is compared with.
+const etcdVersion = "v3.7.5"
+
+// connsMax is how many connections the clients of one side share.
+const connsMax = 9
+
+// etcdSide is three members of etcd as processes. All calls go to the leader, which saves a hop.
+type etcdSide struct {
+	processes
+	conns []*grpc.ClientConn
+}
+
+func (e *etcdSide) Start(dir string, sc scenario) error {
+	e.dir = dir
+	bin, err := e.build()
+	if err != nil {
+		return err
+	}
+	addrs, err := freeAddrs(2 * stores)
+	if err != nil {
+		return err
+	}
+	var all []string
+	for i := range stores {
+		all = append(all, fmt.Sprintf("m%d=http://%s", i, addrs[stores+i]))
+	}
+	for i := range stores {
+		name, client, peer := fmt.Sprintf("m%d", i), "http://"+addrs[i], "http://"+addrs[stores+i]
+		err := e.start(name, exec.Command(bin, "--name", name, "--data-dir", filepath.Join(dir, name),
+			"--listen-client-urls", client, "--advertise-client-urls", client,
+			"--listen-peer-urls", peer, "--initial-advertise-peer-urls", peer,
+			"--initial-cluster", strings.Join(all, ","), "--log-level", "error"))
+		if err != nil {
+			return err
+		}
+	}
+	return patient(func() error { return e.connect(addrs[:stores]) })
+}
+
+func (e *etcdSide) build() (string, error) {
+	cache, err := os.UserCacheDir()
+	if err != nil {
+		return "", err
+	}
+	cache = filepath.Join(cache, "ordeal", "bench")
+	if found, _ := filepath.Glob(filepath.Join(cache, "etcd-"+etcdVersion)); len(found) == 1 {
+		return found[0], nil
+	}
+	program, err := etcd.New().(process.Versions).Program(etcdVersion)
+	if err := errors.Join(err, os.MkdirAll(cache, 0o755)); err != nil {
+		return "", err
+	}
+	return program.Build(cache, false, os.Stderr)
+}
+
+// connect connects to the member that leads.
+func (e *etcdSide) connect(addrs []string) error {
+	for _, addr := range addrs {
+		conns, err := dial(addr, connsMax)
+		if err != nil {
+			return err
+		}
+		ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+		status, err := pb.NewMaintenanceClient(conns[0]).Status(ctx, &pb.StatusRequest{})
+		cancel()
+		if err == nil && status.Leader != 0 && status.Leader == status.Header.MemberId {
+			e.conns = conns
+			return nil
+		}
+		hangUp(conns)
+	}
+	return errors.New("no member of etcd leads")
+}
+
+func (e *etcdSide) Go(n int, f func(int, conn)) (wait func()) {
+	var wg sync.WaitGroup
+	for i := range n {
+		wg.Go(func() { f(i, etcdConn{pb.NewKVClient(e.conns[i%len(e.conns)])}) })
+	}
+	return wg.Wait
+}
+
+func (e *etcdSide) Close() error {
+	hangUp(e.conns)
+	return e.processes.Close()
+}
+
+type etcdConn struct{ kv pb.KVClient }
+
+func (c etcdConn) Put(_ int, key, value []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	_, err := c.kv.Put(ctx, &pb.PutRequest{Key: key, Value: value})
+	return err
+}
+
+func (c etcdConn) Get(_ int, key []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	resp, err := c.kv.Range(ctx, &pb.RangeRequest{Key: key})
+	if err != nil || len(resp.Kvs) == 0 {
+		return nil, err
+	}
+	return resp.Kvs[0].Value, nil
+}
+
+func (c etcdConn) Transact(keys [][]byte, value []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	req := &pb.TxnRequest{}
+	for _, key := range keys {
+		req.Success = append(req.Success, &pb.RequestOp{Request: &pb.RequestOp_RequestPut{RequestPut: &pb.PutRequest{Key: key, Value: value}}})
+	}
+	_, err := c.kv.Txn(ctx, req)
+	return err
+}
+
+// dial returns connections to one address.
+func dial(addr string, n int) ([]*grpc.ClientConn, error) {
+	var conns []*grpc.ClientConn
+	for range n {
+		c, err := grpc.NewClient("passthrough:///"+addr, grpc.WithTransportCredentials(insecure.NewCredentials()))
+		if err != nil {
+			return nil, err
+		}
+		conns = append(conns, c)
+	}
+	return conns, nil
+}
+
+func hangUp(conns []*grpc.ClientConn) {
+	for _, c := range conns {
+		_ = c.Close() // it fails only if it is closed already
+	}
+}

@@ -1,0 +1,177 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"sync"
+	"time"
+
+	"google.golang.org/grpc"
+
+	"ordeal/cluster"
+	"ordeal/cluster/daemon"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/region"
+	"ordeal/system/client"
+	"ordeal/world"
+)
+
+// gcLifeTime is the default of ordeal up.
+const gcLifeTime = 10 * time.Minute
+
+// served is three stores and three members of the placement driver as processes, driven over gRPC.
+type served struct {
+	ordeal
+	cluster *daemon.LocalCluster
+	// conns has, for each store, the connections that its clients share.
+	conns [stores + 1][]caller
+	open  []*grpc.ClientConn
+	// client takes their place unless the scenario has Calls.
+	client *client.Client
+}
+
+func (s *served) Start(dir string, sc scenario) (err error) {
+	s.sc = sc
+	self, err := os.Executable()
+	if err != nil {
+		return err
+	}
+	o := daemon.LocalOptions{Dir: dir, Program: self, Out: io.Discard}
+	if sc.TxnKeys > 0 {
+		o.API, o.GCLifeTime = region.APITxn, gcLifeTime
+	}
+	if s.cluster, err = daemon.StartLocal(o); err != nil {
+		return err
+	}
+	if err := s.cluster.Ready(context.Background(), o); err != nil {
+		return err
+	}
+	cfg := cluster.DefaultConfig()
+	cfg.Stores, cfg.PDs, cfg.Replicas = stores, stores, stores
+	s.remote = cluster.NewRemote(cfg, s.cluster.Places.Listen(), func(world.NodeID) bool { return true })
+	s.pdMembers = s.cluster.Places.PDs()
+	if err := errors.Join(s.split(), s.balance()); err != nil {
+		return err
+	}
+	if sc.Calls == "" {
+		s.client, err = client.New([]string{s.cluster.Places.PD[0].Clients}, client.Options{})
+		return err
+	}
+	for _, at := range s.cluster.Places.Stores {
+		conns, err := dial(at.Clients, connsMax/stores)
+		if err != nil {
+			return err
+		}
+		s.open = append(s.open, conns...)
+		for _, c := range conns {
+			one, err := newCaller(c, sc.Calls == callsBatched)
+			if err != nil {
+				return err
+			}
+			s.conns[at.ID] = append(s.conns[at.ID], one)
+		}
+	}
+	return nil
+}
+
+func (s *served) servers() []int { return s.cluster.PIDs() }
+
+func (s *served) Go(n int, f func(int, conn)) (wait func()) {
+	var wg sync.WaitGroup
+	for i := range n {
+		var c conn = clientConn{s.client}
+		if s.client == nil {
+			c = &servedConn{ordealConn{o: &s.ordeal}, s, i}
+		}
+		wg.Go(func() { f(i, c) })
+	}
+	return wg.Wait
+}
+
+func (s *served) Close() error {
+	hangUp(s.open)
+	if s.client != nil {
+		_ = s.client.Close() // the run is over
+	}
+	if s.remote != nil {
+		s.remote.Close()
+	}
+	if s.cluster == nil {
+		return nil
+	}
+	return s.cluster.Stop()
+}
+
+// LedBy, Stop and Restart are for scenarios without servers.
+func (*served) LedBy(int) ([]int, error) { return nil, errServers }
+
+// Stop is no part of these scenarios.
+func (*served) Stop(int) error { return errServers }
+
+// Restart is no part of these scenarios.
+func (*served) Restart() error { return errServers }
+
+// servedConn is one client. It asks the store that leads, and learns from refusals like ordealConn.
+type servedConn struct {
+	ordealConn
+	s *served
+	i int
+}
+
+// to is the connection to the store that leads a region.
+func (c *servedConn) to(r *route) caller {
+	conns := c.s.conns[r.leader.GetStoreId()]
+	return conns[c.i%len(conns)]
+}
+
+func (c *servedConn) Put(n int, key, value []byte) error {
+	r := c.o.routes[n].Load()
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	resp, err := c.to(r).put(ctx, &kvrpcpb.RawPutRequest{Context: r.ctx, Key: key, Value: value})
+	if err != nil {
+		return fmt.Errorf("put: %w", err)
+	}
+	return c.check(n, r, true, resp.GetRegionError(), resp.GetError())
+}
+
+func (c *servedConn) Get(n int, key []byte) ([]byte, error) {
+	r := c.o.routes[n].Load()
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	resp, err := c.to(r).get(ctx, &kvrpcpb.RawGetRequest{Context: r.ctx, Key: key})
+	if err != nil {
+		return nil, fmt.Errorf("get: %w", err)
+	}
+	return resp.GetValue(), c.check(n, r, true, resp.GetRegionError(), resp.GetError())
+}
+
+// clientConn is a user of package client.
+type clientConn struct{ c *client.Client }
+
+func (c clientConn) Put(_ int, key, value []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	return c.c.Put(ctx, key, value)
+}
+
+func (c clientConn) Get(_ int, key []byte) ([]byte, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	value, _, err := c.c.Get(ctx, key)
+	return value, err
+}
+
+func (c clientConn) Transact(keys [][]byte, value []byte) error {
+	ctx, cancel := context.WithTimeout(context.Background(), opTimeout)
+	defer cancel()
+	return c.c.Transact(ctx, nil, func([]client.Value) (writes []client.Write) {
+		for _, key := range keys {
+			writes = append(writes, client.Write{Key: key, Value: value})
+		}
+		return writes
+	})
+}
