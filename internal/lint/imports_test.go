@@ -1,6 +1,7 @@
 package lint_test
 
 import (
+	"path"
 	"slices"
 	"strconv"
 	"strings"
@@ -43,6 +44,24 @@ var foreign = []struct {
 		"our own nodes talk in frames; gRPC is for clients"},
 	{"go.etcd.io/gofail", []string{"internal/failpoint", "cluster", "cluster/simtest/..."},
 		"the product holds failpoints as comments; only what builds and drives the overlay knows the library"},
+}
+
+// requiredDirectories are the top-level directories that the project's specification fixes.
+var requiredDirectories = []string{"system", "nemesis", "checker", "workloads", "raft", "pd", "cluster"}
+
+func TestLayout(t *testing.T) {
+	t.Parallel()
+	sources := load(t).sources
+	for _, dir := range requiredDirectories {
+		if !slices.ContainsFunc(sources, func(f goFile) bool { return !f.test && matches(dir+"/...", f.pkg()) }) {
+			t.Errorf("directory %s is missing or has no Go code: the specification requires it", dir)
+		}
+	}
+	for _, file := range sources {
+		if path.Dir(file.path) == "." {
+			t.Errorf("%s: the root of the repository must not contain Go files", file.path)
+		}
+	}
 }
 
 func TestImportsPointDown(t *testing.T) {
