@@ -31,7 +31,7 @@ func queues(c *Ctx) {
 	})
 }
 
-// work takes a message and, if asked to, acknowledges it.
+// work takes a message and, if acknowledge is set, acknowledges it. It reports whether it got one.
 func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 	client := c.Client.(Queues)
 	op := c.begin(checker.Op{Kind: checker.Dequeue, Key: queue})
@@ -41,10 +41,10 @@ func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 	}
 	// A take removes nothing, so one without an answer had no effect that counts.
 	if c.end(op, NoEffect(err)) && m.Found && acknowledge {
-		op = c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
-		c.end(op, client.Acknowledge(queue, m))
+		ack := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
+		c.end(ack, client.Acknowledge(queue, m))
 	}
-	return op.Found
+	return err == nil && m.Found
 }
 
 // finalQueue works until the backlog is empty, which it records as a drain. A backlog that stays is a failed drain and

@@ -232,3 +232,38 @@ func TestServices(t *testing.T) {
 		})
 	}
 }
+
+// backlogged is a service that delivers nothing until the final reads begin.
+type backlogged struct {
+	service
+	until world.Time
+}
+
+func (s *backlogged) Client(p world.Proc, i int) workloads.KV {
+	return backloggedClient{serviceClient{service: &s.service, p: p, id: i}, s.until}
+}
+
+type backloggedClient struct {
+	serviceClient
+	until world.Time
+}
+
+func (c backloggedClient) Take(queue string, redeliverAfter time.Duration) (workloads.Message, error) {
+	if c.p.Now() < c.until {
+		return workloads.Message{}, c.do(func() error { return nil })
+	}
+	return c.serviceClient.Take(queue, redeliverAfter)
+}
+
+// TestFinalDrainEmptiesALongQueue checks that the final drain continues as long as it gets messages.
+func TestFinalDrainEmptiesALongQueue(t *testing.T) {
+	t.Parallel()
+	const duration = 8 * time.Second
+	system := &backlogged{until: world.Time(0).Add(duration)}
+	r, err := harness.Run(harness.Trial{System: system, Workload: "queue", Nemesis: "none", Duration: duration, Clients: 3})
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, r.Verdict, r.Reasons)
+	for name, left := range system.queues {
+		require.Empty(t, left, name)
+	}
+}
