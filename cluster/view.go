@@ -20,9 +20,6 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 	return all
 }
 
-// Linked implements event.View.
-func (c *Sim) Linked(a, b world.NodeID) bool { return c.World.Linked(a, b) }
-
 // Machine implements event.View.
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()

@@ -3,6 +3,7 @@ package invariants
 import (
 	"testing"
 
+	"ordeal/internal/event"
 	"ordeal/world"
 )
 
@@ -18,6 +19,17 @@ func TestLeaderless(t *testing.T) {
 		}},
 		{"it finds one now and then", nil, func(v *Observer) {
 			lookOn(v, func(s int) view { return view{peers: threeOf(7, world.NodeID(s%2)), free: free} })
+		}},
+		{"its vote requests are held", nil, func(v *Observer) {
+			held := []event.Message{{Region: 7, Kind: event.MessageVote}}
+			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
+		}},
+		{"the responses are dropped", nil, func(v *Observer) {
+			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: []event.Message{{Region: 7}}} })
+		}},
+		{"only other messages are held", checkLeaderless, func(v *Observer) {
+			held := []event.Message{{Region: 8, Kind: event.MessageVote}, {Region: 7, Kind: event.MessageSnapshot}}
+			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
 		}},
 		{"machines suffer from faults", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, sick: true} })

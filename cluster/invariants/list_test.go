@@ -55,11 +55,16 @@ type view struct {
 	down     map[world.NodeID]time.Duration
 	known    []uint64
 	sick     bool
+	// blocked are the messages that no link delivers.
+	blocked []event.Message
+}
+
+func (v view) Delivers(from, to world.NodeID, m event.Message) bool {
+	return from == to || !slices.Contains(v.blocked, m)
 }
 
 func (v view) Peers([]event.Peer) []event.Peer      { return v.peers }
 func (v view) Down() map[world.NodeID]time.Duration { return v.down }
-func (v view) Linked(_, _ world.NodeID) bool        { return true }
 func (v view) LinksHealthy() bool                   { return !v.sick }
 func (v view) OnlyDisksFail() bool                  { return !v.sick }
 func (v view) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }

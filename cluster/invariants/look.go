@@ -107,6 +107,13 @@ func (g *group) leader() (top event.Peer, ok bool) {
 	return top, top.Leader
 }
 
+// roundTrip reports whether a message about a region can get from one node to another, and the
+// response back.
+func (c *sight) roundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
+	return c.Delivers(from, to, event.Message{Region: region, Kind: kind}) &&
+		c.Delivers(to, from, event.Message{Region: region})
+}
+
 // working returns the peer that leads a region, if it reaches a majority of the voters, who hear it and need no snapshot.
 func (c *sight) working(g group) (leader event.Peer, ok bool) {
 	if leader, ok = g.leader(); !ok || region.Joint(leader.Region) {
@@ -119,7 +126,7 @@ func (c *sight) working(g group) (leader event.Peer, ok bool) {
 			continue
 		}
 		on := c.Machine(p.Store)
-		if on.Healthy && !on.Deaf && (p.Store == leader.Store || c.Linked(leader.Store, p.Store)) {
+		if on.Healthy && !on.Deaf && c.roundTrip(leader.Store, p.Store, g.region, event.MessageLog) {
 			there++
 		}
 	}
@@ -136,7 +143,7 @@ func (c *sight) wouldWin(p event.Peer, all []event.Peer, may func(event.Peer, *m
 	votes := 0
 	for _, q := range all {
 		m := region.FindPeerByID(p.Region, q.Peer)
-		if m != nil && region.Votes(m) && may(q, m) && c.Linked(p.Store, q.Store) &&
+		if m != nil && region.Votes(m) && may(q, m) && c.roundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
 			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0 {
 			votes++
 		}

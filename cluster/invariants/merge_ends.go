@@ -25,7 +25,8 @@ func watchMergeEnds(v *Observer) {
 		for _, g := range c.groups {
 			source, ok := works[g.region]
 			target, there := works[source.Into]
-			if !ok || !source.Merging || !there || !c.Linked(source.Store, target.Store) {
+			if !ok || !source.Merging || !there || !c.roundTrip(source.Store, target.Store, source.Into, event.MessageOther) ||
+				!c.roundTrip(target.Store, source.Store, g.region, event.MessageOther) {
 				continue
 			}
 			v.countCheck(checkMergeEnds)

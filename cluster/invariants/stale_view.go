@@ -29,7 +29,7 @@ func watchStaleViews(v *Observer) {
 		}
 		leaders := map[uint64]event.Peer{} // those who could tell
 		for _, g := range c.groups {
-			if leader, ok := c.working(g); ok && c.Linked(pd, leader.Store) {
+			if leader, ok := c.working(g); ok && c.roundTrip(leader.Store, pd, g.region, event.MessageOther) {
 				leaders[g.region] = leader
 			}
 		}
@@ -60,8 +60,8 @@ func watchStaleViews(v *Observer) {
 			into := v.lastMergeTarget(id)
 			leader := leaders[into]
 			over := into != id || region.FindPeerByID(leader.Region, p.Peer) == nil
-			if leader.Leader && over && c.Machine(p.Store).Healthy && c.Linked(pd, p.Store) &&
-				(p.Store == leader.Store || c.Linked(leader.Store, p.Store)) {
+			if leader.Leader && over && c.Machine(p.Store).Healthy && c.roundTrip(p.Store, pd, id, event.MessageOther) &&
+				c.roundTrip(p.Store, leader.Store, id, event.MessageVote) {
 				check(staleView{p.Store, id, into}, v.Limits.StalePeer)
 			}
 		}

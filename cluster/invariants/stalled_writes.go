@@ -89,7 +89,8 @@ func (c *sight) writable(g group) (leader event.Peer, able bool) {
 	return event.Peer{}, slices.ContainsFunc(g.peers, func(p event.Peer) bool {
 		return c.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
 			// Who needs a snapshot may vote, but acknowledges no entries before it has got that.
-			return c.Machine(q.Store).Healthy && c.mayVote(q, m) && q.Last >= p.Truncated
+			return c.Machine(q.Store).Healthy && c.mayVote(q, m) && q.Last >= p.Truncated &&
+				c.roundTrip(p.Store, q.Store, g.region, event.MessageLog)
 		})
 	})
 }

@@ -20,7 +20,9 @@ const (
 func (a *App) latency() time.Duration { return latencyMin + a.upTo(latencyMax-latencyMin) }
 
 // reaches says whether messages pass between the application and a node. TCP needs both directions.
-func (a *App) reaches(n world.NodeID) bool { return a.w.Linked(a.node, n) && !a.w.Paused(n) }
+func (a *App) reaches(n world.NodeID) bool {
+	return a.w.Delivers(a.node, n) && a.w.Delivers(n, a.node) && !a.w.Paused(n)
+}
 
 // pipe is one direction of a connection.
 type pipe struct {

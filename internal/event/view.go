@@ -22,8 +22,9 @@ type View interface {
 	Healthy() bool
 	LinksHealthy() bool
 	OnlyDisksFail() bool
-	// Linked says whether messages between two nodes are not cut off.
-	Linked(a, b world.NodeID) bool
+	// Delivers reports whether m, sent now, can get from one node to another. It is false if a fault
+	// drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
+	Delivers(from, to world.NodeID, m Message) bool
 	// MayReadCorruption says whether who reads a region on a store may come to a block that a fault has damaged.
 	MayReadCorruption(on world.NodeID, r *metapb.Region) bool
 
@@ -34,6 +35,26 @@ type View interface {
 	// Waiting is how many writes of clients wait at a store's peer of a region to be carried out.
 	Waiting(on world.NodeID, region uint64) int
 }
+
+// Message describes a message between two nodes in the terms by which faults select messages.
+type Message struct {
+	// Region is the region that the message is about, or 0 for none.
+	Region uint64
+	Kind   MessageKind
+	// Stream identifies the snapshot that a MessageSnapshot is a chunk of.
+	Stream uint64
+}
+
+// MessageKind classifies a Message.
+type MessageKind uint8
+
+// The kinds of messages.
+const (
+	MessageOther    MessageKind = iota // any other message, including all responses
+	MessageLog                         // log entries or the commit index
+	MessageVote                        // a request for a vote
+	MessageSnapshot                    // a chunk of a snapshot
+)
 
 // Machine is how the machine of a store is.
 type Machine struct {

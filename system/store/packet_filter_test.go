@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
@@ -21,15 +22,15 @@ func TestDivide(t *testing.T) {
 	box.packet(to, 0).SnapshotChunks = []*ordealpb.SnapshotChunk{{RegionId: 4, Id: 7}, {RegionId: 4, Id: 8}}
 	packet := box.take(nil, 1)[0].Payload
 
-	sent, kept := FilterPacket(packet, func(PacketMessage) FilterAction { return FilterPass })
+	sent, kept := FilterPacket(packet, func(event.Message) FilterAction { return FilterPass })
 	require.Equal(t, packet, sent)
 	require.Nil(t, kept)
-	sent, kept = FilterPacket(packet, func(PacketMessage) FilterAction { return FilterDrop })
+	sent, kept = FilterPacket(packet, func(event.Message) FilterAction { return FilterDrop })
 	require.Nil(t, sent)
 	require.Nil(t, kept)
 
-	sent, kept = FilterPacket(packet, func(l PacketMessage) FilterAction {
-		require.Equal(t, l.Region == 4, l.Kind == MessageSnapshot)
+	sent, kept = FilterPacket(packet, func(l event.Message) FilterAction {
+		require.Equal(t, l.Region == 4, l.Kind == event.MessageSnapshot)
 		switch {
 		case l.Region == 1 || l.Stream == 8:
 			return FilterHold

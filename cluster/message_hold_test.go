@@ -1,0 +1,38 @@
+package cluster
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/event"
+	"ordeal/nemesis"
+	"ordeal/world/sim"
+)
+
+// TestDelivers checks that the answer covers both cut links and held messages.
+func TestDelivers(t *testing.T) {
+	t.Parallel()
+	w := sim.New(sim.Config{Seed: 1})
+	defer w.Close()
+	c, err := NewSim(w, DefaultConfig())
+	require.NoError(t, err)
+	vote, entries := event.Message{Region: 7, Kind: event.MessageVote}, event.Message{Region: 7, Kind: event.MessageLog}
+
+	c.Cut(1, 2)
+	require.False(t, c.Delivers(1, 2, vote))
+	require.True(t, c.Delivers(2, 1, vote))
+	w.HealNetwork()
+
+	c.HoldMessages(nemesis.Held{Kind: nemesis.HeldVotes, Region: 7, Store: 1})
+	require.False(t, c.Delivers(1, 2, vote), "held")
+	require.False(t, c.Delivers(2, 1, entries), "dropped")
+	require.True(t, c.Delivers(1, 2, entries))
+	require.True(t, c.Delivers(2, 3, vote))
+	require.True(t, c.Delivers(1, 1, vote), "a store's messages to itself pass no filter")
+	require.True(t, c.Delivers(PDNode, 1, entries), "nor do those of PD")
+	require.True(t, c.Delivers(1, 2, event.Message{Region: 8, Kind: event.MessageVote}))
+
+	c.ReleaseMessages()
+	require.True(t, c.Delivers(1, 2, vote))
+}
