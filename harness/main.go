@@ -35,6 +35,14 @@ func ExitCode(v checker.Verdict) int {
 	}
 }
 
+// ErrorCode returns the exit code for an error of Run.
+func ErrorCode(err error) int {
+	if errors.Is(err, ErrInternal) {
+		return ExitUnknown
+	}
+	return ExitUsage
+}
+
 // Main is the main function of a program that tries a system: it reads flags, makes a trial for each seed, prints what
 // came of them and exits with 0 if all were OK, 1 for a violation, 2 for a mistake in the call, 3 if something could
 // not be judged or was not really tried. The trial has the defaults of the flags, and the system. Flags of its own the
@@ -158,7 +166,7 @@ func runSeeds(o *options, w, status io.Writer) int {
 	})
 	if failed != nil {
 		fmt.Fprintln(status, failed)
-		return ExitUsage
+		return ErrorCode(failed)
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, worst))
 	return ExitCode(worst)

@@ -58,7 +58,12 @@ func (r *run) pdLeaderRotation() {
 		if len(r.cluster.PDs()) == 1 {
 			r.powerCycle(n) // it leads already, and is elected again
 		}
-		looks := r.cluster.PDMember(n).Counters().ScheduleTicks
+		member := r.cluster.PDMember(n)
+		if member == nil {
+			r.violate(checkPDMembers, "the PD member on node %d is down"+harness.AfterHealing, n)
+			return
+		}
+		looks := member.Counters().ScheduleTicks
 		works := func() bool { return r.cluster.PDLeader() == n && r.cluster.PD().Counters().ScheduleTicks > looks }
 		for end := r.w.Now().Add(pdLeaderMax); !works() && r.w.Now() < end; r.advance(pdTransferEvery) {
 			if r.cluster.PDLeader() != n {

@@ -101,7 +101,8 @@ func newRun(cfg Config, progress func(Progress)) *run {
 }
 
 // Run makes one simulated run in this process, from start to verdict, and writes its folder.
-func Run(cfg Config, progress func(Progress)) (*Summary, error) {
+func Run(cfg Config, progress func(Progress)) (_ *Summary, err error) {
+	defer harness.RecoverInternal(&err)
 	r := newRun(cfg, progress)
 	defer r.close()
 	if err := r.prepare(); err != nil {

@@ -93,7 +93,11 @@ func (s *simulator) run(ctx context.Context, p trialPlan, t harness.Trial) (*har
 	}
 	r, err := s.result(report, t)
 	if errors.Is(err, os.ErrNotExist) {
-		return nil, errors.New(console) // it says why it has left no result
+		// The process has printed why it left no result.
+		if rest, internal := strings.CutPrefix(console, harness.ErrInternal.Error()); internal {
+			return nil, fmt.Errorf("%w%s", harness.ErrInternal, rest)
+		}
+		return nil, errors.New(console)
 	}
 	if err != nil {
 		return nil, err

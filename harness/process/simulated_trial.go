@@ -33,7 +33,7 @@ func (s *simulator) plan(t harness.Trial) trialPlan {
 func runSimulated(a Adapter) int {
 	fail := func(err error) int {
 		fmt.Fprintln(os.Stderr, err)
-		return harness.ExitUsage
+		return harness.ErrorCode(err)
 	}
 	b, err := os.ReadFile(trialFile)
 	if err != nil {

@@ -1,0 +1,50 @@
+package simtest
+
+import (
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/nemesis"
+	"ordeal/pd"
+	"ordeal/world"
+)
+
+// TestPanicOfTheHarnessIsNoVerdict checks that the store is not blamed for a bug in the harness, even
+// if the panic occurs in a function of PD or during a turn of a store.
+func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
+	var down *pd.Member
+	for name, plant := range map[string]func(r *run){
+		"in a phase":          func(r *run) { r.More.Look = func() { panic("boom") } },
+		"in an accessor":      func(r *run) { r.More.Look = func() { down.Counters() } },
+		"in a proc":           func(r *run) { r.w.Go(r.Places.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
+		"in an event handler": func(r *run) { r.watch.stores.WriteAnswered.On(func(event.WriteAnswered) { panic("boom") }) },
+	} {
+		r := shortRun(t, 3)
+		plant(r)
+		r.play()
+		s, err := r.finish()
+		require.NoError(t, err, name)
+		require.Equal(t, harness.ExitUnknown, harness.ExitCode(s.Verdict), name)
+		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
+		require.Empty(t, r.Failures(), name)
+	}
+}
+
+func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
+	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1}, nil)
+	r.tune = func(k *knobs) { k.pdGroup.members = 1 }
+	r.pebble = true
+	t.Cleanup(r.close)
+	require.NoError(t, r.prepare())
+	require.NoError(t, r.start())
+	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
+	require.NotPanics(t, r.pdLeaderRotation)
+	require.Equal(t, checker.FAIL, r.Verdict())
+	require.Contains(t, strings.Join(r.Reasons(), "\n"), "does not start again")
+}

@@ -1,0 +1,56 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"path"
+	"reflect"
+	"runtime/debug"
+	"slices"
+	"strings"
+)
+
+// ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
+// under test. Commands exit with ExitUnknown for it.
+var ErrInternal = errors.New("internal error in the harness")
+
+// RecoverInternal turns a panic into an error that wraps ErrInternal and contains the stack. It
+// must be deferred directly.
+func RecoverInternal(err *error) {
+	if p := recover(); p != nil {
+		*err = fmt.Errorf("%w: panic: %v\n%s", ErrInternal, p, debug.Stack())
+	}
+}
+
+// modulePrefix precedes the directory in the import path of each of Ordeal's packages.
+var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
+
+// systemPanicked reports whether the system under test, rather than the harness, is responsible for
+// the panic with the given stack. The innermost function decides, not counting libraries and the
+// packages that only pass calls on. The innermost function alone is not enough for the code of a
+// server: outside of a node's turn it runs only because the harness inspects the node, and it
+// panics there if the harness passes it a nil receiver.
+func systemPanicked(stack string) bool {
+	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
+	external := false // whether the panic came through code outside Ordeal and the standard library
+	for _, f := range frame.FindAllStringSubmatch(stack[max(0, strings.LastIndex(stack, "\npanic(")):], -1) {
+		dir, ours := strings.CutPrefix(f[1], modulePrefix)
+		under := func(dirs ...string) bool {
+			return slices.ContainsFunc(dirs, func(d string) bool { return strings.HasPrefix(dir+"/", d+"/") })
+		}
+		switch top, _, _ := strings.Cut(f[1], "/"); {
+		case f[2] == "stepGuarded" || f[2] == "bootGuarded":
+			return true
+		case top == "main" || strings.Contains(top, ".") || strings.HasSuffix(f[1], "_test"):
+			external = true
+		case !ours || under("world", "internal/event"):
+		case under("harness", "workloads", "nemesis"): // they call the user's System and client
+			return external
+		case under("checker", "cluster"):
+			return false
+		default:
+			return inTurn || under("system/kvclient", "system/tikvrpc", "system/client")
+		}
+	}
+	return external
+}

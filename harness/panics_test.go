@@ -1,0 +1,46 @@
+package harness
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestSystemPanicked(t *testing.T) {
+	t.Parallel()
+	const turn = "@world/sim.(*node).stepGuarded @world/sim.(*World).Run @harness.(*Session).Await"
+	// Functions are listed from the innermost. An @ stands for the module's path.
+	for functions, want := range map[string]bool{
+		"@system/store.(*Store).apply " + turn:                                                    true,
+		"go.etcd.io/raft/v3.(*raftLog).commitTo @raft.(*Group).Step " + turn:                      true,
+		"main.(*server).Step " + turn:                                                             true,
+		"@world/sim.(*World).mustNotStep main.(*server).Step " + turn:                             true,
+		"@pd.load @cluster.(*Sim).addPD @world/sim.(*node).bootGuarded @cluster.(*Sim).Restart":   true,
+		"@system/kvclient.(*Client).Get @cluster.kv.Get @workloads.register":                      true,
+		"example.com/kv.(*Client).Get @workloads.register":                                        true,
+		"slices.Max @workloads.register":                                                          false,
+		"@pd.(*Member).Counters @cluster/simtest.(*run).pdLeaderRotation":                         false,
+		"@cluster/invariants.watch @internal/event.(*Topic).Tell @pd.(*Member).Step " + turn:      false,
+		"google.golang.org/protobuf/proto.Equal @cluster/simtest.(*run).compare":                  false,
+		"@nemesis.Partition.Apply @harness.(*Session).InjectFaults main.main":                     false,
+		"@harness/adapters/etcd.(*client).Get @harness/process.(*client).Get @workloads.register": false,
+	} {
+		stack := "goroutine 1 [running]:\nmain.recovers()\n\t/src/a.go:1\npanic({0x1, 0x2})\n\t/go/panic.go:860 +0x13a\n"
+		for _, f := range strings.Fields(functions) {
+			stack += strings.Replace(f, "@", modulePrefix, 1) + "(0x1)\n\t/src/a.go:1 +0x1\n"
+		}
+		require.Equal(t, want, systemPanicked(stack), functions)
+	}
+}
+
+func TestRecoverInternal(t *testing.T) {
+	t.Parallel()
+	err := func() (err error) {
+		defer RecoverInternal(&err)
+		panic("boom")
+	}()
+	require.ErrorContains(t, err, "boom")
+	require.ErrorContains(t, err, "panics_test.go")
+	require.Equal(t, ExitUnknown, ErrorCode(err))
+}
