@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"regexp"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -98,4 +99,26 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 func IsSet(fs *flag.FlagSet, name string) (is bool) {
 	fs.Visit(func(f *flag.Flag) { is = is || f.Name == name })
 	return is
+}
+
+// RejectFlags returns an error if one of the named flags was given although the condition makes it
+// meaningless. The message is "-NAME does not apply " followed by context, such as "with -json".
+func RejectFlags(fs *flag.FlagSet, condition bool, context string, names ...string) (err error) {
+	fs.Visit(func(f *flag.Flag) {
+		if condition && err == nil && slices.Contains(names, f.Name) {
+			err = fmt.Errorf("-%s does not apply %s; remove it", f.Name, context)
+		}
+	})
+	return err
+}
+
+// FlagsExcept returns the names of the flags of fs other than the given ones. With RejectFlags it
+// lists the flags that do apply, so that a flag added later is rejected by default.
+func FlagsExcept(fs *flag.FlagSet, names ...string) (others []string) {
+	fs.VisitAll(func(f *flag.Flag) {
+		if !slices.Contains(names, f.Name) {
+			others = append(others, f.Name)
+		}
+	})
+	return others
 }

@@ -63,16 +63,21 @@ func (o *options) read(arguments []string) error {
 	f := &o.common
 	o.Workload, o.Nemesis, o.Seed, o.SecondSeed, o.Schedule = f.Workload, f.Nemesis, f.Seed, f.SecondSeed, f.Schedule
 	o.Duration, o.Clients, o.Unhealed = f.Duration, f.Clients, f.Unhealed
-	o.Trial = o.withDefaults() // a 0 that was given stands for them, too
+	o.Trial = o.withDefaults()                           // a 0 that was given stands for them, too
+	transactions, keyValue := o.Workload == "all", false // "all" has txn if the system supports it
 	for _, name := range workloads.Select(o.Workload) {
-		if _, err := workloads.ByName(name); err != nil {
+		load, err := workloads.ByName(name)
+		if err != nil {
 			return err
 		}
+		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
 	}
 	if o.Wall && !IsSet(o.flags, "shrink") {
 		f.Shrink = shrinkWall
 	}
-	return cmp.Or(f.Check(o.flags, SeedsMax), o.checkAgain())
+	return cmp.Or(f.Check(o.flags, SeedsMax), o.checkAgain(),
+		RejectFlags(o.flags, !transactions, "without -workload=txn", "consistency"),
+		RejectFlags(o.flags, !keyValue, "to -workload="+o.Workload, "readers"))
 }
 
 // folder is that of a trial.
@@ -88,6 +93,9 @@ func (o *options) given(instead map[string]string) string {
 	all := map[string]string{}
 	o.flags.Visit(func(f *flag.Flag) { all[f.Name] = f.Value.String() })
 	maps.Copy(all, instead)
+	if all["schedule"] != "" {
+		delete(all, "nemesis")
+	}
 	var words []string
 	for _, name := range slices.Sorted(maps.Keys(all)) {
 		if name == "seed" || all[name] != o.flags.Lookup(name).DefValue {

@@ -1,6 +1,8 @@
 package harness
 
 import (
+	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"math"
@@ -20,6 +22,10 @@ const (
 
 // ListValue is the value of a flag that asks for a list of the others.
 const ListValue = "list"
+
+// RunFlags are the common flags that have an effect only if runs are made.
+var RunFlags = []string{"workload", "seed", "seeds", "second-seed", "duration", "clients", "no-heal", "schedule", "out",
+	"until-fail", "for", "shrink", "again", "rate", "readers", "reads", "consistency"}
 
 // Flags are the flags of every command that makes runs, of our own store or of any other system: `ordeal run`, `ordeal
 // test`, `ordeal nightly`, `go test ./workloads`, Main and Test. Their defaults are what the fields hold when they are
@@ -86,7 +92,10 @@ func (f *Flags) Check(fs *flag.FlagSet, searchSeeds int) error {
 	if f.Seed+uint64(f.Seeds-1) < f.Seed {
 		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d", f.Seed, f.Seeds, uint64(math.MaxUint64))
 	}
-	return nil
+	return cmp.Or(
+		RejectFlags(fs, f.Schedule != "", "with -schedule, which lists the faults", "nemesis"),
+		RejectFlags(fs, f.Nemesis == ListValue, "with -nemesis=list", RunFlags...),
+	)
 }
 
 func (f *Flags) readSchedule(file string) error {
@@ -96,6 +105,9 @@ func (f *Flags) readSchedule(file string) error {
 	text, err := os.ReadFile(file)
 	if f.Schedule = string(text); err == nil {
 		_, err = nemesis.ParseSchedule(f.Schedule)
+	}
+	if err == nil && f.Schedule == "" {
+		return errors.New("the file is empty; use -nemesis=none for a run without faults")
 	}
 	return err
 }

@@ -3,6 +3,7 @@
 package ordealkv
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -98,7 +99,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 		args = append(args, "-api=txn")
 	}
 	a.mu.Unlock()
-	return exec.Command(self, append(args, n.Settings.Args...)...), nil
+	return exec.Command(cmp.Or(n.Settings.Bin, self), append(args, n.Settings.Args...)...), nil
 }
 
 // configFor is the configuration of a cluster with these nodes.

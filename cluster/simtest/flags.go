@@ -105,7 +105,11 @@ func RegisterFlags(fs *flag.FlagSet) *FlagSet {
 // Options checks how the parsed flags go together. Every error is a UsageError of one line.
 func (f *FlagSet) Options() (Options, error) {
 	o, c := f.options, &f.options.Base
-	if err := f.Check(f.set, searchSeeds); err != nil {
+	own := []string{"stores", "replicas", "regions", "joining-stores", "defaults", "checker", "keep"}
+	if err := cmp.Or(f.Check(f.set, searchSeeds),
+		harness.RejectFlags(f.set, f.Nemesis == harness.ListValue, "with -nemesis=list", append(own, "bug")...),
+		harness.RejectFlags(f.set, o.ListBugs, "with -bug=list", slices.Concat(own, harness.RunFlags, []string{"nemesis"})...),
+	); err != nil {
 		return o, Usagef("%v", err)
 	}
 	if err := names("workload", &o.Workloads, workloads.OfStore())(f.Workload); err != nil {

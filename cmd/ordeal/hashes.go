@@ -8,6 +8,7 @@ import (
 
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
+	"ordeal/harness"
 )
 
 func hashesCommand() command {
@@ -24,6 +25,12 @@ func hashesCommand() command {
 			return func(ctx context.Context, args []string) error {
 				opts, err := flags.Options()
 				if err != nil {
+					return err
+				}
+				if opts.ListBugs || opts.ListFaults {
+					return simtest.Usagef("hashes prints no lists; use ordeal run -bug=list or -nemesis=list")
+				}
+				if err := harness.RejectFlags(fs, true, "to hashes, which writes no files", "out", "keep"); err != nil {
 					return err
 				}
 				cfgs := opts.Configs()

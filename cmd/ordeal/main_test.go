@@ -131,6 +131,7 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 		{"check -reads=stale -model=set cut.jsonl", []string{"-reads=stale is about registers", "set"}},
 		{"check -report=page.txt cut.jsonl", []string{"-report=page.txt", ".html"}},
 		{"check -timeout=-1s cut.jsonl", []string{"-timeout=-1s"}},
+		{"run -schedule=empty/nothing", []string{"the file is empty", "-nemesis=none"}},
 	} {
 		code, stdout, stderr := ordeal(t, dir, strings.Fields(c.args)...)
 		require.Equal(t, harness.ExitUsage, code, "%s: %s", c.args, stderr)
@@ -146,6 +147,40 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 	content, err := os.ReadFile(filepath.Join(dir, "out/register-1/thesis.txt"))
 	require.NoError(t, err)
 	require.Equal(t, "years of work", string(content))
+}
+
+// TestInapplicableFlags checks that a flag without an effect is a usage error. It is the last flag
+// of each command line.
+func TestInapplicableFlags(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	for name, content := range map[string]string{
+		"faults.txt": "+1.000s for 1.000s kill all\n",
+		"h.jsonl":    history(t, "v1"),
+		"txn.edn":    "{:process 0 :type :invoke :f :txn :value [[:r 1 nil] [:append 1 2]]}\n",
+		"set.log":    "INFO - 0\t:invoke\t:add\t7\nINFO - 0\t:ok\t:add\t7\n",
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(content), 0o644))
+	}
+	for _, line := range []string{
+		"test etcd -simulated -no-disk", "test etcd -simulated -net=plain", "test etcd -pauses=3",
+		"test etcd -replay=x -seed=3", "test etcd -read=list -nodes=1", "test etcd -nemesis=list -seeds=3",
+		"test etcd -consistency=serializable", "test etcd -workload=lock -readers=1",
+		"test etcd -schedule=faults.txt -nemesis=kill", "test postgres -simulated -isolation=serializable",
+		"run -schedule=faults.txt -nemesis=kill", "run -explain -junit=x.xml", "run -json -states", "run -json -shrink=1m",
+		"run -bug=list -seed=3", "run -bug=list -json", "run -nemesis=list -stores=3",
+		"hashes -out=x", "nightly -keep=3", "nightly -system=etcd -stores=3",
+		"up -gc-life-time=1m", "ctl get a -keys=3", "ctl bench -json", "ctl -at=127.0.0.1:1 stores -data=x", "ctl verify x -at=y",
+		"check txn.edn -checker=porcupine", "check set.log -checker=porcupine", "check h.jsonl -order=time",
+		"check h.jsonl -reads=stale -checker=fast",
+	} {
+		args := strings.Fields(line)
+		name, _, _ := strings.Cut(args[len(args)-1], "=")
+		code, stdout, stderr := ordeal(t, dir, args...)
+		require.Equal(t, harness.ExitUsage, code, "%s: %s", line, stderr)
+		require.Contains(t, stderr, name+" does not apply", line)
+		require.Empty(t, stdout, line)
+	}
 }
 
 func TestCheckJudgesHistories(t *testing.T) {

@@ -77,14 +77,8 @@ func forSystems(fs *flag.FlagSet, workload string, n *runner.Night) (err error) 
 	if n.Workloads, err = simtest.SystemWorkloads(workload); err != nil {
 		return err
 	}
-	fs.Visit(func(f *flag.Flag) {
-		switch f.Name {
-		case "workload", "system", "nemesis", "duration", "clients", "seed", "out", "for", "runs", "shard", "notify":
-		default:
-			err = simtest.Usagef("-%s is for runs of Ordeal's own store, not for -system=%s", f.Name, n.System)
-		}
-	})
-	return err
+	return harness.RejectFlags(fs, true, "with -system", harness.FlagsExcept(fs,
+		"workload", "system", "nemesis", "duration", "clients", "seed", "out", "for", "runs", "shard", "notify")...)
 }
 
 // nightOf checks the command line.
@@ -94,14 +88,13 @@ func nightOf(fs *flag.FlagSet, flags *simtest.FlagSet, shard string, now time.Ti
 		return n, err
 	}
 	n = runner.Night{Workloads: opts.Workloads, Base: opts.Base, Out: opts.Out, Seed: firstSeed(now)}
-	fs.Visit(func(f *flag.Flag) {
-		switch f.Name {
-		case "seed":
-			n.Seed = opts.Seed
-		case "seeds":
-			err = simtest.Usagef("-seeds=%s: nightly makes runs until its time is up; want -for or -runs", f.Value)
-		}
-	})
+	if harness.IsSet(fs, "seed") {
+		n.Seed = opts.Seed
+	}
+	err = harness.RejectFlags(fs, true, "to nightly, which keeps one run of each kind of failure", "keep")
+	if harness.IsSet(fs, "seeds") {
+		err = simtest.Usagef("-seeds=%d: nightly makes runs until its time is up; want -for or -runs", opts.Seeds)
+	}
 	if opts.ListBugs || opts.ListFaults {
 		err = simtest.Usagef("nightly prints no lists: want ordeal run -bug=list, or -nemesis=list")
 	}

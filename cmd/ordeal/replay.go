@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"fmt"
@@ -38,7 +39,11 @@ The schedule is read from DIR/schedule.txt and may be edited; then the traces di
 					return err
 				}
 				if args, err := process.ReplayCommand(dir); err != nil || args != nil {
-					return replaySimulated(args, err)
+					unused := harness.RejectFlags(fs, true, "to a run of simulated processes", harness.FlagsExcept(fs)...)
+					if err := cmp.Or(failed(err), unused); err != nil {
+						return err
+					}
+					return replaySimulated(args)
 				}
 				if *small != 0 {
 					if *small < 0 || *asJSON || *trace != "" {
@@ -53,10 +58,7 @@ The schedule is read from DIR/schedule.txt and may be edited; then the traces di
 }
 
 // replaySimulated repeats a trial of a real system in simulated time: this program becomes the one that made it.
-func replaySimulated(args []string, err error) error {
-	if err != nil {
-		return failed(err)
-	}
+func replaySimulated(args []string) error {
 	self, err := os.Executable()
 	if err != nil {
 		return failed(err)

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"flag"
 	"fmt"
 	"io"
@@ -49,6 +50,8 @@ type test struct {
 	noDisk  bool
 	strong  bool
 	flags   *flag.FlagSet
+	// adapterFlags are the names of the flags that the adapter defines.
+	adapterFlags []string
 	// simulated asks for simulated time, where pauses is how often goroutines of nodes are held up.
 	simulated bool
 	pauses    int
@@ -74,10 +77,11 @@ func Test(a Adapter, version, program string, arguments []string) int {
 	t := &test{program: program, typed: os.Args[1 : len(os.Args)-len(arguments)], Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
 		status: os.Stderr, console: harness.NewConsole(os.Stderr)}
 	fs := flag.NewFlagSet(program, flag.ContinueOnError)
-	t.define(fs)
 	if own, ok := a.(Flags); ok {
 		own.Flags(fs)
 	}
+	t.adapterFlags = harness.FlagsExcept(fs)
+	t.define(fs)
 	t.flags = fs
 	p := harness.Program{Name: program, Flags: fs, Out: os.Stdout, Status: os.Stderr, Prepare: t.prepare}
 	return p.Run(harness.Trial{
@@ -128,7 +132,6 @@ func (t *test) prepare(trial *harness.Trial) (code int, goOn bool) {
 	if err := t.chooseWorkloads(trial); err != nil {
 		return fail(harness.ExitUsage, err)
 	}
-	t.simulated = t.simulated || t.replay != ""
 	if t.dry = trial.Nemesis == "list" && !t.simulated; !t.dry {
 		if err := t.fetch(); err != nil {
 			return fail(harness.ExitUsage, err)
@@ -188,7 +191,16 @@ func (t *test) settle(here *sandbox.Sandbox, trial *harness.Trial) error {
 
 // check finds mistakes of the call. done says that it was only a question.
 func (t *test) check() (done bool, err error) {
-	t.Settings.Args = strings.Fields(t.args)
+	t.Settings.Args, t.simulated = strings.Fields(t.args), t.simulated || t.replay != ""
+	if err := cmp.Or(
+		harness.RejectFlags(t.flags, t.replay != "", "with -replay, which uses the recorded settings",
+			harness.FlagsExcept(t.flags, "replay", "simulated", "bin")...),
+		harness.RejectFlags(t.flags, t.Settings.Read == harness.ListValue, "with -read=list", harness.FlagsExcept(t.flags, "read")...),
+		harness.RejectFlags(t.flags, t.simulated, "with -simulated", append(t.adapterFlags, "net", "no-disk")...),
+		harness.RejectFlags(t.flags, !t.simulated, "without -simulated", "pauses"),
+	); err != nil {
+		return false, err
+	}
 	switch {
 	case t.Nodes < 1 || t.Nodes > nodesMax:
 		return false, fmt.Errorf("-nodes=%d: want 1 to %d", t.Nodes, nodesMax)
