@@ -1,3 +1,13 @@
-// Package testutil has what tests of several packages need and the product does not: certificates, and test programs
-// with planted mistakes. What starts stores or browsers has packages of its own, so that other tests build fast.
+// Package testutil contains helpers that the tests of several packages need and the product does
+// not: certificates, test programs with planted bugs, and the sizes of searches. Helpers that start
+// stores or browsers have their own packages, so that other tests build quickly.
 package testutil
+
+// Size returns short by default and long if the tests were built with -tags=long, as they are in
+// the nightly workflow. Random searches and tests at scale use it to choose their size.
+func Size[T any](short, long T) T {
+	if Long {
+		return long
+	}
+	return short
+}
