@@ -1,6 +1,6 @@
-# A night on a CI with a matrix; copy it to .github/workflows. Each shard has seeds of its own and leaves its page and failures as an artifact.
-# The fuzz targets are Go's own; what they find of interest goes on from night to night through the cache, and an input that
-# fails is in the artifact, to be committed to testdata/fuzz with the fix.
+# The searches that are too long for ci.yml. Each shard of "seeds" has its own seeds and uploads its
+# page and its failures. The fuzzing corpus is kept in the cache from night to night; a failing
+# input is uploaded, to be committed to testdata/fuzz with the fix.
 name: nightly
 on:
   schedule:
@@ -27,6 +27,15 @@ jobs:
         with:
           name: nightly-${{ matrix.shard }}
           path: out/nightly
+  long-tests:
+    runs-on: ubuntu-latest
+    timeout-minutes: 120
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - run: go test -tags=long -timeout=90m ./...
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

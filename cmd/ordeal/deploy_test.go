@@ -16,7 +16,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-const deploy = "../../examples/deploy"
+const deploy, workflows = "../../examples/deploy", "../../.github/workflows"
 
 // workflow is what these tests read of a workflow of a CI.
 type workflow struct {
@@ -35,8 +35,8 @@ type workflow struct {
 	}
 }
 
-func readWorkflow(t *testing.T, name string) (w workflow) {
-	text, err := os.ReadFile(filepath.Join(deploy, "github", name))
+func readWorkflow(t *testing.T, dir, name string) (w workflow) {
+	text, err := os.ReadFile(filepath.Join(dir, name))
 	require.NoError(t, err)
 	require.NoError(t, yaml.Unmarshal(text, &w))
 	require.NotEmpty(t, w.Jobs)
@@ -116,7 +116,7 @@ func TestKubernetesManifest(t *testing.T) {
 // asked for targets that exist.
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
-	w := readWorkflow(t, "nightly.yml")
+	w := readWorkflow(t, workflows, "nightly.yml")
 	script := regexp.MustCompile(`\bbash (tools/\S+)`)
 	commands, scripts := 0, 0
 	for name, job := range w.Jobs {
@@ -147,6 +147,16 @@ func TestWorkflows(t *testing.T) {
 	}
 	require.Equal(t, 1, commands)
 	require.Equal(t, 1, scripts)
+	require.Contains(t, w.commands("long-tests"), "go test -tags=long")
+	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
+}
+
+// commands returns the shell commands of a job, one per line.
+func (w workflow) commands(job string) (text string) {
+	for _, step := range w.Jobs[job].Steps {
+		text += step.Run + "\n"
+	}
+	return strings.TrimSpace(text)
 }
 
 // target is a fuzz target of a package, whose path begins with ./.
@@ -187,7 +197,7 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 	t.Parallel()
 	want := fuzzTargets(t)
 	var matrix, lite, page []target
-	for _, row := range readWorkflow(t, "nightly.yml").Jobs["fuzz"].Strategy.Matrix.Include {
+	for _, row := range readWorkflow(t, workflows, "nightly.yml").Jobs["fuzz"].Strategy.Matrix.Include {
 		matrix = append(matrix, target{row["package"], row["target"]})
 	}
 	require.ElementsMatch(t, want, matrix)
@@ -250,6 +260,6 @@ func TestOtherDeployFiles(t *testing.T) {
 		return nil
 	})
 	require.NoError(t, err)
-	require.Equal(t, 6, read)
-	require.NotEmpty(t, readWorkflow(t, "clusterfuzzlite.yml").Jobs["batch"].Steps)
+	require.Equal(t, 5, read)
+	require.NotEmpty(t, readWorkflow(t, deploy, "github/clusterfuzzlite.yml").Jobs["batch"].Steps)
 }
