@@ -14,31 +14,14 @@ import (
 type Property struct {
 	// Title says what is broken when it is: "two leaders in one term".
 	Title string `json:"title"`
-	// Component is the part of the system that keeps it: "raft", "merge".
-	Component string `json:"component"`
 	// Text is what is promised: "A region has at most one leader in a term."
 	Text string `json:"promise"`
-	// File is the function that keeps it, from the root of the repository: "raft/log.go:setHard".
-	File string `json:"file,omitempty"`
+	// Anomaly names the anomaly that clients observe in a violation, if the check itself sees one.
+	Anomaly string `json:"-"`
 	// Follows says that it may be broken by anything that keeps a system from recovering: calls to a store that does
 	// not start are never answered.
 	Follows bool `json:"-"`
-	// Symptom says if the check sees only the result of a mistake. File is just the usual place then.
-	Symptom Symptom `json:"-"`
 }
-
-// Symptom is the kind of result that a check sees without the step that led to it.
-type Symptom uint8
-
-// The kinds of symptoms.
-const (
-	// NoSymptom: the check sees the wrong step itself.
-	NoSymptom Symptom = iota
-	// LostData may come from a disk fault that a node did not handle.
-	LostData
-	// WrongState may come from that too, or from any step that writes a replica's state.
-	WrongState
-)
 
 // CheckCount is a promise, and how often there was something to hold to it.
 type CheckCount struct {
@@ -64,8 +47,7 @@ func (e Event) String() string {
 
 // Of says which promise was broken.
 func (v *Violation) Of(p Property) {
-	v.Check, v.Component, v.Promise, v.File = p.Title, p.Component, p.Text, p.File
-	v.Follows, v.Symptom = p.Follows, p.Symptom
+	v.Check, v.Promise, v.Anomaly, v.Follows = p.Title, p.Text, p.Anomaly, p.Follows
 }
 
 // SetEvents sets the events, in the order of time. Those of which nobody knows when they happened stay where they are.

@@ -51,14 +51,9 @@ type Violation struct {
 	// has looked for it.
 	Headline string `json:"headline,omitempty"`
 	Anomaly  string `json:"anomaly,omitempty"`
-	// Component, Promise and File are those of the broken Promise, "" where they are not known.
-	Component string  `json:"component,omitempty"`
-	Promise   string  `json:"promise,omitempty"`
-	File      string  `json:"file,omitempty"`
-	Follows   bool    `json:"-"`
-	Symptom   Symptom `json:"-"`
-	// Origin is the step of a node that came right before a symptom or a panic, nil if none is known.
-	Origin *Event `json:"origin,omitempty"`
+	// Promise and Follows are those of the violated Property; Promise is "" if it is not known.
+	Promise string `json:"promise,omitempty"`
+	Follows bool   `json:"-"`
 	// Events are the two or three things that broke it, in their order.
 	Events []Event `json:"events,omitempty"`
 	// Key is the key concerned, empty for an invariant of the store.

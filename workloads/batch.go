@@ -212,7 +212,7 @@ func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit
 // report fails the run for each of the sightings.
 func (b *batchClient) report(sightings []string) {
 	for _, torn := range sightings {
-		b.Fail("%s", torn)
+		b.Fail(AtomicBatches, "%s", torn)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestTornBatchesAreReported(t *testing.T) {
 		{"two moments", pairs("a", "b", "b", "b"), 4, false, false},
 	} {
 		reports := 0
-		ctx := &Ctx{Proc: noProc{}, Keys: NewKeySet(), Fail: func(string, ...any) { reports++ }}
+		ctx := &Ctx{Proc: noProc{}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		b := &batchClient{Ctx: ctx}
 		for range 2 {
 			b.checkWhole(g, "scan", c.pairs, c.limit, c.atOnce)

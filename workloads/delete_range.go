@@ -9,7 +9,8 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	done, err = c.Client.(Ranges).DeleteRange(start, end)
 	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.denied {
 		c.Keys.denied = true
-		c.Fail("a deletion of client %d at %s is reported as not executed, and has deleted the keys in front of %q: %v", c.ID,
+		c.Fail(rejectedDeletions,
+			"a deletion of client %d at %s is reported as not executed, and has deleted the keys in front of %q: %v", c.ID,
 			c.Proc.Now(), done, err)
 	}
 	return done, err

@@ -42,8 +42,9 @@ func (c *Ctx) checkMoments(what string, err error) {
 	c.Keys.parted++
 	if p, q, found := apart(at); found && !c.Keys.apart {
 		c.Keys.apart = true
-		c.Fail("%s of client %d at %s saw one region at two moments: region %d, version %d, answered at index %d and "+
-			"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
+		c.Fail(AtomicRegionReads,
+			"%s of client %d at %s saw one region at two moments: region %d, version %d, answered at index %d and "+
+				"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
 	}
 }
 

@@ -38,7 +38,7 @@ func TestMoments(t *testing.T) {
 		{"nodes of a system without regions", []LogPosition{{Store: 1}, {Store: 2, Index: 1}}, false, false},
 	} {
 		reports := 0
-		ctx := &Ctx{Proc: noProc{}, Client: placed{at: c.at}, Keys: NewKeySet(), Fail: func(string, ...any) { reports++ }}
+		ctx := &Ctx{Proc: noProc{}, Client: placed{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		require.Equal(t, c.once, ctx.atomic(nil), c.what)
 		ctx.checkMoments("batch get", errors.New("it has failed"))
 		ctx.checkScanned("scan", nil, nil) // nobody knows where answers are cut

@@ -146,7 +146,8 @@ func (s *streamClient) catchUp(key string) bool {
 			since = s.Proc.Now()
 		case s.Proc.Now().Sub(since) > catchUpMax:
 			if !s.Keys.stuck {
-				s.Fail("c%d got nothing of %s behind offset %d for %v after all faults, although offset %d is acknowledged",
+				s.Fail(consumerProgress,
+					"c%d got nothing of %s behind offset %d for %v after all faults, although offset %d is acknowledged",
 					s.ID, key, s.after, catchUpMax, last)
 			}
 			s.Keys.stuck = true

@@ -252,7 +252,7 @@ type Ctx struct {
 	Model string
 	Final func(c *Ctx, key string) bool
 	// Fail reports what no history shows but must not happen.
-	Fail func(format string, args ...any)
+	Fail func(p checker.Property, format string, args ...any)
 
 	// patience is the time limit that the client was given.
 	patience time.Duration

@@ -52,7 +52,7 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults clienttest.F
 		ctx := &Ctx{
 			Rec: checker.NewRecorder(id), ID: id, Clients: clients, Keys: o.keys, Knobs: knobs, Model: w.Model,
 			Stop: func() bool { return c.Now() >= world.Time(d) },
-			Fail: func(format string, args ...any) { t.Errorf(format, args...) },
+			Fail: func(_ checker.Property, format string, args ...any) { t.Errorf(format, args...) },
 		}
 		recs = append(recs, ctx.Rec)
 		c.Go(func(p world.Proc) {

@@ -71,7 +71,7 @@ func (c *Ctx) transact(keys []string, appends int) {
 	}
 	seen, err := c.Client.(Transactions).Transact(keys, change)
 	if err == nil && len(seen) != len(keys) {
-		c.Fail("a transaction of %d keys was answered with %d values", len(keys), len(seen))
+		c.Fail(completeResponses, "a transaction of %d keys was answered with %d values", len(keys), len(seen))
 		return
 	}
 	for i, op := range ops[:len(keys)] {

@@ -25,7 +25,6 @@ const (
 const (
 	linkFault     = "fault"
 	linkInvariant = "invariant"
-	linkOrigin    = "step"
 	linkEvent     = "event"
 	linkFailure   = "failure"
 )
@@ -50,9 +49,6 @@ func chain(d *Data) []link {
 	}
 	if d.Cause != nil {
 		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
-	}
-	if o := cmp.Or(d.Cause, v).Origin; o != nil {
-		all = insertByTime(all, link{at: o.At, Kind: linkOrigin, What: o.What})
 	}
 	if last := lastSuccess(d.History); len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && failsAfter(d.History, last) {
 		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "no operation has succeeded since"})
@@ -122,7 +118,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 	}
 	slices.SortStableFunc(all, func(a, b link) int { return cmp.Compare(a.at, b.at) })
 	// Faults that came after the node's wrong step can't have led to it.
-	if i := slices.IndexFunc(rest, func(l link) bool { return l.Kind == linkOrigin || l.Kind == linkInvariant }); i >= 0 {
+	if i := slices.IndexFunc(rest, func(l link) bool { return l.Kind == linkInvariant }); i >= 0 {
 		all = slices.DeleteFunc(all, func(l link) bool { return l.at > rest[i].at })
 	}
 	return all[max(0, len(all)-chainFaultsMax):]

@@ -7,7 +7,7 @@ import "slices"
 func (v *view) looked(d *Data) {
 	var broken, idle, held []checkRow
 	for _, l := range d.Looked {
-		row := checkRow{Promise: l.Text, Component: l.Component}
+		row := checkRow{Promise: l.Text, Name: l.Title}
 		for i := range d.Violations {
 			row.Broken = row.Broken || d.Violations[i].Check == l.Title
 		}

@@ -14,9 +14,7 @@ func headline(d *Data) string {
 		switch v := &d.Violations[0]; {
 		case v.Headline != "":
 			return clip(v.Headline)
-		case v.Check == "panic" && v.Component != "":
-			return "Panic in " + v.Component
-		case v.Component != "" || len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0: // the chain of causes has the rest
+		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0: // the chain of causes has the rest
 			return checker.Sentence(v.Check)
 		}
 		return accusation(&d.Violations[0])

@@ -38,14 +38,14 @@ type view struct {
 	JS      template.JS
 
 	Title, Class, Verdict, Headline, Lead string
-	// Chain tells how a failure came about, Start is the file to read first, and Component what it belongs to.
-	Chain            []link
-	Start, Component string
-	Reasons          []string
-	Replay           string
-	Failed           bool
-	Chips            []pair
-	Violations       []violation
+	// Chain tells how a failure came about, and DetectedBy names the check that found it.
+	Chain      []link
+	DetectedBy string
+	Reasons    []string
+	Replay     string
+	Failed     bool
+	Chips      []pair
+	Violations []violation
 	// Further are the violations after the first.
 	Further  []violation
 	MoreViol int
@@ -119,8 +119,8 @@ type moveRow struct {
 
 // checkRow is a promise with how often there was something to look at, "" for never.
 type checkRow struct {
-	Promise, Component, Times string
-	Broken                    bool
+	Promise, Name, Times string
+	Broken               bool
 }
 
 type regionRow struct {
@@ -153,7 +153,7 @@ func newView(d *Data, size sizes) (*view, error) {
 	return v, v.timeline(d, size)
 }
 
-// failure tells at the top of the page how the first violation came about, and where to start reading.
+// failure tells at the top of the page how the first violation came about, and which check detected it.
 func (v *view) failure(d *Data) {
 	v.Replay, v.Failed = strings.TrimSpace(d.Replay), d.Verdict == checker.FAIL
 	if len(d.Violations) == 0 {
@@ -164,10 +164,7 @@ func (v *view) failure(d *Data) {
 	if len(first.Events) == 0 && first.Headline != "" {
 		v.Lead = clip(first.Message)
 	}
-	if d.Cause != nil {
-		first = d.Cause
-	}
-	v.Start, v.Component = first.File, first.Component
+	v.DetectedBy = cmp.Or(d.DetectedBy, first.Check)
 }
 
 // violations shows the first violation of each promise, and how many there are.

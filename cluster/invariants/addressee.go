@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAddressee = property("message given to the wrong peer", inStore+" (messages)", "system/store/transport.go:onRaft",
+var checkAddressee = property("message given to the wrong peer",
 	"A message reaches the peer that it is for, and no later one on the same store.")
 
 func watchAddressees(v *Observer) {

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAnswered = property("admin request answered too early", inSplit, "system/store/split.go:onSplitIDs",
+var checkAnswered = property("admin request answered too early",
 	"An order to change a region is answered once it has been carried out.")
 
 func watchAdminReplies(v *Observer) {

@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/internal/event"
 
-var checkAppendOnly = property("leader rewrites its log", inLog, "raft/log.go:append",
+var checkAppendOnly = property("leader rewrites its log",
 	"A leader neither replaces nor leaves out entries of its log: it only appends.")
 
 func watchAppendOnly(v *Observer) {

@@ -12,7 +12,7 @@ import (
 // else writes in between, and somebody reads behind that. The logs of regions show it at once: workloads write no
 // value twice.
 
-var checkOnce = property("write applied twice", inWrites, "system/store/propose.go:failProposal",
+var checkOnce = property("write applied twice",
 	"An operation takes effect once, however often its outcome was in doubt.")
 
 // writesMax is how many of the newest writes are remembered.

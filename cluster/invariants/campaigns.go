@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkCampaigns = property("disruptive elections", inRaft, "raft/group.go:Open",
+var checkCampaigns = property("disruptive elections",
 	"A peer that can't win starts no election: it asks for votes without a new term first.")
 
 // campaignsMax is how often in a row a peer may start an election without winning it, while no other peer starts one and

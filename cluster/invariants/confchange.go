@@ -4,10 +4,10 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkOneChange = property("two membership changes at once", inMembers, "raft/confchange.go:changePending",
+var checkOneChange = property("two membership changes at once",
 	"A region's members change one step at a time: the last change is applied before the next one begins.")
 
-var checkHandover = property("leader transfer during a membership change", inMembers, "raft/confchange.go:TransferLeader",
+var checkHandover = property("leader transfer during a membership change",
 	"A leader hands over only once the last membership change is applied, which may remove its successor.")
 
 // entryAt is where an entry lies in a log.

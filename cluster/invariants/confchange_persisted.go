@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkChangeKept = property("membership change without the commit index", inMembers, "raft/ready.go:persist",
+var checkChangeKept = property("membership change without the commit index",
 	"Whose disk has a membership change knows from it that the one before was committed, and asks the right voters.")
 
 // After a crash a peer goes by the members that the commit index on its disk tells it of. With two changes in doubt there

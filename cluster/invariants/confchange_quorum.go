@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkQuorum = property("membership change without a quorum", inMembers, "system/store/confchange_propose.go:quorumDanger",
+var checkQuorum = property("membership change without a quorum",
 	"A membership change leaves a majority of voters that answer.")
 
 // silenceMax is how many election timeouts of silence make a peer count as unreachable: a leader may have checked just

@@ -6,13 +6,12 @@ import (
 	"slices"
 	"strings"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/world"
 )
 
-var checkMajorityKeeps = property("committed entry not durable on a majority", inDurability, "system/store/turn.go:holdUntilDurable",
-	"An entry is committed only once a majority has it on their disks.").symptom(checker.LostData)
+var checkMajorityKeeps = property("committed entry not durable on a majority",
+	"An entry is committed only once a majority has it on their disks.")
 
 // stretch is a part of a peer's log, up to an index, and the commit that brings it to the store's disk.
 type stretch struct {

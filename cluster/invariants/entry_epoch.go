@@ -11,7 +11,7 @@ import (
 // is nearly always one that is still there. So each effect is compared with the epoch that its entry was proposed
 // for.
 
-var checkEntryEpoch = property("entry applied at a wrong epoch", inStore+" (region epochs)", "system/store/apply.go:applyCommand",
+var checkEntryEpoch = property("entry applied at a wrong epoch",
 	"An entry takes effect only on the region, at the epoch, that it was made for.")
 
 // madeFor is a peer's latest entry that names an epoch of its region, and the epoch that it came to.

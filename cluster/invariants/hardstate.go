@@ -3,13 +3,12 @@ package invariants
 import (
 	"fmt"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/world"
 )
 
-var checkHardState = property("hard state went back", inDurability, "raft/log.go:setHard",
-	"A peer's term, vote and commit index survive a crash, and never go back.").symptom(checker.WrongState)
+var checkHardState = property("hard state went back",
+	"A peer's term, vote and commit index survive a crash, and never go back.")
 
 // hardState is what raft must not forget.
 type hardState struct {

@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"slices"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/world"
 )
 
-var checkHashes = property("replicas differ at one applied index", inReplicas, "system/store/apply.go:applyOps",
-	"Replicas that have applied equally much hold the same data.").symptom(checker.WrongState)
+var checkHashes = property("replicas differ at one applied index",
+	"Replicas that have applied equally much hold the same data.")
 
-var checkMajority = property("consistency check without a majority", inReplicas, "system/store/integrity.go:countReport",
+var checkMajority = property("consistency check without a majority",
 	"When replicas are compared, a majority says which data are right.")
 
 // statesMax is how many of its latest indexes a region's data are remembered for, as far as anybody looked at them.

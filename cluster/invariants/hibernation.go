@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkSleep = property("region hibernates with a lagging peer", inHibernate, "system/store/hibernate.go:maybeHibernate",
+var checkSleep = property("region hibernates with a lagging peer",
 	"A region hibernates only once all of its peers have its whole log.")
 
 // A follower that lags would not catch up. What a crash has taken from a follower since does not count, as it restarts

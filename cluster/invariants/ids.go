@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkIDs = property("id used twice", inPD, "pd/regions.go:askBatchSplit",
+var checkIDs = property("id used twice",
 	"The placement driver gives each id once.")
 
 // idsMax is how many ids are remembered, the highest.

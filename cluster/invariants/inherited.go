@@ -1,12 +1,11 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
 )
 
-var checkInherited = property("leader without a committed entry", inRaft, "raft/reads.go:admit",
-	"A new leader has all committed entries: voters give their votes to no older log than their own.").symptom(checker.LostData)
+var checkInherited = property("leader without a committed entry",
+	"A new leader has all committed entries: voters give their votes to no older log than their own.")
 
 func watchInherited(v *Observer) {
 	v.committed.On(func(e entryCommitted) {

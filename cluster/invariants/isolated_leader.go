@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/world"
 
-var checkIsolatedLeader = property("leader without a quorum does not step down", inRaft, "raft/group.go:Open",
+var checkIsolatedLeader = property("leader without a quorum does not step down",
 	"A leader that does not hear from a majority steps down.")
 
 // It can commit nothing and confirm no read, while clients keep asking it and another leader may exist already (etcd and TiKV

@@ -11,7 +11,7 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-var checkKeySpace = property("gap or overlap in the key space", inSplit, "system/store/split_apply.go:splitParts",
+var checkKeySpace = property("gap or overlap in the key space",
 	"Every key belongs to exactly one region.")
 
 // regionKeys is what a region covers in its newest epoch.

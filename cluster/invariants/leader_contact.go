@@ -10,7 +10,7 @@ import (
 // A leader may have been deposed without knowing it. What it answers is right only if a majority has followed it since
 // it was asked: then nobody else can have led meanwhile. That is checked of each answer, whether or not it is wrong.
 
-var checkConfirmed = property("answer of an unconfirmed leader", inRaft, "pd/outbox.go:seal",
+var checkConfirmed = property("answer of an unconfirmed leader",
 	"A leader answers only after a majority has confirmed, since it was asked, that it still leads.")
 
 // followedMax is of how many stores and terms it is remembered that one followed the leader of the other.

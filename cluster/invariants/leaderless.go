@@ -8,7 +8,7 @@ import (
 	"ordeal/world"
 )
 
-var checkLeaderless = property("region without a leader", inRaft, "system/store/transport.go:onRaft",
+var checkLeaderless = property("region without a leader",
 	"A region gets a leader soon, whenever a majority of its voters could elect one.")
 
 // LeaderlessMax is how many election timeouts that may take. A peer waits for up to two before it campaigns, and may have to

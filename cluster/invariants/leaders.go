@@ -1,12 +1,11 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
 )
 
-var checkLeader = property("two leaders in one term", inRaft, "raft/log.go:setHard",
-	"A region has at most one leader in a term: each voter votes once a term, and does not forget it.").symptom(checker.LostData)
+var checkLeader = property("two leaders in one term",
+	"A region has at most one leader in a term: each voter votes once a term, and does not forget it.")
 
 // termsMax is how many of its latest terms a region's leaders are remembered for.
 const termsMax = 256

@@ -7,10 +7,10 @@ import (
 	"ordeal/world"
 )
 
-var checkLease = property("lease read by a former leader", inLease, "raft/lease.go:leaseRemaining",
+var checkLease = property("lease read by a former leader",
 	"A lease ends before another leader can be elected, and with its region.")
 
-var checkPromise = property("lease without a majority's promise", inLease, "raft/lease.go:leaseRemaining",
+var checkPromise = property("lease without a majority's promise",
 	"While a leader answers reads by its lease, a majority has promised to elect nobody else.")
 
 func watchLeases(v *Observer) {

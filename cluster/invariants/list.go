@@ -71,10 +71,10 @@ type check struct {
 // checks is how many there are.
 var checks int
 
-// property describes an invariant: what is broken when it is, who keeps it, where, and what is promised.
-func property(title, component, file, text string) *check {
+// property declares an invariant. title names a violation, and text states the guarantee.
+func property(title, text string) *check {
 	checks++
-	return &check{checker.Property{Title: title, Component: component, File: file, Text: text}, checks - 1}
+	return &check{checker.Property{Title: title, Text: text}, checks - 1}
 }
 
 // follows says that anything may break the invariant that keeps a system from recovering.
@@ -82,29 +82,3 @@ func (c *check) follows() *check {
 	c.Follows = true
 	return c
 }
-
-// symptom says that the invariant sees a result, but not the step that led to it.
-func (c *check) symptom(kind checker.Symptom) *check {
-	c.Symptom = kind
-	return c
-}
-
-// Components of a store, as reports name them.
-const (
-	inRaft       = "raft"
-	inLog        = "raft log"
-	inLease      = "raft (leases)"
-	inMembers    = "membership changes"
-	inStore      = "store"
-	inReads      = "store (reads)"
-	inWrites     = "store (writes)"
-	inTxn        = "store (transactions)"
-	inSplit      = "split"
-	inMerge      = "merge"
-	inDamage     = "store (damaged disks)"
-	inHibernate  = "store (hibernation)"
-	inFlow       = "store (flow control)"
-	inPD         = "placement driver"
-	inReplicas   = "store (replicas, snapshots)"
-	inDurability = "store (durability)"
-)

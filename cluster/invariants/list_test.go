@@ -136,8 +136,7 @@ func regionAt(id uint64, start, end []byte, confVer, version uint64, peers []*me
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: confVer, Version: version}}
 }
 
-// TestProperties: whoever reads of a broken invariant learns what was promised, by which component, and in which file that
-// is kept, which is there.
+// TestProperties verifies that every invariant is listed, and has a unique name and a description.
 func TestProperties(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
@@ -150,19 +149,15 @@ func TestProperties(t *testing.T) {
 		require.NotEmpty(t, p.Title)
 		require.False(t, seen[p.Title], p.Title)
 		seen[p.Title] = true
-		require.NotEmpty(t, p.Component, p.Title)
 		require.NotEmpty(t, p.Text, p.Title)
 		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "a sentence: %q", p.Text)
-		require.Contains(t, p.File, ".go:", p.Title) // TestCodeReferencesExist looks for the function
 	}
 }
 
 // requireTold checks that a violation has all parts of an incident.
 func requireTold(t *testing.T, v checker.Violation) {
 	t.Helper()
-	require.NotEmpty(t, v.Component, v.Check)
 	require.NotEmpty(t, v.Promise, v.Check)
-	require.NotEmpty(t, v.File, v.Check)
 	require.GreaterOrEqual(t, len(v.Events), 2, "%s: %v", v.Check, v.Events)
 	require.LessOrEqual(t, len(v.Events), 3, v.Check)
 	for _, e := range v.Events {

@@ -4,18 +4,17 @@ import (
 	"fmt"
 	"slices"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/world"
 )
 
-var checkCommitted = property("committed entry changed", inLog, "raft/log.go:append",
-	"A committed entry never changes.").symptom(checker.LostData)
+var checkCommitted = property("committed entry changed",
+	"A committed entry never changes.")
 
-var checkLogMatch = property("two entries with one index and term", inLog, "raft/log.go:append",
-	"An index and a term name one entry, in whatever log it is.").symptom(checker.LostData)
+var checkLogMatch = property("two entries with one index and term",
+	"An index and a term name one entry, in whatever log it is.")
 
-var checkOrder = property("entries applied out of order", inReplicas, "system/store/snapreceive.go:startReceiving",
+var checkOrder = property("entries applied out of order",
 	"A replica applies each entry of its log once and in order, and no snapshot takes it back.")
 
 const (

@@ -7,7 +7,7 @@ import (
 	"ordeal/checker"
 )
 
-var checkLogOrder = property("stale read (by log order)", inReads, "system/store/read.go:startRead",
+var checkLogOrder = property("stale read (by log order)",
 	"An answer is no older, by its place in the region's log, than what had been reached before it was asked for.")
 
 // LogOrder finds stale answers by their log positions. Each answer says at which index of its region's log it was
@@ -90,9 +90,6 @@ func (w *LogOrder) Feed(o *checker.Op) {
 			fmt.Sprintf("%s's %s was answered as of index %d of region %d, which had been frozen at %d to "+
 				"become part of region %d",
 				o.Who(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
-		if n := len(w.found); n > 0 {
-			w.found[n-1].Component, w.found[n-1].File = inMerge, "system/store/merge.go:takesWrites"
-		}
 	}
 }
 
@@ -112,10 +109,11 @@ func (w *LogOrder) fail(o *checker.Op, index uint64, earlier string, first check
 // add records that o was answered from a past that had ended with the first event, as ended says in short.
 func (w *LogOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if w.total++; len(w.found) < repeatsMax {
-		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID, Anomaly: "stale read"}
+		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
 		found.Headline = fmt.Sprintf("Stale read: %s answered from index %d of region %d, after %s", server(o),
 			o.ApplyIndex, o.Region, ended)
 		found.Of(checkLogOrder.Property)
+		found.Anomaly = "stale read"
 		found.SetEvents(first, eventAt(o.Return, "%s answered %s's %s, which had been asked at %s (region %d, term %d, "+
 			"index %d)", server(o),
 			o.Who(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))

@@ -1,12 +1,11 @@
 package invariants
 
 import (
-	"ordeal/checker"
 	"ordeal/internal/event"
 )
 
-var checkMemoryMatchesDisk = property("memory differs from the disk", inReplicas, "system/store/apply.go:apply",
-	"A node's state in memory is what it would load from its disk after a restart.").symptom(checker.WrongState)
+var checkMemoryMatchesDisk = property("memory differs from the disk",
+	"A node's state in memory is what it would load from its disk after a restart.")
 
 func watchMemory(v *Observer) {
 	v.MemoryCompared.On(func(e event.MemoryCompared) {

@@ -6,10 +6,10 @@ import (
 	"ordeal/world"
 )
 
-var checkMerge = property("region merged twice", inMerge, "system/store/merge_drive.go:outcome",
+var checkMerge = property("region merged twice",
 	"A merge is committed or taken back, never both, and a region becomes part of one other only.")
 
-var checkFrozen = property("merged region not applied up to its freeze", inMerge, "system/store/merge_commit.go:catchUp",
+var checkFrozen = property("merged region not applied up to its freeze",
 	"A store takes a region over only once it has applied all of that region's log.")
 
 // mergeModel is what stores said of the merges of one region. Each is named by the log entry that froze the region.

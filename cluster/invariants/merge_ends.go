@@ -2,7 +2,7 @@ package invariants
 
 import "ordeal/internal/event"
 
-var checkMergeEnds = property("merge does not end", inMerge, "system/store/merge_drive.go:advance",
+var checkMergeEnds = property("merge does not end",
 	"A region that is frozen for a merge is merged or thawed soon.")
 
 // MergeMax is how many election timeouts a merge may take: the target's leader may be transferring leadership, or have to find

@@ -3,13 +3,12 @@ package invariants
 import (
 	"slices"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
 )
 
-var checkMergeHistory = property("merge forgotten", inMerge, "system/store/merge_history.go:appendMergeHistory",
-	"A region remembers which others became part of it, so that stores that were away can be told.").symptom(checker.WrongState)
+var checkMergeHistory = property("merge forgotten",
+	"A region remembers which others became part of it, so that stores that were away can be told.")
 
 // mergesMax is for how many merges it is checked that regions remember them.
 const mergesMax = 64

@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-var checkMergeLog = property("merge relies on entries that a crash can take", inMerge, "system/store/merge.go:mergeFrom",
+var checkMergeLog = property("merge relies on entries that a crash can take",
 	"A merge leaves out only those log entries that all stores have on their disks.")
 
 // firstIndex is where the log of a new region begins. It has no entries up to there.

@@ -4,7 +4,7 @@ import (
 	"ordeal/world"
 )
 
-var checkRefusal = property("misdirected request executed", inStore+" (requests)", "system/store/request.go:checkData",
+var checkRefusal = property("misdirected request executed",
 	"A store refuses what is not for its region, or for another epoch of it.")
 
 // Misdirected: the store that leads a region has carried out a request that was not for it; what says why.

@@ -8,8 +8,8 @@ import (
 // A client that is told that its write was not executed may repeat it, so that must be true for good. It is rare that
 // such a write takes effect after all; but whether the store could know is checked at once.
 
-var checkDenied = property("write may take effect though reported as failed", inWrites, "system/store/propose.go:failProposal",
-	"A store reports a write as not executed only if it can't take effect any more.").symptom(checker.WrongState)
+var checkDenied = property("write may take effect though reported as failed",
+	"A store reports a write as not executed only if it can't take effect any more.")
 
 func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.notExecuted) }
 

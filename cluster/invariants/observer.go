@@ -2,7 +2,6 @@ package invariants
 
 import (
 	"fmt"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -36,9 +35,9 @@ type Observer struct {
 	looked     []uint64
 	violations []checker.Violation
 	count      int
-	// parent has the violations of an observer of other groups, about which groups says more.
+	// parent has the violations of an observer of other groups, whose messages rename rewrites.
 	parent *Observer
-	groups Groups
+	rename func(text string) string
 
 	// What invariants share: regions, and stores' peers of them.
 	regions map[uint64]*regionModel
@@ -63,14 +62,6 @@ type Observer struct {
 	pairs btree.Map[string, uint64]
 }
 
-// Groups are Raft groups that a component has for itself.
-type Groups struct {
-	// Component and File replace those of an invariant, unless its file is in the folder of File.
-	Component, File string
-	// Rename turns the stores and regions that a text names into the component's own nodes and groups.
-	Rename func(text string) string
-}
-
 // New returns an observer that listens to all stores. now stamps its violations; it may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
 	v := &Observer{Bus: stores, now: now, looked: make([]uint64, checks), regions: map[uint64]*regionModel{},
@@ -83,9 +74,10 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 }
 
 // Of returns an observer of other groups. It shares nothing with this one but the list of violations.
-func (v *Observer) Of(g Groups, members *event.Bus) *Observer {
+// rename replaces the stores and regions in a message by the names of those groups' nodes.
+func (v *Observer) Of(rename func(text string) string, members *event.Bus) *Observer {
 	of := New(v.now, members)
-	of.commits, of.looked, of.parent, of.groups = v.commits, v.looked, v, g
+	of.commits, of.looked, of.parent, of.rename = v.commits, v.looked, v, rename
 	return of
 }
 
@@ -126,18 +118,11 @@ func (v *Observer) countCheck(c *check) { v.looked[c.place]++ }
 
 // fail records a violation, told by what has led to it.
 func (v *Observer) fail(c *check, events ...checker.Event) {
-	v.failIn(c.Component, c.File, c, events...)
-}
-
-// failIn records a violation of which more is known than that it is of this check: which component to look at.
-func (v *Observer) failIn(component, file string, c *check, events ...checker.Event) {
 	to, about := v, ""
 	if v.parent != nil {
-		if to, component = v.parent, v.groups.Component; path.Dir(file) != path.Dir(v.groups.File) {
-			file = v.groups.File
-		}
+		to = v.parent
 		for i := range events {
-			events[i].What = v.groups.Rename(events[i].What)
+			events[i].What = v.rename(events[i].What)
 		}
 	}
 	to.count++
@@ -148,7 +133,6 @@ func (v *Observer) failIn(component, file string, c *check, events ...checker.Ev
 	}
 	found := checker.Violation{At: v.clock(), Count: 1}
 	found.Of(c.Property)
-	found.Component, found.File = component, file
 	found.SetEvents(events...)
 	var said []string
 	for _, e := range found.Events {

@@ -9,7 +9,7 @@ import (
 // An answer that was under way for long may reach a store that was restarted meanwhile. It must not pass for the answer to
 // a new question, so no two questions have one id. Whether an old answer ever comes is luck.
 
-var checkAsked = property("request id reused after a restart", inStore+" (requests to the placement driver)", "system/store/pd_client.go:call",
+var checkAsked = property("request id reused after a restart",
 	"A store takes an answer only for that to its own question, whatever it asked before it was restarted.")
 
 // livesMax is how many of its latest lives a shard of a store is remembered for.

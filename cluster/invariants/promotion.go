@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkPromoted = property("a learner that lags gets a vote", inMembers, "system/store/confchange_propose.go:refuseChange",
+var checkPromoted = property("a learner that lags gets a vote",
 	"A learner becomes a voter only once it has nearly all of the log.")
 
 // Else the region could soon need a voter that has nothing yet.

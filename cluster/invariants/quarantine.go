@@ -6,13 +6,13 @@ import (
 	"ordeal/world"
 )
 
-var checkIntact = property("replica quarantined on a healthy disk", inDamage, "system/store/quarantine.go:add",
+var checkIntact = property("replica quarantined on a healthy disk",
 	"Only replicas with damaged data are taken out of service.")
 
-var checkRepaired = property("disk damage not repaired", inDamage, "system/store/damage.go:handleDamage",
+var checkRepaired = property("disk damage not repaired",
 	"A store notices damage to its disk, and replaces what it has lost.")
 
-var checkQuarantine = property("quarantined replica in service", inDamage, "system/store/quarantine.go:add",
+var checkQuarantine = property("quarantined replica in service",
 	"A replica that was taken out of service stays out, restarts included.")
 
 // quarantineRecord is a quarantined peer, and the commit that took it out of service on the store's disk.

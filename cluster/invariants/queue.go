@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkQueues = property("queue beyond its bound", inFlow, "system/store/flow_control.go:admit",
+var checkQueues = property("queue beyond its bound",
 	"Whatever waits in a store has a bound.").follows()
 
 func watchQueues(v *Observer) {

@@ -10,10 +10,10 @@ import (
 // A read is linearizable if it waits for all that was committed before it was asked for. A client notices an index that
 // is too low only if somebody has just written the key; here every read counts.
 
-var checkReadIndex = property("read index behind the log", inReads, "raft/reads.go:confirm",
+var checkReadIndex = property("read index behind the log",
 	"A read waits for all that any store had applied of its region's log before it was asked for.")
 
-var checkOwnTerm = property("read before an entry of the leader's term", inReads, "raft/reads.go:startReads",
+var checkOwnTerm = property("read before an entry of the leader's term",
 	"A new leader lets reads be answered only once an entry of its own term is committed.")
 
 // askedMax is how many times a peer is remembered to have been asked for a read that must see more than the one before.

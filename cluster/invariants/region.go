@@ -12,14 +12,14 @@ import (
 	"ordeal/world"
 )
 
-var checkEpoch = property("region epoch went back", inSplit, "system/store/split_apply.go:splitParts",
-	"The epoch of a region never goes back.").symptom(checker.WrongState)
+var checkEpoch = property("region epoch went back",
+	"The epoch of a region never goes back.")
 
-var checkRange = property("two ranges of one region version", inSplit, "system/store/split_apply.go:splitParts",
-	"All replicas of a region agree on its range at each version, and a new range has a new version.").symptom(checker.WrongState)
+var checkRange = property("two ranges of one region version",
+	"All replicas of a region agree on its range at each version, and a new range has a new version.")
 
-var checkMembers = property("two memberships of one conf_ver", inMembers, "system/store/confchange_apply.go:applyConfChange",
-	"All replicas of a region agree on its members at each conf_ver.").symptom(checker.WrongState)
+var checkMembers = property("two memberships of one conf_ver",
+	"All replicas of a region agree on its members at each conf_ver.")
 
 // versionsMax is how many of its latest versions a region's ranges and members are remembered for.
 const versionsMax = 256

@@ -3,7 +3,6 @@ package invariants
 import (
 	"github.com/cespare/xxhash/v2"
 
-	"ordeal/checker"
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
@@ -14,11 +13,11 @@ import (
 // anybody compares them. So what each region holds is followed here, entry by entry, as told by the first store that
 // applies one; and what a store finds when it starts must be what its applied index says.
 
-var checkFound = property("data after a restart differ from the applied index", inDurability, "system/store/apply.go:applyOps",
-	"What a store finds on its disk is what its applied index says, before it replays anything.").symptom(checker.WrongState)
+var checkFound = property("data after a restart differ from the applied index",
+	"What a store finds on its disk is what its applied index says, before it replays anything.")
 
-var checkSnapshot = property("snapshot differs from its applied index", inReplicas, "system/store/snapshot.go:build",
-	"A snapshot has exactly what its region held at the entry up to which it goes.").symptom(checker.WrongState)
+var checkSnapshot = property("snapshot differs from its applied index",
+	"A snapshot has exactly what its region held at the entry up to which it goes.")
 
 // holding is what a region holds, by the latest entry that any store has applied.
 type holding struct {

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkRemoved = property("peer destroyed by a stale view", inMembers, "system/store/tick.go:onStale",
+var checkRemoved = property("peer destroyed by a stale view",
 	"A peer is destroyed only for a view of its region that is as new as its own.")
 
 func watchRemovals(v *Observer) {

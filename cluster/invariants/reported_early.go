@@ -11,7 +11,7 @@ import (
 // PD and other stores act on what a store reports of its regions: peers are destroyed for it. So a store must not
 // report it before it is durable, which the simulated disks tell without a crash.
 
-var checkReportedEarly = property("region reported before it was durable", inDurability, "system/store/turn.go:holdUntilDurable",
+var checkReportedEarly = property("region reported before it was durable",
 	"What a store tells others of its regions is on its disk before.")
 
 // onDisk is a region's epoch and the commit that brings it to the store's disk.

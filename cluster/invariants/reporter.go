@@ -5,7 +5,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-var checkReporter = property("region reported by a non-member", inMembers, "system/store/pd_client.go:heartbeatRegion",
+var checkReporter = property("region reported by a non-member",
 	"The placement driver hears of a region from one of its peers: who was removed from it keeps silent.")
 
 func watchReporters(v *Observer) {

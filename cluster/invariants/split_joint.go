@@ -5,7 +5,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-var checkBorn = property("split in a joint configuration", inSplit, "system/store/split.go:startSplit",
+var checkBorn = property("split in a joint configuration",
 	"A region does not split while its members change.")
 
 func watchSplits(v *Observer) {

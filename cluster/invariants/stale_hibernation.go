@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStaleHibernation = property("peer hibernates though its leader is gone", inHibernate, "system/store/liveness.go:wakeDependents",
+var checkStaleHibernation = property("peer hibernates though its leader is gone",
 	"A hibernating peer wakes up when the store of its leader is gone.")
 
 func watchStaleHibernation(v *Observer) {

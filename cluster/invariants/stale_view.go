@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStaleView = property("store missed a merge or removal", inMerge, "system/store/merge_stale.go:answerIfMerged",
+var checkStaleView = property("store missed a merge or removal",
 	"Who has missed a merge, or that a peer was removed, hears of it soon: stores, and the placement driver.")
 
 // Whoever goes by what was takes part in elections that nobody wins, or sends clients there.

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkWaits = property("write waits for a log that was replaced", inWrites, "system/store/snapshot.go:restore",
+var checkWaits = property("write waits for a log that was replaced",
 	"Whoever waits for an entry of a log that a snapshot replaces is told that the outcome is unknown.")
 
 // The snapshot may have the entries that clients wait for, but the store can't know that: what it meets in the log later

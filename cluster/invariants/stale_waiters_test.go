@@ -26,7 +26,7 @@ func TestStaleWaiters(t *testing.T) {
 func TestNoWaitersInPD(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
-	members := v.Of(Groups{}, &event.Bus{})
+	members := v.Of(nil, &event.Bus{})
 	members.View = view{}
 	members.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 	for _, c := range v.CheckCounts() {

@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStuck = property("leader with a stalled disk does not step down", inFlow, "system/store/turn.go:diskStalled",
+var checkStuck = property("leader with a stalled disk does not step down",
 	"A leader whose disk stands still lets another one lead.")
 
 // StalledLeaderMax is how many election timeouts a leader with a stalled disk may go on leading: it waits for the disk for

@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-var checkUnserved = property("region takes no writes", inWrites, "system/store/request.go:checkData",
+var checkUnserved = property("region takes no writes",
 	"Whenever a majority of a region's voters can reach each other, it soon takes writes.")
 
 const (

@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkTombstone = property("destroyed peer came back", inMembers, "system/store/confchange_apply.go:createByMessage",
+var checkTombstone = property("destroyed peer came back",
 	"A peer that was destroyed does not come back, whatever late messages say.")
 
 func watchTombstones(v *Observer) {

@@ -13,10 +13,10 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-var checkOneEnd = property("transaction that ended twice", inTxn, "system/mvcc/execute.go:commit",
+var checkOneEnd = property("transaction that ended twice",
 	"A transaction ends in one way at all of its keys: committed at one timestamp, or rolled back.")
 
-var checkPassedLock = property("commit below a read that has passed its lock", inTxn, "system/mvcc/execute.go:commit",
+var checkPassedLock = property("commit below a read that has passed its lock",
 	"A transaction commits above the timestamp of each read that has passed its lock.")
 
 // endsMax is how many of the newest transactions are remembered.

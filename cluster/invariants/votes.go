@@ -6,7 +6,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkElected = property("leader's votes not durable on a majority", inDurability, "raft/log.go:setHard",
+var checkElected = property("leader's votes not durable on a majority",
 	"A vote is on the voter's disk before the candidate hears of it.")
 
 // voteRecord is whom a peer votes for in a term, 0 for nobody, and the commit that brings that to the store's disk.

@@ -18,7 +18,7 @@ import (
 // WAL, the MiB by which PD weighs regions. So some runs end by filling regions beyond these, and have the cluster hash, move,
 // split and recover them.
 
-var checkBulk = phaseCheck("a region of several MiB loses data or does not serve", "store (large regions)", "system/store/apply.go:applyOps",
+var checkBulk = phaseCheck("a region of several MiB loses data or does not serve",
 	"A region of several MiB returns what was written, also after it was compared, moved, split and recovered.")
 
 const (

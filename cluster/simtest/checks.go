@@ -4,7 +4,8 @@ import (
 	"fmt"
 
 	"ordeal/checker"
-	"ordeal/nemesis"
+	"ordeal/harness"
+	"ordeal/workloads"
 )
 
 // check is a property that a phase of a run checks, beside the history and the invariants. It is declared in the file of
@@ -18,9 +19,9 @@ type check struct {
 // checks are all of them, in the order of their files.
 var checks []*check
 
-// phaseCheck declares a check: what is wrong when it fails, the component and the function that keep it, and what is promised.
-func phaseCheck(title, component, file, text string) *check {
-	c := &check{Property: checker.Property{Title: title, Component: component, File: file, Text: text}}
+// phaseCheck declares a check. title names a violation, and text states the guarantee.
+func phaseCheck(title, text string) *check {
+	c := &check{Property: checker.Property{Title: title, Text: text}}
 	c.counter, checks = c, append(checks, c)
 	return c
 }
@@ -30,17 +31,6 @@ func (c *check) countedAs(other *check) *check {
 	c.counter = other
 	return c
 }
-
-// Components that phases of a run check, as reports name them.
-const (
-	inPD        = "placement driver"
-	inOperators = "placement driver (operators)"
-	inPDPolicy  = "placement driver (rules and stores)"
-	inPDClient  = "client of the placement driver"
-	inReplicas  = "store (replicas, snapshots)"
-	inMembers   = "membership changes"
-	inFlow      = "store (flow control)"
-)
 
 // finding is a violation that is reported later, or by somebody else. Its zero value is none.
 type finding struct {
@@ -64,27 +54,13 @@ func (r *run) listChecks() []checker.CheckCount {
 	if r.order != nil {
 		all = append(all, r.order.Looked())
 	}
-	r.collectCounts()
+	r.checkCounts[checkSafeOperators] = uint64(r.watch.placement.operators())
+	r.checkCounts[checkNewPDLeader] = uint64(r.watch.placement.leaders)
 	for _, c := range checks {
 		all = append(all, checker.CheckCount{Property: c.Property, Times: r.checkCounts[c.counter]})
 	}
-	return append(all, checker.CheckCount{Property: noPanic, Times: r.w.Events()})
-}
-
-// collectCounts fills in what is counted elsewhere.
-func (r *run) collectCounts() {
-	r.checkCounts[checkSafeOperators], r.checkCounts[checkNewPDLeader] = uint64(r.watch.placement.operators()), uint64(r.watch.placement.leaders)
-	r.checkCounts[checkBatches], r.checkCounts[checkOneMoment] = r.Keys.Batches(), r.Keys.PartialReads()
-	r.checkCounts[checkJointEnds], r.checkCounts[checkLogOnDisk] = 0, 0
-	for _, f := range r.Records {
-		if f.Skipped != "" || !f.TookEffect {
-			continue
-		}
-		switch nemesis.FamilyOf(f.Fault) {
-		case "joint":
-			r.countChecks(checkJointEnds, 1)
-		case "kill", "restart", "crash-at":
-			r.countChecks(checkLogOnDisk, 1)
-		}
-	}
+	return append(all,
+		checker.CheckCount{Property: workloads.AtomicBatches, Times: r.Keys.Batches()},
+		checker.CheckCount{Property: workloads.AtomicRegionReads, Times: r.Keys.PartialReads()},
+		checker.CheckCount{Property: harness.NoPanic, Times: r.w.Events()})
 }

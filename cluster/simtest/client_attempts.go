@@ -2,7 +2,7 @@ package simtest
 
 import "ordeal/system/kvclient"
 
-var checkAttempts = phaseCheck("a client retries without backoff", "client", "system/kvclient/op.go:run",
+var checkAttempts = phaseCheck("a client retries without backoff",
 	"An operation makes no more attempts than its backoff allows.")
 
 // countTries checks that an operation of a client has not taken more attempts than the client's waits between them leave

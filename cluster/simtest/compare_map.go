@@ -17,9 +17,9 @@ import (
 )
 
 var (
-	checkAnswers = phaseCheck("wrong answer to a single client", "store (operations)", "system/store/apply.go:applyOp",
+	checkAnswers = phaseCheck("wrong answer to a single client",
 		"A client that is alone gets what a map would answer.")
-	checkScans = phaseCheck("a scan returns the wrong keys", "scans (client and store)", "system/kvclient/scan.go:scanPiece",
+	checkScans = phaseCheck("a scan returns the wrong keys",
 		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkAnswers)
 )
 

@@ -22,48 +22,48 @@ type Cost struct {
 
 var (
 	costServe = cost("time-to-serve", "seconds that clients wait for the slowest region after the faults", 4,
-		"regions recover slowly", "raft, or the store", "system/store/tick.go:tickPeer")
+		"regions recover slowly")
 	costRest = cost("time-to-rest", "seconds until a cluster that serves is at rest, less the time for snapshots", 4,
-		"the cluster comes to rest slowly", inOperators, "pd/schedule/controller.go:Sweep")
+		"the cluster comes to rest slowly")
 	costSnapshots = cost("snapshots", "snapshots that one replica with data applied after the faults", 4,
-		"a replica gets snapshot after snapshot", inReplicas, "system/store/compact.go:minNeededIndex")
+		"a replica gets snapshot after snapshot")
 	costReversals = cost("reversals", "splits and merges at one key after the faults", 5,
-		"splits and merges undo each other", "store (sizes of regions)", "system/store/split_size.go:checkSize")
+		"splits and merges undo each other")
 	costDisk = cost("disk", "bytes on a store's disk, WAL included, for a byte of its data and of 512 KiB", 2,
-		"a store uses too much disk", "engine", "internal/engine/release.go:release")
+		"a store uses too much disk")
 	costDiskBulk = cost("disk-bulk", "bytes on a disk for a byte of data, after MiB were written, moved and split", 1.5,
-		"a store keeps too much of large writes", "engine", "internal/engine/release.go:release")
+		"a store keeps too much of large writes")
 	costAwake = cost("awake", "ticks until all peers of a cluster at rest hibernate", 4,
-		"an idle region does not hibernate", "store (hibernation)", "system/store/hibernate.go:idle")
+		"an idle region does not hibernate")
 	costIdleStores = cost("idle-commits", "commits of stores to their disks in ten idle ticks", 2,
-		"idle stores keep writing", "store (ticks)", "system/store/tick.go:tickPeer")
+		"idle stores keep writing")
 	costIdlePD = cost("idle-commits-pd", "commits of PD to its disks in ten idle ticks", 2,
-		"an idle PD keeps writing", inPD+" (storage)", "pd/storage.go:flush")
+		"an idle PD keeps writing")
 	costSent = cost("bytes-sent", "bytes that nodes send for a byte acknowledged and a follower", 1.75,
-		"replication sends too many bytes", "raft", "raft/group.go:Step")
+		"replication sends too many bytes")
 	costWritten = cost("bytes-written", "bytes that stores commit for a byte acknowledged and a replica", 1.3,
-		"stores write too many bytes", "store (writes)", "system/store/apply.go:applyOps")
+		"stores write too many bytes")
 	costCalls = cost("calls", "calls of a client for a put or a get", 1.3,
-		"a client makes needless calls", "client", "system/kvclient/cache.go:find")
+		"a client makes needless calls")
 	costPut = cost("put-latency", "times the time of two round trips and a sync for a put", 3,
-		"writes are slow", "store (writes)", "system/store/turn.go:Step")
+		"writes are slow")
 	costGet = cost("get-latency", "times the time of two round trips for a get", 2,
-		"reads are slow", "store (reads)", "system/store/read.go:startRead")
+		"reads are slow")
 	costTSO = cost("tso-commits", "commits of a PD member for 20 timestamps", 2,
-		"PD writes too often for timestamps", inPD+" (timestamps)", "pd/tso.go:take")
+		"PD writes too often for timestamps")
 	costGarbage = cost("garbage", "bytes of a replica for a byte that transactions see, and 100 a key, after garbage collection", 1.5,
-		"garbage collection leaves old versions", "store (transactions)", "system/mvcc/garbage.go:FindGarbage")
+		"garbage collection leaves old versions")
 	costTimeouts = cost("silent-store", "calls of a client that time out after it has found the new leaders", 4,
-		"a client keeps calling a silent store", "client", "system/kvclient/op.go:run")
+		"a client keeps calling a silent store")
 	costOperators = cost("operators", "operators of PD for each region while a shortage lasts", 4,
-		"PD keeps scheduling what can't be done", inOperators, "pd/schedule/controller.go:Sweep")
+		"PD keeps scheduling what can't be done")
 )
 
 // Costs are all of them.
 var Costs []*Cost
 
-func cost(name, unit string, margin float64, title, component, file string) *Cost {
-	c := &Cost{name, unit, margin, phaseCheck(title, component, file, "Within the bound of cluster/simtest/costs.txt: "+unit+".")}
+func cost(name, unit string, margin float64, title string) *Cost {
+	c := &Cost{name, unit, margin, phaseCheck(title, "Within the bound of cluster/simtest/costs.txt: "+unit+".")}
 	Costs = append(Costs, c)
 	return c
 }

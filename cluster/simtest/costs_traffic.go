@@ -22,18 +22,15 @@ type traffic struct {
 }
 
 var traffics = []traffic{
-	trafficCosts("packets", "packets in a tick from one shard to a store", "stores exchange too many messages",
-		"store (transport)", "system/store/transport.go:onPacket", traffic{}),
-	trafficCosts("bytes", "hundreds of bytes in a tick from one store to another, for each peer", "stores exchange too many bytes",
-		inReplicas, "system/store/snapsend.go:pump", traffic{bytes: true}),
-	trafficCosts("pd-calls", "messages in ten ticks from a store to PD, for each peer", "a store calls PD too often",
-		"store (requests to the placement driver)", "system/store/tick.go:tickPeer", traffic{toPD: true}),
+	trafficCosts("packets", "packets in a tick from one shard to a store", "stores exchange too many messages", traffic{}),
+	trafficCosts("bytes", "hundreds of bytes in a tick from one store to another, for each peer", "stores exchange too many bytes", traffic{bytes: true}),
+	trafficCosts("pd-calls", "messages in ten ticks from a store to PD, for each peer", "a store calls PD too often", traffic{toPD: true}),
 }
 
-func trafficCosts(name, unit, title, component, file string, t traffic) traffic {
+func trafficCosts(name, unit, title string, t traffic) traffic {
 	const margin = 2.5
-	t.idle = cost("idle-"+name, unit, margin, title+" while idle", component, file)
-	t.shortage = cost("shortage-"+name, unit, margin, title+" during a shortage", component, file)
+	t.idle = cost("idle-"+name, unit, margin, title+" while idle")
+	t.shortage = cost("shortage-"+name, unit, margin, title+" during a shortage")
 	return t
 }
 

@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkHibernation = phaseCheck("idle regions do not hibernate", "store (hibernation)", "system/store/hibernate.go:maybeHibernate",
+var checkHibernation = phaseCheck("idle regions do not hibernate",
 	"An idle region costs no ticks.")
 
 // HibernationSample is how many peers hibernated at a moment of the run, on stores that were up.

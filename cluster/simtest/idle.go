@@ -13,7 +13,7 @@ import (
 
 // A cluster at rest that no client uses must cost next to nothing, and still tell PD of its regions.
 
-var checkIdleReports = phaseCheck("an idle region sends no heartbeats to PD", "store (hibernation)", "system/store/hibernate.go:sweep",
+var checkIdleReports = phaseCheck("an idle region sends no heartbeats to PD",
 	"The leader of each region reports to PD once in its interval, also while it hibernates.")
 
 const (

@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-var checkBalance = phaseCheck("PD does not balance new stores", inOperators, "pd/schedule/balance.go:uneven",
+var checkBalance = phaseCheck("PD does not balance new stores",
 	"Stores become even, with few more moves than necessary.").countedAs(checkPDIdle)
 
 // In some runs empty stores join while clients work and the other stores are full. PD then has much to do, and is

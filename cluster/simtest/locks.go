@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-var checkTimestampsAdvance = phaseCheck("PD's timestamps stand still", inPD+" (timestamps)", "pd/tso.go:take",
+var checkTimestampsAdvance = phaseCheck("PD's timestamps stand still",
 	"Timestamps follow the clock, so that locks expire.").countedAs(checkTimestamps)
 
 const (

@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-var checkRollback = phaseCheck("a region stays frozen on a store that missed the rollback", "merge", "system/store/merge_drive.go:advance",
+var checkRollback = phaseCheck("a region stays frozen on a store that missed the rollback",
 	"A merge that is rolled back is so on every store.")
 
 // Merges are rare among the faults of a run, and their failures are often repaired by what comes next. So at the end,

@@ -17,10 +17,10 @@ import (
 // The lists of the workload of transactions only grow. So one more client puts, deletes and reads keys of its own, under
 // the faults and while garbage is collected.
 
-var checkOldScans = phaseCheck("a scan of a transaction returns the wrong keys", "store (transactions)", "system/mvcc/read.go:scan",
+var checkOldScans = phaseCheck("a scan of a transaction returns the wrong keys",
 	"A scan returns the keys of its range as they were when the transaction began, or an error.").countedAs(checkOwnKeys)
 
-var checkOwnKeys = phaseCheck("a transaction does not see the last commit of its key", "store (transactions)", "system/mvcc/execute.go:Execute",
+var checkOwnKeys = phaseCheck("a transaction does not see the last commit of its key",
 	"A client that is the only one to use a key reads what it has committed last, be it a value or a deletion.")
 
 const (

@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-var checkPolicyOutcome = phaseCheck("a change of rules takes effect though reported as not executed", inPDClient, "system/kvclient/pd.go:askPD",
+var checkPolicyOutcome = phaseCheck("a change of rules takes effect though reported as not executed",
 	"A client reports a change as not executed only if no attempt can have been.")
 
 // Clients of PD know the addresses of its members, not always which one leads. And a lost

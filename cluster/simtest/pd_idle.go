@@ -8,8 +8,11 @@ import (
 	"ordeal/harness"
 )
 
-var checkPDIdle = phaseCheck("PD does not come to rest", inOperators, "pd/schedule/controller.go:Sweep",
+var checkPDIdle = phaseCheck("PD does not come to rest",
 	"After all faults PD's view is right, and it stops scheduling.")
+
+var checkStoreRemoval = phaseCheck("the removal of a store does not end",
+	"A store stays offline until its peers have moved, and then becomes a tombstone.").countedAs(checkSettles)
 
 // endsShown is how many of PD's last operators a failure lists.
 const endsShown = 4
@@ -37,7 +40,7 @@ func (r *run) awaitRemovedStores() bool {
 		r.w.Run(r.w.Now().Add(idleStep))
 	}
 	if why := r.cluster.UnfinishedRemovals(); why != "" {
-		r.Fail("%v"+harness.AfterHealing+", %s", limit, why)
+		r.violate(checkStoreRemoval, "%v"+harness.AfterHealing+", %s", limit, why)
 		return false
 	}
 	return true

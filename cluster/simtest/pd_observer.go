@@ -19,19 +19,19 @@ import (
 )
 
 var (
-	checkIDs = phaseCheck("PD allocates an id twice", inPD+" (ids)", "pd/ids.go:take",
+	checkIDs = phaseCheck("PD allocates an id twice",
 		"Ids only rise, and are reserved in the log before they are allocated.")
-	checkTimestamps = phaseCheck("PD's timestamps go back", inPD+" (timestamps)", "pd/tso.go:take",
+	checkTimestamps = phaseCheck("PD's timestamps go back",
 		"Timestamps only rise, and are reserved in the log before they are allocated.")
-	checkTimestampsAhead = phaseCheck("PD's timestamps run ahead of the clock", inPD+" (timestamps)", "pd/tso.go:take",
+	checkTimestampsAhead = phaseCheck("PD's timestamps run ahead of the clock",
 		"Timestamps follow the clock: locks and safe points expire by them.").countedAs(checkTimestamps)
-	checkPDView = phaseCheck("PD's view of a region goes back", inPD+" (heartbeats)", "pd/core/heartbeat.go:ProcessHeartbeat",
+	checkPDView = phaseCheck("PD's view of a region goes back",
 		"An older heartbeat does not replace a newer one.")
-	checkPDOverlap = phaseCheck("two regions overlap in PD's view", inPD+" (heartbeats)", "pd/core/heartbeat.go:ProcessHeartbeat",
+	checkPDOverlap = phaseCheck("two regions overlap in PD's view",
 		"A key belongs to one region in PD's view.").countedAs(checkPDView)
-	checkOperatorEnds = phaseCheck("an operator of PD does not end", inOperators, "pd/schedule/controller.go:Sweep",
+	checkOperatorEnds = phaseCheck("an operator of PD does not end",
 		"Every operator ends, at the latest when it times out.").countedAs(checkSafeOperators)
-	checkOperatorCounts = phaseCheck("PD counts operators that do not run", inOperators, "pd/schedule/controller.go:Sweep",
+	checkOperatorCounts = phaseCheck("PD counts operators that do not run",
 		"Only running operators count against the limits.").countedAs(checkPDView)
 )
 

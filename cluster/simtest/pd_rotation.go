@@ -16,13 +16,13 @@ import (
 )
 
 var (
-	checkPolicyKept = phaseCheck("PD forgets its rules", inPDPolicy, "pd/policy.go:loadPolicy",
+	checkPolicyKept = phaseCheck("PD forgets its rules",
 		"Each leader of PD has the policy that earlier ones were given.")
-	checkStoreKept = phaseCheck("PD forgets that a store's removal was cancelled", inPDPolicy, "pd/store_state.go:setState",
+	checkStoreKept = phaseCheck("PD forgets that a store's removal was cancelled",
 		"Each leader of PD has the states that earlier ones gave to stores.").countedAs(checkPolicyKept)
-	checkPDServes = phaseCheck("PD can't be reached", inPDClient, "system/kvclient/pd.go:askPD",
+	checkPDServes = phaseCheck("PD can't be reached",
 		"A client finds the PD member that leads.").countedAs(checkPolicyKept)
-	checkPDMembers = phaseCheck("a PD member does not recover", inPD+" (members)", "pd/leadership.go:followLeadership",
+	checkPDMembers = phaseCheck("a PD member does not recover",
 		"Each member of PD can lead and schedule, and one that was removed learns of it.").countedAs(checkPolicyKept)
 )
 

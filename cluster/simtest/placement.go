@@ -13,13 +13,13 @@ import (
 )
 
 var (
-	checkSafeOperators = phaseCheck("unsafe operator of PD", inOperators, "pd/schedule/operator.go:newOperator",
+	checkSafeOperators = phaseCheck("unsafe operator of PD",
 		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
-	checkMovesBack = phaseCheck("PD moves a region back and forth", inOperators, "pd/schedule/balance.go:uneven",
+	checkMovesBack = phaseCheck("PD moves a region back and forth",
 		"A move for balance is not undone.").countedAs(checkSafeOperators)
-	checkTombstones = phaseCheck("a store with peers becomes a tombstone", inPDPolicy, "pd/store_state.go:tombstoneEmptied",
+	checkTombstones = phaseCheck("a store with peers becomes a tombstone",
 		"A tombstone may be wiped: no region has a peer on it.").countedAs(checkSafeOperators)
-	checkNewPDLeader = phaseCheck("a new PD leader takes a store for down", inPD+" (stores)", "pd/leadership.go:followLeadership",
+	checkNewPDLeader = phaseCheck("a new PD leader takes a store for down",
 		"A store's silence counts only from when the member could hear it.")
 )
 

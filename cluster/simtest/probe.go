@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-var checkServes = phaseCheck("a region takes no requests after everything was healed", "store (requests)", "system/store/request.go:checkData",
+var checkServes = phaseCheck("a region takes no requests after everything was healed",
 	"Every region serves reads and writes soon after all faults have ended.")
 
 const (
@@ -70,7 +70,7 @@ func (r *run) probe() bool {
 	}
 	r.slowestProbe = max(0, r.slowestProbe-excused)
 	if failed != "" {
-		r.Fail("%v"+harness.AfterHealing+": %s", limit, failed)
+		r.violate(checkServes, "%v"+harness.AfterHealing+": %s", limit, failed)
 	} else if wrong.check != nil {
 		r.violate(wrong.check, "%v"+harness.AfterHealing+": %s", limit, wrong.why)
 	}

@@ -21,6 +21,13 @@ import (
 	"ordeal/world/sim"
 )
 
+var (
+	checkSettles = phaseCheck("the cluster does not settle",
+		"After all faults every region has a leader and all its replicas, and these catch up.")
+	checkStarts = phaseCheck("the cluster does not start",
+		"A cluster bootstraps even if responses are lost.").countedAs(checkSettles)
+)
+
 // Time limits of a healed cluster, in virtual time.
 const (
 	// recoverEach is added to harness.RecoverMax for each region, since regions are probed one after another.
@@ -193,8 +200,7 @@ func (r *run) configureSession() {
 	s.More.Violations = func(seen []checker.Violation) []checker.Violation {
 		return slices.Concat(r.watch.inv.Violations(), seen, r.logOrder.Violations)
 	}
-	s.More.Explain, s.More.Leaders, s.More.Looked = explainFailure, r.leaders, r.listChecks
-	s.More.Locate = func(v *checker.Violation, all []checker.Violation) { locate(v, all, r.journal.Lines(), s.Records) }
+	s.More.Leaders, s.More.Looked = r.leaders, r.listChecks
 	s.More.Look = func() {
 		if r.seen == 0 && r.violated() {
 			r.seen = r.w.Now()
@@ -254,7 +260,7 @@ func (r *run) play() {
 		}
 	}()
 	if err := r.start(); err != nil {
-		r.Fail("%v", err)
+		r.violate(checkStarts, "%v", err)
 		return
 	}
 	r.awaitMostHibernate(RestStart)
@@ -325,9 +331,9 @@ func (r *run) compare() {
 	if !r.awaitRemovedStores() || !r.awaitPDIdle() || !r.awaitSizes() {
 		left = 0 // it has had more time than that
 	}
-	r.countChecks(checkCatchUp, len(r.cluster.Regions()))
+	r.countChecks(checkSettles, len(r.cluster.Regions()))
 	if why := r.cluster.WaitQuiescent(left); why != "" {
-		r.Fail("the cluster is not at rest %v"+harness.AfterHealing+": %s", limit, why)
+		r.violate(checkSettles, "the cluster is not at rest %v"+harness.AfterHealing+": %s", limit, why)
 	}
 	r.watch.compareReplicas(r.cluster.Replicas())
 	r.watch.comparePDMembers(r.cluster)

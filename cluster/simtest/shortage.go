@@ -20,15 +20,15 @@ import (
 // such a shortage, which lasts longer than all timeouts of stores and PD, and check what must work meanwhile.
 
 var (
-	checkShortage = phaseCheck("a region stops serving during a lasting shortage", inFlow, "system/store/flow_control.go:admit",
+	checkShortage = phaseCheck("a region stops serving during a lasting shortage",
 		"While one store is cut off or slow, or PD is away, regions serve. While a disk is full, they serve reads and deletes.")
-	checkReserve = phaseCheck("a store with a full disk takes writes", inFlow, "system/store/operations.go:grows",
+	checkReserve = phaseCheck("a store with a full disk takes writes",
 		"A leader that has reached the reserve of its disk refuses all that adds data.").countedAs(checkShortage)
-	checkFullGetsNone = phaseCheck("PD moves a replica to a store with a full disk", inOperators, "pd/core/store.go:LowSpace",
+	checkFullGetsNone = phaseCheck("PD moves a replica to a store with a full disk",
 		"A store that reports a full disk gets no replicas.").countedAs(checkShortage)
-	checkNoMerges = phaseCheck("regions are merged without a bound for it", "store (sizes of regions)", "system/store/merge_check.go:check",
+	checkNoMerges = phaseCheck("regions are merged without a bound for it",
 		"Without a bound for merges, regions stay as they were split.").countedAs(checkShortage)
-	checkAfterShortage = phaseCheck("a region takes no writes after a lasting shortage", inFlow, "system/store/flow_control.go:admit",
+	checkAfterShortage = phaseCheck("a region takes no writes after a lasting shortage",
 		"Nothing that waited or was refused during a shortage is in the way after it.").countedAs(checkShortage)
 )
 

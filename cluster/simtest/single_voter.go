@@ -12,9 +12,9 @@ import (
 )
 
 var (
-	checkLeaderRemoval = phaseCheck("a leader can't be removed", inMembers, "system/store/confchange_propose.go:transferBeforeRemoval",
+	checkLeaderRemoval = phaseCheck("a leader can't be removed",
 		"A leader that is to be removed transfers leadership first.")
-	checkSingleVoter = phaseCheck("a region that had a single voter does not recover", inMembers, "system/store/confchange_apply.go:handOver",
+	checkSingleVoter = phaseCheck("a region that had a single voter does not recover",
 		"A region that was left with one voter gets its replicas back.")
 )
 

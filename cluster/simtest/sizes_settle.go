@@ -2,8 +2,8 @@ package simtest
 
 import "ordeal/harness"
 
-var checkSizes = phaseCheck("a region does not get its size", "store (sizes of regions)", "system/store/split_size.go:checkSize",
-	"Large regions are split and small ones merged, until none is left.").countedAs(checkCatchUp)
+var checkSizes = phaseCheck("a region does not get its size",
+	"Large regions are split and small ones merged, until none is left.").countedAs(checkSettles)
 
 // awaitSizes waits until no region is to be measured, split or merged for its size any more. A healed cluster that
 // nobody writes to comes to an end with that. With thousands of regions that shows in whether they hibernate.

@@ -16,11 +16,11 @@ import (
 )
 
 var (
-	checkStallEnds = phaseCheck("a store does not recover from a disk stall", inFlow, "system/store/flow_control.go:ignore",
+	checkStallEnds = phaseCheck("a store does not recover from a disk stall",
 		"A store goes on once its disk does.").countedAs(checkStalledDisk)
-	checkStalledDisk = phaseCheck("a leader with a stalled disk does not step down", inFlow, "system/store/turn.go:diskStalled",
+	checkStalledDisk = phaseCheck("a leader with a stalled disk does not step down",
 		"A leader whose disk stalls lets another peer lead.")
-	checkCompaction = phaseCheck("a log grows without bound", "store (compaction of logs)", "system/store/compact.go:minNeededIndex",
+	checkCompaction = phaseCheck("a log grows without bound",
 		"A log is compacted, though a store is down.")
 )
 

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"fmt"
+	"regexp"
 	"strconv"
 	"strings"
 
@@ -55,14 +56,16 @@ type leadership struct {
 	term   uint64
 }
 
-// pdGroup has the invariants speak of PD's own Raft group, in which members are stores.
-var pdGroup = invariants.Groups{Component: inPD, File: "pd/replica.go:work", Rename: func(text string) string {
+var storeNamed = regexp.MustCompile(`\bstore (\d+)`)
+
+// renameForPD rewrites an invariant's message for PD's own Raft group, in which members are stores.
+func renameForPD(text string) string {
 	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
 	return storeNamed.ReplaceAllStringFunc(text, func(store string) string {
 		id, _ := strconv.Atoi(storeNamed.FindStringSubmatch(store)[1]) // it has digits only
 		return cluster.PDName(world.NodeID(id))
 	})
-}}
+}
 
 func newWatch(w *sim.World, regions int) *observer {
 	v := &observer{
@@ -72,7 +75,7 @@ func newWatch(w *sim.World, regions int) *observer {
 	}
 	v.inv = invariants.New(w.Now, v.stores)
 	v.inv.WatchDisks(w.Commits)
-	v.members = v.inv.Of(pdGroup, &v.pds.Bus)
+	v.members = v.inv.Of(renameForPD, &v.pds.Bus)
 	v.listen()
 	return v
 }

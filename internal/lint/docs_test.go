@@ -1,7 +1,6 @@
 package lint_test
 
 import (
-	"bytes"
 	"io/fs"
 	"os"
 	"path/filepath"
@@ -127,33 +126,24 @@ func TestPagesAreFound(t *testing.T) {
 }
 
 var (
-	codeReference  = regexp.MustCompile("`([a-z_]+/[\\w/]+\\.go)(?::(\\w+))?`")
-	quotedFunction = regexp.MustCompile(`"([a-z_]+/[\w/]+\.go):([A-Za-z]\w*)"`)
-	directModule   = regexp.MustCompile(`(?m)^\t(\S+) v\S+$`)
+	codeReference = regexp.MustCompile("`([a-z_]+/[\\w/]+\\.go)(?::(\\w+))?`")
+	directModule  = regexp.MustCompile(`(?m)^\t(\S+) v\S+$`)
 )
 
-// TestCodeReferencesExist checks references of the form `system/store/turn.go:Step` in docs, and the same in quotes in code, where
-// reports get them from: the file exists and declares the function.
+// TestCodeReferencesExist checks references of the form `system/store/turn.go:Step` in docs: the
+// file exists and declares the function.
 func TestCodeReferencesExist(t *testing.T) {
 	t.Parallel()
-	check := func(from string, refs [][]string) {
-		for _, ref := range refs {
-			code, err := os.ReadFile(ref[1])
-			if err != nil {
-				t.Errorf("%s names %s, which does not exist", from, ref[1])
-			} else if ref[2] != "" && !regexp.MustCompile(`(?m)^func (\([^)]*\) )?`+ref[2]+`\b`).Match(code) {
-				t.Errorf("%s names the function %s, which %s does not declare", from, ref[2], ref[1])
-			}
-		}
-	}
 	for _, page := range pages(t) {
 		text, err := os.ReadFile(page)
 		require.NoError(t, err)
-		check(page, codeReference.FindAllStringSubmatch(string(text), -1))
-	}
-	for _, file := range load(t).sources {
-		if !file.test && bytes.Contains(file.source, []byte(".go:")) {
-			check(file.path, quotedFunction.FindAllStringSubmatch(string(file.source), -1))
+		for _, ref := range codeReference.FindAllStringSubmatch(string(text), -1) {
+			code, err := os.ReadFile(ref[1])
+			if err != nil {
+				t.Errorf("%s names %s, which does not exist", page, ref[1])
+			} else if ref[2] != "" && !regexp.MustCompile(`(?m)^func (\([^)]*\) )?`+ref[2]+`\b`).Match(code) {
+				t.Errorf("%s names the function %s, which %s does not declare", page, ref[2], ref[1])
+			}
 		}
 	}
 }

@@ -74,8 +74,8 @@ func printFailures(w io.Writer, done []Result, width int) {
 		printReports(w, done)
 		return
 	}
-	if blamed := all[0].first.Summary.Component; blamed != "" {
-		fmt.Fprintln(w, Fit("component: "+blamed, width))
+	if check := all[0].first.Summary.DetectedBy; check != "" {
+		fmt.Fprintln(w, Fit("detected by: "+check, width))
 	}
 	worst := all[0].first.Config
 	if worst.Out == "" {

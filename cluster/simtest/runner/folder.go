@@ -69,9 +69,7 @@ func closeFailed(cfg simtest.Config, err error) (*simtest.Summary, error) {
 		s = without(cfg, checker.UNKNOWN, crash.reason)
 	case errors.As(err, &crash):
 		s = without(cfg, checker.FAIL, crash.reason)
-		if files := harness.PanicFiles(crash.stderr); len(files) > 0 {
-			s.Component = files[0]
-		}
+		s.DetectedBy = harness.PanicSite(crash.stderr)
 	case errors.As(err, &own):
 		s = without(cfg, checker.UNKNOWN, "the run could not be made: "+own.text)
 	default:

@@ -120,7 +120,7 @@ func (r Run) values(filter string) []string {
 
 // passes says whether a run matches all filters of a query, and has its search text somewhere.
 func (r Run) passes(q url.Values) bool {
-	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.Component}, r.Reasons...), "\n"))
+	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
 	if !strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q")))) {
 		return false
 	}

@@ -1,0 +1,19 @@
+package simtest
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// TestChecksAreComplete verifies that every check has a unique name, a description and a counter.
+func TestChecksAreComplete(t *testing.T) {
+	t.Parallel()
+	titles := map[string]bool{}
+	for _, c := range checks {
+		require.False(t, titles[c.Title], "two checks are called %q", c.Title)
+		titles[c.Title] = true
+		require.Same(t, c.counter, c.counter.counter, "%s is counted as a check without a count of its own", c.Title)
+		require.NotEmpty(t, c.Text, c.Title)
+	}
+}
