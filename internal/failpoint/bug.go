@@ -32,9 +32,6 @@ func OfBug(bug string, points []string) (own []string) {
 	return own
 }
 
-// EnvironmentOf switches a bug of one place on in a process that is started with it, be it a worker or a test.
-func EnvironmentOf(bug string) string { return "GOFAIL_FAILPOINTS=" + bugPoint(bug, 1) + "=return" }
-
 // bugPoint names the failpoint of a bug's nth place, from 1.
 func bugPoint(bug string, nth int) string {
 	return fmt.Sprintf("bug_%s_%d", strings.ReplaceAll(bug, "-", "_"), nth)

@@ -35,12 +35,6 @@ func Build(moduleRoot, cacheDir string) (overlayJSON string, points []Point, err
 	if err != nil {
 		return "", nil, fmt.Errorf("build the failpoint overlay: %w", err)
 	}
-	return BuildWith(moduleRoot, cacheDir, bugs)
-}
-
-// BuildWith is Build with other bugs than the planted ones: texts by the paths of their files, FOLDER/NAME.txt, which
-// need not exist. The compiler names these paths.
-func BuildWith(moduleRoot, cacheDir string, bugs map[string]string) (overlayJSON string, points []Point, err error) {
 	if moduleRoot, err = filepath.Abs(moduleRoot); err == nil {
 		cacheDir, err = filepath.Abs(cacheDir)
 	}
