@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-// requireOK makes a run in a worker with failpoints. Tests that `ordeal replay -shrink` writes call it.
+// requireOK makes a run in a worker with failpoints. The tests below repeat shrunk failures.
 func requireOK(t *testing.T, cfg simtest.Config) {
 	t.Helper()
 	root, err := failpoint.ModuleRoot(".")
@@ -34,7 +34,7 @@ func sharedSeed(workload string, seed uint64) uint64 {
 	return seed - simtest.Config{Workload: workload}.Draws()
 }
 
-// TestRegister1AckBeforeSync is such a test: the run that `ordeal replay -shrink` made of one with the planted bug
+// TestRegister1AckBeforeSync is the run that `ordeal replay -shrink` made of one with the planted bug
 // ack-before-sync. Without the bug it is fine.
 func TestRegister1AckBeforeSync(t *testing.T) {
 	t.Parallel()

@@ -52,8 +52,3 @@ func (r *run) leaders() []report.Leader {
 	})
 	return all
 }
-
-// TestLine is the `go test` command that repeats the run.
-func (c Config) TestLine() string {
-	return fmt.Sprintf("go test ./cluster/simtest -run 'TestNemesis' %s", strings.Join(c.Args(), " "))
-}

@@ -79,7 +79,7 @@ func printFailures(w io.Writer, done []Result, width int) {
 	}
 	worst := all[0].first.Config
 	if worst.Out == "" {
-		fmt.Fprintf(w, "replay: %s\n", worst.TestLine())
+		fmt.Fprintf(w, "replay: %s\n", ReplayLine(worst))
 		return
 	}
 	name, file := "report", filepath.Join(worst.Out, harness.ReportFile)
@@ -94,10 +94,11 @@ func exists(file string) bool {
 	return err == nil
 }
 
-// ReplayLine returns the command that repeats a run.
+// ReplayLine returns the command that repeats a run: `ordeal replay` of its directory, or
+// `ordeal run` with its flags if it has none.
 func ReplayLine(cfg simtest.Config) string {
 	if cfg.Out == "" {
-		return cfg.TestLine()
+		return Command() + " run " + strings.Join(cfg.Args(), " ")
 	}
 	return Command() + " replay " + shellQuote(cfg.Out)
 }

@@ -117,6 +117,19 @@ func TestNoRunIsNotOK(t *testing.T) {
 	require.Equal(t, checker.INCONCLUSIVE, Verdict(nil), "the worker was still being built")
 }
 
+// TestReplayLineWithoutDirectory verifies that the command of a run without a directory repeats it.
+func TestReplayLineWithoutDirectory(t *testing.T) {
+	t.Parallel()
+	cfg := configs(t, "out", 7)[0]
+	cfg.Out = ""
+	args, ok := strings.CutPrefix(ReplayLine(cfg), "go run ./cmd/ordeal run ")
+	require.True(t, ok, args)
+	opts, _, err := simtest.ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), strings.Fields(args))
+	require.NoError(t, err)
+	require.Len(t, opts.Configs(), 1)
+	require.Equal(t, cfg.Args(), opts.Configs()[0].Args())
+}
+
 func TestShellQuote(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "out/register-7", shellQuote("out/register-7"))

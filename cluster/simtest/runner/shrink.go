@@ -3,7 +3,6 @@ package runner
 import (
 	"context"
 	"fmt"
-	"os"
 	"path/filepath"
 	"runtime"
 	"time"
@@ -12,11 +11,8 @@ import (
 	"ordeal/harness"
 )
 
-// RegressionFile is the test that repeats the small run, in its folder.
-const RegressionFile = "regression_test.go"
-
 // Shrink makes the failed run of a folder as small as it can within a limit of wall-clock time, not counting the time
-// to build a worker. The small run gets a folder of its own, with a Go test beside the usual files. A run that this
+// to build a worker. The small run gets a folder of its own. A run that this
 // workshop has not made is repeated first.
 func (w *Launcher) Shrink(ctx context.Context, dir string, limit time.Duration, made bool) (found FailedRun,
 	err error) {
@@ -48,13 +44,6 @@ func (w *Launcher) Shrink(ctx context.Context, dir string, limit time.Duration, 
 	}
 	found.Config.Out = small
 	if found.Summary, err = pool.Run(ctx, found.Config, func(simtest.Progress) {}); err != nil {
-		return found, err
-	}
-	text, err := RegressionTest(found)
-	if err != nil {
-		return found, fmt.Errorf("write the test: %w", err)
-	}
-	if err := os.WriteFile(filepath.Join(small, RegressionFile), text, 0o644); err != nil {
 		return found, err
 	}
 	return found, harness.LinkSmaller(dir, Size(found))

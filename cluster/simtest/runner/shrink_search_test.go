@@ -3,8 +3,6 @@ package runner
 import (
 	"context"
 	"errors"
-	"go/parser"
-	"go/token"
 	"strings"
 	"testing"
 	"time"
@@ -264,24 +262,4 @@ func TestShrinkSaysWhatIsWrong(t *testing.T) {
 	}}
 	_, err = s.Shrink(t.Context(), failing())
 	require.ErrorIs(t, err, broken)
-}
-
-func TestRegressionTestIsGo(t *testing.T) {
-	t.Parallel()
-	f := failing()
-	f.Config.Bug, f.Config.Defaults, f.Config.SecondSeed = "stale-read", []string{"net"}, 2
-	text, err := RegressionTest(f)
-	require.NoError(t, err)
-	_, err = parser.ParseFile(token.NewFileSet(), "x_test.go", text, parser.AllErrors)
-	require.NoError(t, err)
-	for _, want := range []string{
-		"func TestRegister7StaleRead(t *testing.T)", "Test" + "Register7StaleRead failed once: linearizability.",
-		`Nemesis: []string{"partition", "kill", "split", "merge"}`, `"+1.500s split region(0)\n"`, "Duration: 10000000000", "SecondSeed: 2",
-	} {
-		require.Contains(t, strings.Join(strings.Fields(string(text)), " "), want)
-	}
-	f.Config.Schedule, f.Config.Nemesis = "", nil
-	text, err = RegressionTest(f)
-	require.NoError(t, err)
-	require.NotContains(t, string(text), "Schedule")
 }

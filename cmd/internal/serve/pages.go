@@ -2,11 +2,9 @@ package serve
 
 import (
 	"bytes"
-	"fmt"
 	"html"
 	"io"
 	"io/fs"
-	"net/url"
 	"path"
 	"strings"
 
@@ -50,21 +48,7 @@ func readPage(dir fs.FS, name string) (run Run, alone bool) {
 // brand is what a report has where the pages of this server have their links.
 const brand = `<p class="brand">Ordeal</p>`
 
-// linkReport adds links to a run's report: to the list, and to comparisons with the run that it was made from, and with
-// smaller and repeated ones.
-func linkReport(dir fs.FS, run string, page []byte) []byte {
-	near, err := fs.Glob(dir, path.Join(run, "*", harness.SummaryFile))
-	if err != nil {
-		near = nil // a folder with such a name has no links
-	}
-	var links strings.Builder
-	links.WriteString(`<p class="brand"><a href="/">Ordeal</a></p>`)
-	for _, summary := range append(near, path.Join(path.Dir(run), harness.SummaryFile)) {
-		other := path.Dir(summary)
-		if _, err := fs.Stat(dir, summary); err == nil && other != run {
-			fmt.Fprintf(&links, `<p class="soft"><a href="/compare?%s">Compare with %s</a></p>`,
-				html.EscapeString(url.Values{"run": {run, other}}.Encode()), html.EscapeString(other))
-		}
-	}
-	return bytes.Replace(page, []byte(brand), []byte(links.String()), 1)
+// linkReport adds a link to the list of runs to a report.
+func linkReport(report []byte) []byte {
+	return bytes.Replace(report, []byte(brand), []byte(`<p class="brand"><a href="/">Ordeal</a></p>`), 1)
 }

@@ -32,11 +32,11 @@ func TestPagesOfHistoriesAreListed(t *testing.T) {
 	require.Contains(t, body, "4 of 4")
 }
 
-// TestReportsLeadOn: a report has links to the list, and to comparisons with runs below and above it.
+// TestReportsLeadOn: a report has a link to the list.
 func TestReportsLeadOn(t *testing.T) {
 	t.Parallel()
 	s, dir := folder(t)
-	for run, other := range map[string]string{"register-7": "register-7%2Fsmall", "register-7/small": "register-7"} {
+	for _, run := range []string{"register-7", "register-7/small"} {
 		page, err := os.Create(filepath.Join(dir, run, harness.ReportFile))
 		require.NoError(t, err)
 		require.NoError(t, report.Write(page, report.Data{Verdict: checker.FAIL, Workload: "register"}))
@@ -44,6 +44,5 @@ func TestReportsLeadOn(t *testing.T) {
 		code, body := get(t, s, "/run/"+run+"/report.html")
 		require.Equal(t, 200, code)
 		require.Contains(t, body, `<a href="/">Ordeal</a>`)
-		require.Contains(t, body, "&amp;run="+other+`">Compare with `)
 	}
 }

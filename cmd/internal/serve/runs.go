@@ -28,14 +28,12 @@ const (
 // Run is a run of the folder.
 type Run struct {
 	*simtest.Summary
-	// Again is the command that made it, "" for a run of our own store.
-	Again string `json:"again"`
 	// Path is its folder, seen from the one that is served.
 	Path string
 	At   time.Time
 	// HasReport says that there is a page to look at.
 	HasReport bool
-	// Recorded says that it is no run of ours but a history that was judged: there is nothing to compare.
+	// Recorded says that it is no run of ours but a history that was judged.
 	Recorded bool
 }
 
@@ -72,9 +70,6 @@ func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 // readRun reads the run of a folder.
 func readRun(dir fs.FS, name string) (Run, error) {
 	file := path.Join(name, harness.SummaryFile)
-	if !fs.ValidPath(file) {
-		return Run{}, fmt.Errorf("no path within the folder: %w", fs.ErrNotExist)
-	}
 	info, err := fs.Stat(dir, file)
 	if err != nil {
 		return Run{}, errors.New("it has no " + harness.SummaryFile)
@@ -87,7 +82,7 @@ func readRun(dir fs.FS, name string) (Run, error) {
 		return Run{}, err
 	}
 	r := Run{Summary: &simtest.Summary{}, Path: name, At: info.ModTime()}
-	if err := json.Unmarshal(b, &r); err != nil {
+	if err := json.Unmarshal(b, r.Summary); err != nil {
 		return Run{}, fmt.Errorf("its %s is damaged: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))

@@ -1,5 +1,5 @@
-// Package serve shows the runs of a folder in a browser: a list with filters, newest first; each run's report; and
-// two runs side by side. It only reads, and serves only summaries and the files of runs. No path leads out of the
+// Package serve shows the runs of a folder in a browser: a list with filters, newest first, and
+// each run's report. It only reads, and serves only summaries and the files of runs. No path leads out of the
 // folder, by dots or by symbolic links: os.Root ensures that.
 package serve
 
@@ -17,7 +17,6 @@ import (
 	"slices"
 	"time"
 
-	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/internal/webstyle"
 )
@@ -26,9 +25,9 @@ import (
 var files embed.FS
 
 var (
-	css   = template.CSS(webstyle.CSS + string(must(files.ReadFile("serve.css"))))
-	pages = template.Must(template.New("").Funcs(template.FuncMap{
-		"css": func() template.CSS { return css }, "clock": checker.Clock,
+	css  = template.CSS(webstyle.CSS + string(must(files.ReadFile("serve.css"))))
+	page = template.Must(template.New("page.html.tmpl").Funcs(template.FuncMap{
+		"css": func() template.CSS { return css },
 	}).ParseFS(files, "page.html.tmpl"))
 )
 
@@ -55,7 +54,6 @@ func Handler(root *os.Root) http.Handler {
 	s := &server{root}
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /{$}", s.list)
-	mux.HandleFunc("GET /compare", s.compare)
 	mux.HandleFunc("GET /run/{path...}", s.file)
 	mux.HandleFunc("GET /update.js", func(w http.ResponseWriter, r *http.Request) { http.ServeFileFS(w, r, files, "update.js") })
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -85,26 +83,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	v.Found, v.Failures, v.Search = len(v.Runs), groupFailures(v.Runs), r.URL.Query().Get("q")
 	v.Failures = v.Failures[:min(len(v.Failures), rowsMax)]
 	v.Runs = v.Runs[:min(v.Found, rowsMax)]
-	show(w, http.StatusOK, "list", v)
-}
-
-func (s *server) compare(w http.ResponseWriter, r *http.Request) {
-	names := r.URL.Query()["run"]
-	if len(names) != 2 {
-		refuse(w, http.StatusBadRequest, fmt.Sprintf("Two runs can be compared, not %d: choose two of the list",
-			len(names)))
-		return
-	}
-	var pair [2]Run
-	for i, name := range names {
-		run, err := readRun(s.root.FS(), name)
-		if err != nil {
-			refuse(w, status(err), fmt.Sprintf("Run %q: %v", name, err))
-			return
-		}
-		pair[i] = run
-	}
-	show(w, http.StatusOK, "compare", newComparison(s.root.FS(), pair[0], pair[1]))
+	show(w, v)
 }
 
 // file serves a file of a run.
@@ -131,12 +110,12 @@ func (s *server) file(w http.ResponseWriter, r *http.Request) {
 		http.ServeContent(w, r, "", info.ModTime(), f)
 		return
 	}
-	page, err := io.ReadAll(f)
+	report, err := io.ReadAll(f)
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 		return
 	}
-	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(linkReport(s.root.FS(), path.Dir(name), page)))
+	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(linkReport(report)))
 }
 
 // status is the HTTP status for an error of a path: whatever can't be opened is not found, inside or outside of the
@@ -148,15 +127,11 @@ func status(err error) int {
 	return http.StatusNotFound
 }
 
-// refuse shows an error.
-func refuse(w http.ResponseWriter, code int, why string) { show(w, code, "refused", why) }
-
-func show(w http.ResponseWriter, code int, name string, v any) {
+func show(w http.ResponseWriter, v listView) {
 	h := w.Header()
 	h.Set("Content-Type", "text/html; charset=utf-8")
 	h.Set("Content-Security-Policy", "default-src 'none'; style-src 'unsafe-inline'; script-src 'self'; connect-src 'self'; form-action 'self'")
-	w.WriteHeader(code)
-	if err := pages.ExecuteTemplate(w, name, v); err != nil {
+	if err := page.Execute(w, v); err != nil {
 		fmt.Fprintf(os.Stderr, "serve: %v\n", err) // the page is half written
 	}
 }

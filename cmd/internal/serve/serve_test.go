@@ -72,8 +72,8 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	code, all := get(t, s, "/")
 	require.Equal(t, http.StatusOK, code)
 	last := -1
-	for _, run := range []string{`value="register-7/small"`, `value="scan-8"`, `value="register-7"`} {
-		at := strings.Index(all, run)
+	for _, run := range []string{`>register-7/small</a>`, `>scan-8</a>`, `>register-7</a>`} {
+		at := strings.LastIndex(all, run) // the table of failures comes first
 		require.Greater(t, at, last, run)
 		last = at
 	}
@@ -85,25 +85,6 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 		"bug=stale-read": "1 of 3", "q=STALE": "1 of 3", "q=register": "2 of 3", "verdict=FAIL&workload=scan": "0 of 3", "verdict=none": "0 of 3"} {
 		_, body := get(t, s, "/?"+query)
 		require.Contains(t, body, want, query)
-	}
-}
-
-func TestCompare(t *testing.T) {
-	t.Parallel()
-	s, _ := folder(t)
-	code, body := get(t, s, "/compare?run=register-7&run=scan-8")
-	require.Equal(t, http.StatusOK, code)
-	require.Contains(t, body, `<tr class="differs"><th>-workload</th><td>register</td><td>scan</td></tr>`)
-	require.Contains(t, body, `<tr class="differs"><th>revision</th><td>4e91d27aa0b1</td><td>–</td></tr>`)
-	require.Contains(t, body, `<th>then</th><td><p><time>0.000 s</time>  fault kill s1</p>`)
-	require.Contains(t, body, `<tr><th>-stores</th>`)
-	require.Contains(t, body, `<th>kill</th><td>1 of 1</td><td>–</td>`)
-	require.NotContains(t, body, `<th>kind of failure</th>`, "neither has one")
-	for path, want := range map[string]int{"/compare": 400, "/compare?run=scan-8": 400, "/compare?run=scan-8&run=gone": 404,
-		"/compare?run=scan-8&run=..": 404, "/compare?run=scan-8&run=/etc": 404} {
-		code, body := get(t, s, path)
-		require.Equal(t, want, code, path)
-		require.NotContains(t, body, "secret")
 	}
 }
 

@@ -1,12 +1,9 @@
-// Shows new runs as they end: the list is asked for again while nobody has chosen runs in it.
-const chosen = () => document.querySelector('input:checked') !== null;
-
+// Shows new runs as they end, by fetching the list again.
 async function update() {
-  if (document.hidden || chosen()) return;
+  if (document.hidden) return;
   const answer = await fetch(location.href).catch(() => null); // the next time may do
   if (!answer?.ok) return;
   const now = new DOMParser().parseFromString(await answer.text(), 'text/html');
-  if (chosen()) return;
   for (const id of ['found', 'list']) {
     const [old, fresh] = [document, now].map((page) => page.getElementById(id));
     if (old.innerHTML !== fresh.innerHTML) old.replaceWith(fresh);

@@ -1,0 +1,38 @@
+package main
+
+import (
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+)
+
+// TestShrunkRunLeavesNoGoFile runs the README's failing command. A Go file in its output would
+// become a part of `go test ./...`. The commands that it prints must repeat the failure.
+func TestShrunkRunLeavesNoGoFile(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	code, out, stderr := ordeal(t, dir,
+		"run", "-bug=stale-read", "-workload=register", "-until-fail", "-seeds=1", "-shrink=1s")
+	require.Equal(t, harness.ExitFail, code, "%s%s", out, stderr)
+	require.Contains(t, out, "\ndetected by: ")
+	require.NotContains(t, out, "go test")
+
+	replays := regexp.MustCompile(`(?m)^replay: .* replay (\S+)$`).FindAllStringSubmatch(out, -1)
+	require.Len(t, replays, 2, out)
+	small := replays[1][1]
+	require.Equal(t, filepath.Join(replays[0][1], harness.SmallFolder), small)
+	code, out, stderr = ordeal(t, dir, "replay", small)
+	require.Equal(t, harness.ExitFail, code, "%s%s", out, stderr)
+	require.Contains(t, out, "they agree")
+
+	require.NoError(t, fs.WalkDir(os.DirFS(dir), ".", func(path string, _ fs.DirEntry, err error) error {
+		require.NotEqual(t, ".go", filepath.Ext(path), path)
+		return err
+	}))
+}
