@@ -2,6 +2,12 @@ module ordeal
 
 go 1.26.0
 
+// Ordeal's own output is no part of ./...
+ignore (
+	./ordeal-data
+	./out
+)
+
 require (
 	github.com/anishathalye/porcupine v1.3.1
 	github.com/cespare/xxhash/v2 v2.3.0

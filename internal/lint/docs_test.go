@@ -1,10 +1,11 @@
 package lint_test
 
 import (
-	"io/fs"
+	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -81,15 +82,11 @@ func deadLinks(t *testing.T, page string) (dead []string) {
 
 // pages are all texts in Markdown that belong to the tree.
 func pages(t *testing.T) (found []string) {
-	require.NoError(t, filepath.WalkDir(".", func(path string, d fs.DirEntry, err error) error {
-		if err == nil && d.IsDir() && (path == "out" || path != "." && strings.HasPrefix(d.Name(), ".")) {
-			return filepath.SkipDir
+	for _, name := range slices.Sorted(maps.Keys(load(t).texts)) {
+		if filepath.Ext(name) == ".md" && !strings.HasPrefix(name, ".") {
+			found = append(found, name)
 		}
-		if err == nil && filepath.Ext(path) == ".md" {
-			found = append(found, path)
-		}
-		return err
-	}))
+	}
 	require.Contains(t, found, "README.md")
 	return found
 }

@@ -13,12 +13,12 @@ import (
 	"maps"
 	"os"
 	"path"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
 )
@@ -29,9 +29,12 @@ const module = "ordeal"
 // skippedFolders hold nothing that is written by hand for this repository.
 var skippedFolders = []string{
 	".git",
-	"out",
 	"internal/deps", // keeps libraries in go.mod until the packages that need them are there
 }
+
+// outputFolders are the names of the directories that Ordeal's commands and tests write, in
+// whichever directory they run.
+var outputFolders = []string{"out", "ordeal-data"}
 
 // goFile is one Go source, wherever it is in the repository.
 type goFile struct {
@@ -58,7 +61,7 @@ type repository struct {
 	sources []goFile
 }
 
-var loadOnce = sync.OnceValues(loadRepository)
+var loadOnce = sync.OnceValues(func() (repository, error) { return loadRepository(os.DirFS(".")) })
 
 func load(t *testing.T) repository {
 	t.Helper()
@@ -67,16 +70,15 @@ func load(t *testing.T) repository {
 	return repo
 }
 
-func loadRepository() (repository, error) {
+func loadRepository(root fs.FS) (repository, error) {
 	repo := repository{fset: token.NewFileSet(), texts: make(map[string][]byte)}
 	var nested []string
-	err := filepath.WalkDir(".", func(name string, entry fs.DirEntry, err error) error {
+	err := fs.WalkDir(root, ".", func(name string, entry fs.DirEntry, err error) error {
 		if err != nil {
 			return err
 		}
-		name = filepath.ToSlash(name)
 		if entry.IsDir() {
-			if slices.Contains(skippedFolders, name) {
+			if slices.Contains(skippedFolders, name) || slices.Contains(outputFolders, entry.Name()) {
 				return fs.SkipDir
 			}
 			return nil
@@ -84,7 +86,7 @@ func loadRepository() (repository, error) {
 		if !entry.Type().IsRegular() {
 			return nil
 		}
-		content, err := os.ReadFile(name)
+		content, err := fs.ReadFile(root, name)
 		if err != nil {
 			return err
 		}
@@ -118,6 +120,21 @@ func loadRepository() (repository, error) {
 		})
 	}
 	return repo, nil
+}
+
+// TestOutputIsNotLinted verifies that the files left by the README's commands are ignored.
+func TestOutputIsNotLinted(t *testing.T) {
+	t.Parallel()
+	text := &fstest.MapFile{Data: []byte("text")}
+	repo, err := loadRepository(fstest.MapFS{
+		"README.md":                 text,
+		"ordeal":                    {Data: []byte("\x7fELF\x00")},
+		"ordeal-data/s1/log":        text,
+		"out/register-1/events.log": text,
+		"examples/toy/out/register-1/report.html": text,
+	})
+	require.NoError(t, err)
+	require.Equal(t, []string{"README.md"}, slices.Collect(maps.Keys(repo.texts)))
 }
 
 func TestGofmt(t *testing.T) {
