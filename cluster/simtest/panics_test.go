@@ -39,7 +39,6 @@ func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1}, nil)
 	r.tune = func(k *knobs) { k.pdGroup.members = 1 }
-	r.pebble = true
 	t.Cleanup(r.close)
 	require.NoError(t, r.prepare())
 	require.NoError(t, r.start())

@@ -73,8 +73,6 @@ type run struct {
 	knobs   knobs
 	// tune, if not nil, changes the drawn knobs; benchmarks and tests use it.
 	tune func(*knobs)
-	// pebble has all disks be Pebble; tests use it.
-	pebble bool
 	// shortage, if not nil, and bulk end the run whatever the seed draws; tests use them.
 	shortage *shortage
 	bulk     bool
@@ -158,7 +156,6 @@ func (r *run) prepare() error {
 	if err := r.drawSchedule(); err != nil {
 		return err
 	}
-	cc.QuickDisks = r.quickDisks()
 	if r.cluster, err = cluster.NewSim(r.w, cc); err != nil {
 		return Usagef("%v", err)
 	}

@@ -88,9 +88,6 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 	if d.db != nil {
 		return nil, errors.New("rot: the simulated disk is open")
 	}
-	if err := d.makeTables(); err != nil {
-		return nil, fmt.Errorf("rot: %w", err)
-	}
 	// Opening moves the log into tables.
 	e, err := d.Open()
 	if err != nil {

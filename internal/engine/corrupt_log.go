@@ -38,9 +38,6 @@ func (d *SimDisk) Wipe() error {
 		return errors.New("wipe: the simulated disk is open")
 	}
 	d.fs, d.flushes, d.tables = newCrashFS(), 0, 0
-	if d.mem != nil {
-		d.mem = newTree(d.fs)
-	}
 	d.synced = d.committed.Load()
 	return nil
 }

@@ -70,7 +70,6 @@ type DiskFault struct {
 
 // InjectFault injects a fault; the zero value ends it.
 func (d *SimDisk) InjectFault(t DiskFault) {
-	d.mustHaveTables(t.Unreadable)
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	t.dead = d.fs.trouble.dead
@@ -79,17 +78,9 @@ func (d *SimDisk) InjectFault(t DiskFault) {
 
 // FailPermanently makes all reads and writes fail with EIO, for good: only Wipe ends that, not Heal or Hurt.
 func (d *SimDisk) FailPermanently() {
-	d.mustHaveTables(true)
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	d.fs.trouble = diskTrouble{DiskFault: DiskFault{dead: true}}
-}
-
-// mustHaveTables panics if tables are to be unreadable that are not there.
-func (d *SimDisk) mustHaveTables(unreadable bool) {
-	if unreadable && d.mem != nil {
-		panic("engine: a quick disk can't be unreadable; use NewSimDisk")
-	}
 }
 
 // Refused returns how many operations have failed since the fault began.

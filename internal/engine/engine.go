@@ -17,8 +17,7 @@
 // A Disk outlives the engines opened on it, as a machine's disk outlives its crashes. DirDisk is a folder of the real
 // file system. SimDisk is Pebble as well, on a file system in memory that can lose power: a crash keeps an exact number
 // of commits, chosen by the caller, and may leave a torn record behind them. For one sequence of commits, crashes and
-// openings a SimDisk always has the same content, whatever the goroutines inside Pebble do meanwhile. In a quick one a tree
-// in memory stands for Pebble until somebody looks into its tables (mem_engine.go, op_log.go).
+// openings a SimDisk always has the same content, whatever the goroutines inside Pebble do meanwhile.
 //
 // # Errors
 //
@@ -53,7 +52,7 @@ type Disk interface {
 // Engine is an open disk. In the simulated world one goroutine uses it. In the real world goroutines may read and
 // commit at the same time, each with batches of its own.
 type Engine struct {
-	db  backend
+	db  *pebble.DB
 	log *engineLog
 	// fs and folder are where Pebble keeps its tables.
 	fs     vfs.FS
@@ -72,7 +71,7 @@ func (e *Engine) UsedBytes() uint64 {
 	if e.pace != nil {
 		return uint64(*e.pace.tables + e.pace.held)
 	}
-	n, err := e.db.(*pebble.DB).EstimateDiskUsage([]byte{0}, keysEnd)
+	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
 	if err != nil {
 		panic(&FailedError{What: "estimate what is used", Cause: err})
 	}

@@ -10,13 +10,12 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// onBothDisks runs a test on an empty disk of each kind; a quick one is simulated as well.
+// onBothDisks runs a test on an empty disk of each kind.
 func onBothDisks(t *testing.T, test func(t *testing.T, d Disk)) {
 	t.Parallel()
 	for name, disk := range map[string]func() Disk{
-		"sim":   func() Disk { return NewSimDisk() },
-		"quick": func() Disk { return NewMemoryDisk() },
-		"dir":   func() Disk { return NewDirDisk(t.TempDir()) },
+		"sim": func() Disk { return NewSimDisk() },
+		"dir": func() Disk { return NewDirDisk(t.TempDir()) },
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()

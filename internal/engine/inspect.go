@@ -13,9 +13,6 @@ import (
 // all data into tables. It is for observers. It reads the tables beside the engine, past its cache, so that the engine
 // meets later troubles of the disk as if nobody had looked.
 func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
-	if d.mem != nil {
-		return f(&DiskReader{d.mem})
-	}
 	d.WithoutFaults(func() {
 		o := simOptions(readOnlyFS{d.fs}, &damages{}, &atomic.Uint64{})
 		o.ReadOnly = true
@@ -31,7 +28,7 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 }
 
 // DiskReader is what Look shows.
-type DiskReader struct{ db reader }
+type DiskReader struct{ db *pebble.DB }
 
 // Scan is View.Scan.
 func (g *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {

@@ -3,7 +3,6 @@ package engine
 import (
 	"testing"
 
-	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 )
 
@@ -16,7 +15,7 @@ func TestLook(t *testing.T) {
 	e := open(t, d)
 	pairs := 0
 	d.InjectFault(DiskFault{Unreadable: true})
-	cached := e.db.(*pebble.DB).Metrics().BlockCache.Count
+	cached := e.db.Metrics().BlockCache.Count
 	require.NoError(t, d.Inspect(func(g *DiskReader) error {
 		return g.Scan([]byte("000000"), []byte("1"), func(_, _ []byte) bool {
 			pairs++
@@ -24,25 +23,8 @@ func TestLook(t *testing.T) {
 		})
 	}))
 	require.Equal(t, 100, pairs)
-	require.Equal(t, cached, e.db.(*pebble.DB).Metrics().BlockCache.Count)
+	require.Equal(t, cached, e.db.Metrics().BlockCache.Count)
 	require.Panics(t, func() { e.Hash([]byte("000000"), []byte("1")) }, "the fault is back")
 	d.ClearFaults()
-	require.NoError(t, d.Close())
-}
-
-func TestLookAtQuickDisk(t *testing.T) {
-	t.Parallel()
-	d := NewMemoryDisk()
-	numbered(open(t, d), 0, 100, 1000)
-	d.Crash(d.Position(), false)
-	open(t, d)
-	pairs := 0
-	require.NoError(t, d.Inspect(func(g *DiskReader) error {
-		return g.Scan([]byte("000000"), []byte("1"), func(_, _ []byte) bool {
-			pairs++
-			return true
-		})
-	}))
-	require.Equal(t, 100, pairs)
 	require.NoError(t, d.Close())
 }

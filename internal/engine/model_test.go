@@ -122,9 +122,6 @@ type life struct {
 
 func newLife(t require.TestingT, draw source) *life {
 	l := &life{t: t, draw: draw, disk: NewSimDisk(), model: model{durable: map[string]string{}}}
-	if draw("quick", 2) == 0 {
-		l.disk = NewMemoryDisk()
-	}
 	l.open()
 	return l
 }

@@ -14,9 +14,7 @@ import (
 // the commits that the caller chooses. It is used by one goroutine, like everything in that world.
 type SimDisk struct {
 	fs *crashFS
-	// mem stands for Pebble until somebody looks into its tables. Nil if it doesn't, or not any more.
-	mem *memEngine
-	db  backend
+	db *pebble.DB
 	// pace is the pacer of the current life.
 	pace *flushScheduler
 	// views are those of the current life.
@@ -43,14 +41,6 @@ func NewSimDisk() *SimDisk {
 	return &SimDisk{fs: newCrashFS()}
 }
 
-// NewMemoryDisk is NewSimDisk, but Pebble writes its tables only when a block of them is to be damaged, and until then a
-// tree in memory stands for it. Nothing else is different, as long as all can be read: this disk can't be unreadable.
-func NewMemoryDisk() *SimDisk {
-	d := NewSimDisk()
-	d.mem = newTree(d.fs)
-	return d
-}
-
 // Open implements Disk. Recovery makes durable whatever the last life left behind.
 func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
@@ -61,7 +51,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	}
 	found := &damages{}
 	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tables: &d.tables, began: &atomic.Uint64{}}
-	db, err := d.openContent(found, p.began)
+	db, err := pebble.Open(folder, simOptions(d.fs, found, p.began))
 	if err == nil {
 		p.db = db
 		err = d.recover(p)
@@ -73,23 +63,6 @@ func (d *SimDisk) Open() (*Engine, error) {
 	return &Engine{
 		db: db, log: p.log, fs: d.fs, folder: folder, committed: &d.committed, pace: p, views: d.views, damages: found,
 	}, nil
-}
-
-func (d *SimDisk) openContent(found *damages, began *atomic.Uint64) (backend, error) {
-	if d.mem != nil {
-		return d.mem, nil
-	}
-	return pebble.Open(folder, simOptions(d.fs, found, began))
-}
-
-// makeTables has Pebble take the place of the tree, if there is one. The disk must be closed.
-func (d *SimDisk) makeTables() error {
-	if d.mem == nil {
-		return nil
-	}
-	t := d.mem
-	d.mem = nil
-	return t.told.makeTables()
 }
 
 // recover opens the log, and gives to a database that was just opened what it has lost. It may have to merge tables, and

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"slices"
 	"sync" //tidy:sync actors of one node share its engine, and each has views of its own
+
+	"github.com/cockroachdb/pebble/v2"
 )
 
 // MaxViews bounds the views that are open at once on one engine. Each one keeps Pebble from dropping overwritten
@@ -20,7 +22,7 @@ var ErrExcised = errors.New("engine: a part of the view was excised")
 // ErrExcised.
 type View struct {
 	views *views
-	snap  reader
+	snap  *pebble.Snapshot
 	// excised are ranges, each of start and end; the lock is that of views.
 	excised [][2][]byte
 }
@@ -38,7 +40,7 @@ func (e *Engine) View() *View {
 	if len(e.views.open) >= MaxViews {
 		panic(fmt.Sprintf("engine: %d views are open: somebody does not close them", len(e.views.open)))
 	}
-	v := &View{views: e.views, snap: snapshot(e.db)}
+	v := &View{views: e.views, snap: e.db.NewSnapshot()}
 	e.views.open = append(e.views.open, v)
 	return v
 }
