@@ -1,6 +1,7 @@
 package main
 
 import (
+	"flag"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -71,11 +72,14 @@ func TestCheckDemandsWhatTheRunDid(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, harness.WriteSummary(dir, harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}))
-	c := checking{files: []string{dir}}
+	flags := flag.NewFlagSet("check", flag.ContinueOnError)
+	flags.String("reads", "", "")
+	c := checking{flags: flags, files: []string{dir}}
 	c.asInRun()
 	require.Equal(t, "strong-snapshot-isolation", c.level)
 	require.Equal(t, checker.StaleReads, c.opts.Reads)
-	c = checking{files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable", readsGiven: true}
+	require.NoError(t, flags.Set("reads", "linearizable"))
+	c = checking{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
 	c.asInRun()
 	require.Equal(t, "serializable", c.level, "flags have the last word")
 	require.Empty(t, c.opts.Reads)
