@@ -294,7 +294,7 @@ func (s *splitter) scan(place int32) {
 		s.scans = append(s.scans, scanViolation(o, complaint))
 		return
 	}
-	from, to := rangeOf(s.keys, o, byName)
+	from, to := rangeOf(s.keys, o)
 	for _, k := range s.keys[from:to] {
 		k.scans = append(k.scans, place)
 	}
@@ -305,14 +305,14 @@ func scanViolation(o *Op, complaint string) Violation {
 }
 
 // rangeOf finds the sorted keys that a well-formed scan says something about.
-func rangeOf[K any](keys []K, o *Op, by func(K, string) int) (from, to int) {
-	from, _ = slices.BinarySearchFunc(keys, o.Start, by)
+func rangeOf(keys []*keyHistory, o *Op) (from, to int) {
+	from, _ = slices.BinarySearchFunc(keys, o.Start, byName)
 	to = len(keys)
 	if o.End != "" {
-		to, _ = slices.BinarySearchFunc(keys, o.End, by)
+		to, _ = slices.BinarySearchFunc(keys, o.End, byName)
 	}
 	if o.Limit > 0 && len(o.Pairs) == o.Limit {
-		last, _ := slices.BinarySearchFunc(keys, o.Pairs[len(o.Pairs)-1].Key, by)
+		last, _ := slices.BinarySearchFunc(keys, o.Pairs[len(o.Pairs)-1].Key, byName)
 		to = last + 1
 	}
 	return from, max(from, to)

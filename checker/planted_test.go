@@ -49,39 +49,20 @@ var plantedBugs = []testutil.PlantedMistake{
 	{"internal/frontier/set.go", "other.state == c.state && other.acted == c.acted", "planted(N, other.state == c.state, true) && other.acted == c.acted"},
 	{"tighten.go", "keep[other] = false\n\t\t}\n\t\tt.last", "keep[other] = planted(N, false, true)\n\t\t}\n\t\tif planted(N, false, true) { t.keep[i] = false }\n\t\tt.last"},
 	{"tighten.go", "if st.Call <= first ||", "if planted(N, st.Call <= first, true) ||"},
-	{"stream.go", "s.returns[0].at < before", "planted(N, s.returns[0].at < before, s.returns[0].at <= before)"},
-	{"stream_key.go", "if ok, _ := st.Act(k.state); ok {", "if ok, _ := st.Act(k.state); planted(N, ok, true) {"},
-	{"stream_key.go", "for range k.deletes {", "for range planted(N, k.deletes, 0) {"},
-	{"stream_key.go", "k.deletes -= used", "k.deletes -= planted(N, used, 0)"},
-	{"stream_key.go", "for _, i := range k.condDeletes {", "for _, i := range planted(N, k.condDeletes, nil) {"},
-	{"stream_key.go", "case other.Sure, w != nil && w.writing == forced:", "case planted(N, other.Sure, false), w != nil && w.writing == forced:"},
-	{"stream_key.go", "w != nil && w.writing == optional:", "planted(N, w != nil, false) && w.writing == optional:"},
-	{"stream_key.go", "if v.condDelete != none {\n\t\t\tk.admit(v)", "if planted(N, v.condDelete != none, false) {\n\t\t\tk.admit(v)"},
-	{"stream_key.go", "v != nil; v = k.values.at(k.steps[v.writer].Saw()) {", "v != nil; v = k.values.at(planted(N, k.steps[v.writer].Saw(), absent)) {"},
-	{"stream_key.go", "if v.writing != unwritten {\n\t\tk.admit(v)", "if planted(N, v.writing != unwritten, false) {\n\t\tk.admit(v)"},
-	{"stream_forget.go", "v.writing == written\n\t}\n", "planted(N, v.writing == written, true)\n\t}\n"},
-	{"stream_forget.go", "k.values.need(st.Expect)", "k.values.need(planted(N, st.Expect, absent))"},
 }
 
-// TestPlantedBugs: TestEnginesAgree, or TestStreamAgreesOnSteps for those of the stream, finds every mistake of the
-// list.
+// TestPlantedBugs: TestEnginesAgree finds every mistake of the list.
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
 		t.Skip("this is a program with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"internal/linear/": "linear", "internal/frontier/": "frontier", "": "checker"})
-	for _, finder := range []string{engineFinder, streamFinder} {
-		sound, err := tryPlanted(program, finder, -1)
-		require.NoError(t, err, "with no bug chosen: %s", sound)
-	}
+	sound, err := tryPlanted(program, -1)
+	require.NoError(t, err, "with no bug chosen: %s", sound)
 	for n, bug := range plantedBugs {
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			finder := engineFinder
-			if strings.HasPrefix(bug.File, "stream") {
-				finder = streamFinder
-			}
-			out, err := tryPlanted(program, finder, n)
+			out, err := tryPlanted(program, n)
 			require.Error(t, err, "not found: in %s, %s", bug.File, bug.Planted)
 			require.Contains(t, out, "history ", "it must fail by a history")
 			_, what, _ := strings.Cut(out, "history ")
@@ -91,13 +72,7 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// Who finds the bugs.
-const (
-	engineFinder = "TestEnginesAgree"
-	streamFinder = "TestStreamAgreesOnSteps"
-)
-
-// tryPlanted runs one of those with one of the bugs.
-func tryPlanted(program testutil.PlantedProgram, finder string, n int) (string, error) {
-	return program.Run(n, "-test.run=^"+finder+"$", "-test.failfast", "-test.parallel=1", "-histories=100000")
+// tryPlanted runs TestEnginesAgree with one of the bugs.
+func tryPlanted(program testutil.PlantedProgram, n int) (string, error) {
+	return program.Run(n, "-test.run=^TestEnginesAgree$", "-test.failfast", "-test.parallel=1", "-histories=100000")
 }

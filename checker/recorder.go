@@ -17,8 +17,8 @@ const recorderChunk = 256
 type Recorder struct {
 	client int
 	chunks [][]Op
-	// taken is how many of the first chunk's operations a Tail has taken, n how many were recorded in all.
-	taken, n int
+	// n is the number of operations in all chunks.
+	n int
 	// lastOK is when the latest operation succeeded.
 	lastOK world.Time
 }
@@ -55,26 +55,18 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 // LastOK is when the latest operation succeeded, 0 if none has.
 func (r *Recorder) LastOK() world.Time { return r.lastOK }
 
-// Len is the number of operations recorded, whether or not a Tail has taken them.
+// Len is the number of operations recorded.
 func (r *Recorder) Len() int { return r.n }
 
-// From gives out the operations from the n-th on, counted from 0, as they are now. What a Tail took is missing.
+// From gives out the operations from the n-th on, counted from 0, as they are now.
 func (r *Recorder) From(n int, give func(*Op)) {
-	at := r.n
-	for _, c := range r.chunks {
-		at -= len(c)
-	}
-	for _, c := range r.chunks {
-		for i := max(0, n-at); i < len(c); i++ {
-			give(&c[i])
-		}
-		at += len(c)
+	for i := n; i < r.n; i++ {
+		give(&r.chunks[i/recorderChunk][i%recorderChunk])
 	}
 }
 
 // Merge makes one history of what several clients recorded, sorted by invocation, then by client, and numbers the
-// operations from 1. Operations still open stay unknown. The recorders can go on recording. What a Tail took is
-// missing.
+// operations from 1. Operations still open stay unknown. The recorders can go on recording.
 func Merge(recs ...*Recorder) *History {
 	n := 0
 	for _, r := range recs {

@@ -99,8 +99,6 @@ type Options struct {
 	// Reads is how much is demanded of reads; "" is as much as of writes: that they are linearizable. Engine does not
 	// matter for less.
 	Reads Reads
-	// Only are the keys to judge, if it is not nil. Of the others the history need not be whole.
-	Only []string
 	// Parallel does n pieces of work, in any order and several at a time if it likes. Every goroutine that takes part
 	// calls worker once and does its pieces with what that returns. nil does one piece after the other.
 	Parallel func(n int, worker func() (do func(i int)))

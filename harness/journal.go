@@ -27,27 +27,6 @@ type journal struct {
 // journalEvery is how often a journal is written.
 const journalEvery = 250 * time.Millisecond
 
-// Histories of up to keptMax operations are kept in memory, of some 1 KB each, and judged and shown as a whole. A system
-// does usualRate operations a second, if no rate was asked for.
-const keptMax, usualRate = 400_000, 1000
-
-// keepHistory decides how the history of a trial in wall time is written while it is made: one that may not fit into
-// memory is judged meanwhile as well, if that is possible.
-func (r *trial) keepHistory() error {
-	if !r.Wall {
-		return nil
-	}
-	expected := r.Trial.Duration.Seconds() * float64(cmp.Or(r.Trial.Knobs.Rate, usualRate))
-	if expected <= keptMax || r.Trial.Reads != "" || r.Load.Transactions || r.Load.Final != nil {
-		return r.openJournal()
-	}
-	if err := r.Stream(); err != nil {
-		return err
-	}
-	r.stream.careful = true
-	return nil
-}
-
 // openJournal begins one in the trial's folder.
 func (s *Session) openJournal() error {
 	if s.Out == "" {

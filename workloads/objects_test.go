@@ -18,8 +18,8 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-// TestObjects: runs of the workloads on lists, sets and counters are fine, and find a planted bug, whether they are
-// judged at the end or while they go on. What a run that fails leaves is judged alike by `ordeal check`.
+// TestObjects: runs of the workloads on lists, sets and counters are fine, and find a planted bug.
+// What a run that fails leaves is judged alike by `ordeal check`.
 func TestObjects(t *testing.T) {
 	root, err := failpoint.ModuleRoot(".")
 	require.NoError(t, err)
@@ -38,14 +38,12 @@ func TestObjects(t *testing.T) {
 			cfg.Nemesis, cfg.Seed, cfg.Out = opts.Base.Nemesis, opts.Seed, t.TempDir()
 			require.NotZero(t, runOne(t, pool, root, cfg).Ops.OK)
 		})
-		for _, stream := range []bool{false, true} {
-			t.Run(load+map[bool]string{false: " with a bug", true: " with a bug, streamed"}[stream], func(t *testing.T) {
-				t.Parallel()
-				cfg := cfg
-				cfg.Bug, cfg.Nemesis, cfg.Stream = "stale-read", []string{"partition", "kill", "transfer-leader"}, stream
-				findStaleRead(t, pool, cfg)
-			})
-		}
+		t.Run(load+" with a bug", func(t *testing.T) {
+			t.Parallel()
+			cfg := cfg
+			cfg.Bug, cfg.Nemesis = "stale-read", []string{"partition", "kill", "transfer-leader"}
+			findStaleRead(t, pool, cfg)
+		})
 	}
 }
 
@@ -61,7 +59,7 @@ func findStaleRead(t *testing.T, pool *runner.Pool, cfg simtest.Config) {
 		s, err := pool.Run(t.Context(), cfg, func(simtest.Progress) {})
 		require.NoError(t, err)
 		if s.Verdict != checker.FAIL || s.Kind != linearizability {
-			continue // a streamed run may be stopped by another check before the model sees anything
+			continue // a run may be stopped by another check before the model sees anything
 		}
 		t.Logf("seed %d: %s", cfg.Seed, runner.Reasons(s))
 		require.FileExists(t, filepath.Join(cfg.Out, harness.ReportFile))

@@ -68,8 +68,6 @@ type Options struct {
 	Initial Initial
 	// Fields says what fields mean that have other names than those that are known.
 	Fields Fields
-	// Live is nil for files that are whole.
-	Live *Live
 }
 
 // File is a history as it was read, from one file or several.
@@ -157,9 +155,6 @@ type reader struct {
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
 	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]fieldName{}, clients: clients{places: map[client]int{}}}
-	if opts.Live != nil {
-		opts.Live.of = r
-	}
 	for i, s := range sources {
 		f.files = append(f.files, s.Name)
 		r.file = int32(i)
@@ -293,9 +288,6 @@ func (r *reader) readJSONL(buf io.Reader) error {
 func (r *reader) finish() error {
 	if len(r.passed) > 0 {
 		r.say("fields that were passed over: " + strings.Join(r.passed, ", "))
-	}
-	if r.Live.ended() { // maybe in the middle of a line
-		r.Broken = &Broken{Line: max(r.lines, int(r.pairs.seen.last.line)), Cut: true, Err: errGoesOn}
 	}
 	if r.Format == JSONL {
 		r.ops = r.packed.Packed()

@@ -16,7 +16,7 @@ type collection struct {
 	chain order
 }
 
-// Collection says whether it is a list, a set or a counter, for which there are streams.
+// Collection says whether it is a list, a set or a counter.
 func (o *Object) Collection() bool { return o.collection != nil }
 
 // judge shows porcupine what it finds.

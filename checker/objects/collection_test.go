@@ -57,9 +57,6 @@ func TestRegistersAreNotObjects(t *testing.T) {
 	} {
 		h := &checker.History{Ops: []checker.Op{o}}
 		require.Equal(t, checker.UNKNOWN, checker.Check(h, checker.Options{}).Verdict)
-		s := checker.NewStream()
-		s.Feed(&h.Ops[0])
-		require.Equal(t, checker.UNKNOWN, s.Finish().Verdict)
 	}
 }
 

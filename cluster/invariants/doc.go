@@ -4,7 +4,7 @@
 //
 // The cluster tells an Observer what happens: elections, entries that are appended, committed and applied, hard
 // states, epochs, merges. The Observer records a violation when it happens; a history of what clients saw may show it
-// much later or never. LogOrder connects the two: it compares the log positions of answers with each other and with
+// much later or never. CheckLogOrder connects the two: it compares the log positions of answers with each other and with
 // what the stores did.
 //
 // Package checker judges histories alone and does not know this package.

@@ -10,7 +10,7 @@ import (
 var checkLogOrder = property("stale read (by log order)",
 	"An answer is no older, by its place in the region's log, than what had been reached before it was asked for.")
 
-// LogOrder finds stale answers by their log positions. Each answer says at which index of its region's log it was
+// logOrder finds stale answers by their log positions. Each answer says at which index of its region's log it was
 // served. An answer must not be older than any that a client had before the operation was invoked, so its index must
 // not be lower; that of a write, which is an entry of its own, must be higher. This finds a stale read even if its
 // value is right, since nobody has written the key meanwhile.
@@ -20,7 +20,7 @@ var checkLogOrder = property("stale read (by log order)",
 //
 // An answer without a position, such as one that was put together from several regions, is not checked. A wrong
 // position is a violation as well, since it is part of the answer.
-type LogOrder struct {
+type logOrder struct {
 	// open are answers that returned after the newest invocation, ordered by their return.
 	open byReturn
 	// latest is the answer with the highest index of each region, of those that returned before the newest
@@ -34,28 +34,20 @@ type LogOrder struct {
 	looked uint64
 }
 
-// NewLogOrder returns an empty LogOrder. truth, which may be nil, has observed the cluster: an answer must include
-// whatever any store had applied when the operation was invoked, even if no client had seen that yet.
-func NewLogOrder(truth *Observer) *LogOrder {
-	return &LogOrder{latest: map[uint64]*checker.Op{}, truth: truth}
-}
-
-// CheckLogOrder judges a whole history, sorted by invocation. truth is as for NewLogOrder.
-func CheckLogOrder(h *checker.History, truth *Observer) checker.Result {
-	w := NewLogOrder(truth)
-	w.FeedAll(h)
-	return w.Result()
-}
-
-// FeedAll takes a whole history, sorted by invocation.
-func (w *LogOrder) FeedAll(h *checker.History) {
+// CheckLogOrder checks a history that is sorted by invocation, and also returns the number of
+// responses that it could check. truth, which may be nil, has observed the cluster: a response must
+// include whatever any store had applied when the operation was invoked, even if no client had seen
+// that yet.
+func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker.CheckCount) {
+	w := &logOrder{latest: map[uint64]*checker.Op{}, truth: truth}
 	for i := range h.Ops {
-		w.Feed(&h.Ops[i])
+		w.check(&h.Ops[i])
 	}
+	return w.result(), checker.CheckCount{Property: checkLogOrder.Property, Times: w.looked}
 }
 
-// Feed takes the next operation in the order of invocations. It keeps o, which must not be modified any more.
-func (w *LogOrder) Feed(o *checker.Op) {
+// check checks the next operation in the order of invocations.
+func (w *logOrder) check(o *checker.Op) {
 	if o.Outcome != checker.Ok || o.Region == 0 {
 		return
 	}
@@ -99,7 +91,7 @@ func behind(o *checker.Op, index uint64) bool {
 }
 
 // fail records that o was answered from before an index that had been reached earlier.
-func (w *LogOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
+func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
 	w.add(o, first, fmt.Sprintf("index %d had been reached there", index),
 		fmt.Sprintf("%s's %s was answered as of index %d of region %d, although index %d had been reached "+
 			"there %s it was invoked at %s",
@@ -107,7 +99,7 @@ func (w *LogOrder) fail(o *checker.Op, index uint64, earlier string, first check
 }
 
 // add records that o was answered from a past that had ended with the first event, as ended says in short.
-func (w *LogOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
+func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if w.total++; len(w.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
 		found.Headline = fmt.Sprintf("Stale read: %s answered from index %d of region %d, after %s", server(o),
@@ -129,16 +121,8 @@ func server(o *checker.Op) string {
 	return fmt.Sprintf("store %d", o.Store)
 }
 
-// Looked says how many answers there were to check.
-func (w *LogOrder) Looked() checker.CheckCount {
-	return checker.CheckCount{Property: checkLogOrder.Property, Times: w.looked}
-}
-
-// Violated says whether a stale answer was found.
-func (w *LogOrder) Violated() bool { return w.total > 0 }
-
-// Result returns what was found, in that order.
-func (w *LogOrder) Result() checker.Result {
+// result returns what was found, in that order.
+func (w *logOrder) result() checker.Result {
 	r := checker.Result{Verdict: checker.OK, Violations: w.found}
 	if w.total > 0 {
 		r.Lower(checker.FAIL, "%s", w.found[0].Title())

@@ -37,7 +37,7 @@ func TestServedAtOrder(t *testing.T) {
 		{"a long one does not hide a short one", []checker.Op{op(checker.Get, 1, 9, 1, 5), op(checker.Put, 2, 3, 1, 7), op(checker.Get, 4, 5, 1, 5), op(checker.Get, 6, 7, 1, 5)}, 2},
 		{"the highest of those before counts", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)}, 1},
 	} {
-		r := CheckLogOrder(&checker.History{Ops: c.ops}, nil)
+		r, _ := CheckLogOrder(&checker.History{Ops: c.ops}, nil)
 		require.Len(t, r.Violations, c.bad, c.what)
 		require.Equal(t, c.bad > 0, r.Verdict == checker.FAIL, c.what)
 		for _, v := range r.Violations {
@@ -69,7 +69,7 @@ func TestServedAtTruth(t *testing.T) {
 		{checker.Get, 4, 11, false}, {checker.Get, 4, 10, true}, {checker.Get, 5, 11, false}, {checker.Get, 6, 11, true}, {checker.Get, 6, 13, false}, {checker.Put, 6, 13, false}, {checker.Put, 6, 12, true},
 	} {
 		o := checker.Op{Kind: c.kind, Key: "k", Invoke: world.Time(c.at * time.Millisecond), Return: now, Outcome: checker.Ok, Region: 7, ApplyIndex: c.index}
-		r := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
 			require.Contains(t, r.Violations[0].Message, "had been reached there by some store before it was invoked at")
@@ -87,7 +87,7 @@ func TestServedAtOfMerged(t *testing.T) {
 		bad           bool
 	}{{7, 19, false}, {7, 20, true}, {7, 21, true}, {8, 21, false}} {
 		o := checker.Op{Kind: checker.Get, Key: "k", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: c.region, ApplyIndex: c.index}
-		r := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
+		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
 			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at 20 to become part of region 8")
@@ -112,12 +112,12 @@ func TestReachedIsBounded(t *testing.T) {
 // TestServedAtOrderBounds: what is kept does not grow with the number of violations, or of answers that have returned.
 func TestServedAtOrderBounds(t *testing.T) {
 	t.Parallel()
-	w := NewLogOrder(nil)
-	w.Feed(&checker.Op{Kind: checker.Put, Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 10})
+	w := &logOrder{latest: map[uint64]*checker.Op{}}
+	w.check(&checker.Op{Kind: checker.Put, Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 10})
 	for at := world.Time(3); at < 3_000; at += 2 {
-		w.Feed(&checker.Op{Kind: checker.Get, Invoke: at, Return: at + 1, Outcome: checker.Ok, Region: 1, ApplyIndex: 9})
+		w.check(&checker.Op{Kind: checker.Get, Invoke: at, Return: at + 1, Outcome: checker.Ok, Region: 1, ApplyIndex: 9})
 	}
-	require.Len(t, w.Result().Violations, repeatsMax)
+	require.Len(t, w.result().Violations, repeatsMax)
 	require.Len(t, w.open, 1)
-	require.True(t, w.Violated())
+	require.Equal(t, checker.FAIL, w.result().Verdict)
 }

@@ -43,11 +43,7 @@ func (r *run) judgeHistory() {
 	if _, r.historyErr = r.JudgeHistory(); r.historyErr != nil {
 		return
 	}
-	if r.order == nil {
-		r.order = invariants.NewLogOrder(r.watch.inv)
-		r.order.FeedAll(r.History())
-	}
-	r.logOrder = r.order.Result()
+	r.logOrder, r.logOrderCount = invariants.CheckLogOrder(r.History(), r.watch.inv)
 }
 
 // judge combines the verdicts of the history, the invariants and the phases of the run.
@@ -81,7 +77,6 @@ func (r *run) close() {
 		_ = r.cluster.RefuseSnapshots(nil) // it only switches off
 		r.cluster.Disarm()
 	}
-	r.CloseStream()
 	if r.w == nil {
 		return
 	}

@@ -97,8 +97,6 @@ func RegisterFlags(fs *flag.FlagSet) *FlagSet {
 	define("checker", checker.Auto, CheckerUsage, f.checker)
 	define("keep", 100, "for `how many` seeds successful runs keep their folders, some 2 MB each; failed runs always do",
 		harness.Number(&o.Keep, 0, harness.SeedsMax))
-	fs.BoolVar(&c.Stream, "stream", false,
-		"judge and write histories while runs go on, so that memory does not grow with their length")
 	return f
 }
 
@@ -236,7 +234,7 @@ func (c Config) Args() []string {
 	for _, f := range []struct{ name, value, unset string }{
 		{"joining-stores", decimal(c.Join), "0"}, {"bug", c.Bug, ""}, {"second-seed", decimal(c.SecondSeed), "0"},
 		{"defaults", joinNames(c.Defaults), drawnValue}, {"checker", string(c.Checker), ""},
-		{"stream", fmt.Sprint(c.Stream), "false"}, {"no-heal", fmt.Sprint(c.Unhealed), "false"},
+		{"no-heal", fmt.Sprint(c.Unhealed), "false"},
 	} {
 		if f.value != f.unset {
 			args = append(args, "-"+f.name+"="+f.value)

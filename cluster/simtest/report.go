@@ -18,7 +18,7 @@ const CommandVariable = "ORDEAL_COMMAND"
 // page returns the data of the run's report.
 func (r *run) page(s *Summary) report.Data {
 	d := r.Page()
-	d.Seed, d.Flags, d.Events, d.TraceHash = s.Seed, strings.Join(r.cfg.Args(), " ")+d.Flags, s.Events, s.TraceHash
+	d.Seed, d.Flags, d.Events, d.TraceHash = s.Seed, strings.Join(r.cfg.Args(), " "), s.Events, s.TraceHash
 	d.Replay = cmp.Or(os.Getenv(CommandVariable), "go run ./cmd/ordeal") + " replay " + r.cfg.Out
 	d.Wall = time.Duration(s.WallS * float64(time.Second))
 	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,

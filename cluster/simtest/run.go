@@ -11,7 +11,6 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/txn"
 	"ordeal/cluster"
-	"ordeal/cluster/invariants"
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simrpc"
 	"ordeal/harness"
@@ -85,9 +84,10 @@ type run struct {
 	// seen is when a violation was first noticed, 0 before. cut says that the run ended during its faults for it.
 	seen world.Time
 	cut  bool
-	// order checks the log order of answers, while the run goes on or at its end. logOrder is its result.
-	order    *invariants.LogOrder
-	logOrder checker.Result
+	// logOrder is the result of checking the log positions of responses, and logOrderCount the number
+	// of responses checked.
+	logOrder      checker.Result
+	logOrderCount checker.CheckCount
 	// historyErr says why the history could not be judged.
 	historyErr error
 	// checkCounts counts what the phases have looked at.
@@ -170,13 +170,6 @@ func (r *run) prepare() error {
 			return err
 		}
 	}
-	if r.cfg.Stream && !r.Load.Transactions { // whose order takes the whole history
-		r.order = invariants.NewLogOrder(r.watch.inv)
-		r.More.Fed = r.order.Feed
-		if err := r.Stream(); err != nil {
-			return err
-		}
-	}
 	return r.WriteSchedule()
 }
 
@@ -208,7 +201,7 @@ func (r *run) configureSession() {
 
 // violated says whether anything known so far makes the run fail.
 func (r *run) violated() bool {
-	return r.Violated() || len(r.watch.placement.broken) > 0 || r.order != nil && r.order.Violated()
+	return r.Violated() || len(r.watch.placement.broken) > 0
 }
 
 func (r *run) drawSchedule() error {
@@ -287,9 +280,7 @@ func (r *run) play() {
 	}
 	recovered.wait, recovered.served = drained+r.slowestProbe, r.w.Now()
 	r.FinalReads()
-	if !r.cfg.Stream { // a stream is judged all along
-		r.judgeHistory()
-	}
+	r.judgeHistory()
 	r.untilViolated(r.compare, func() { r.measureRecovery(recovered) }, r.judgePlacement,
 		r.watchIdle, r.measureSmallOps, r.measureTimestamps, r.measureGarbage,
 		func() { r.awaitMostHibernate(RestEnd) }, r.pdLeaderRotation, r.longFaults, r.measureWrites, r.fillRegions)
@@ -297,10 +288,7 @@ func (r *run) play() {
 
 // failedLongAgo says whether the faults can end early. An unhealed run goes on, since shrinking looks for what clients saw.
 func (r *run) failedLongAgo() bool {
-	if r.seen == 0 || r.cfg.Stream {
-		return r.seen != 0
-	}
-	return !r.cfg.Unhealed && r.w.Now().Sub(r.seen) >= consequencesWithin
+	return r.seen != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.seen) >= consequencesWithin
 }
 
 // untilViolated goes through phases until the run has failed. What fails after that is mostly a consequence, and takes long.

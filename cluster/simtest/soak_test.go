@@ -19,7 +19,7 @@ func TestStoresComeAndGo(t *testing.T) {
 	t.Parallel()
 	cfg := Config{
 		Workload: "register", Seed: 3, Duration: 3 * time.Minute, Stores: 5, Replicas: 3, Regions: 4, Clients: 2,
-		Nemesis: []string{"decommission"}, Stream: true,
+		Nemesis: []string{"decommission"},
 	}
 	most := 0
 	r := newRun(cfg, nil)

@@ -40,9 +40,6 @@ type Config struct {
 	Defaults []string `json:"defaults,omitempty"`
 	// Checker judges the history; "" is checker.Auto.
 	Checker checker.Engine `json:"checker,omitempty"`
-	// Stream judges and writes the history while the run goes on, so that memory does not grow with its length.
-	// Checker then judges only the keys that failed, once more.
-	Stream bool `json:"stream,omitempty"`
 	// Unhealed ends the run with its faults: the cluster is neither healed nor probed. Up to there it is the same run.
 	// It goes on behind a promise that stores broke: clients may not have seen the consequences yet.
 	Unhealed bool `json:"unhealed,omitempty"`

@@ -146,7 +146,8 @@ func (h *history) judge(t *testing.T, inv *invariants.Observer) {
 		op.ID = i + 1
 		all.Ops = append(all.Ops, *op)
 	}
-	for _, r := range []checker.Result{checker.Check(all, checker.Options{}), invariants.CheckLogOrder(all, inv)} {
+	logOrder, _ := invariants.CheckLogOrder(all, inv)
+	for _, r := range []checker.Result{checker.Check(all, checker.Options{}), logOrder} {
 		if r.Verdict == checker.FAIL || r.Verdict == checker.UNKNOWN {
 			t.Errorf("%s: %v", r.Verdict, r.Reasons)
 		}

@@ -78,37 +78,22 @@ type Search struct {
 	// once and alike are the open operations of these modes.
 	once, alike []int32
 	// now is the frontier.
-	now  []config
-	with *Scratch
+	now []config
+	// next is the frontier that Return is building, and seen holds the configurations that it has
+	// visited. They and stack are kept between calls to reuse their memory.
+	next, seen set
+	stack      []config
 }
 
 const none = -1
 
 // New begins a search in a state, before any event.
 func New(model Model, state uint64, limits Limits) *Search {
-	return new(Scratch).New(model, state, limits)
-}
-
-// Scratch is the memory of one return. Searches that take turns may share it.
-type Scratch struct {
-	// next is the frontier that is being made, seen what it took.
-	next, seen set
-	stack      []config
-}
-
-// New is New with shared memory.
-func (x *Scratch) New(model Model, state uint64, limits Limits) *Search {
-	return &Search{model: model, limits: limits, answer: Explained, with: x, now: []config{{state: state}}}
+	return &Search{model: model, limits: limits, answer: Explained, now: []config{{state: state}}}
 }
 
 // Answer is what is known so far. It never changes again once it is not Explained.
 func (s *Search) Answer() Answer { return s.answer }
-
-// Width is the number of configurations in the frontier.
-func (s *Search) Width() int { return len(s.now) }
-
-// Work is the number of configurations that were looked at.
-func (s *Search) Work() int { return s.work }
 
 // Call adds an operation that begins.
 func (s *Search) Call(op int32, mode Mode) {
@@ -146,15 +131,15 @@ func (s *Search) Return(op int32) Answer {
 		return Unexplained
 	}
 	slot := uint8(place)
-	s.with.next.clear()
-	s.with.seen.clear()
+	s.next.clear()
+	s.seen.clear()
 	for i := range s.now {
 		if !s.advance(s.now[i], slot) {
 			s.answer = TooWide
 			return TooWide
 		}
 	}
-	s.replace(s.with.next.list)
+	s.now = append(s.now[:0], s.next.list...)
 	s.open[slot] = none
 	s.free = append(s.free, slot)
 	if len(s.now) == 0 {
@@ -163,35 +148,26 @@ func (s *Search) Return(op int32) Answer {
 	return s.answer
 }
 
-// replace makes the frontier anew. One that was wide once does not keep the memory for it.
-func (s *Search) replace(now []config) {
-	if cap(s.now) > keptMax && len(now) < cap(s.now)/4 {
-		s.now = nil
-	}
-	s.now = append(s.now[:0], now...)
-}
-
 // advance puts into next all that c can become by letting open operations act until the one in slot has. It is false
 // if that exceeds a limit.
 func (s *Search) advance(c config, slot uint8) bool {
-	x := s.with
-	x.stack = append(x.stack[:0], c)
-	for len(x.stack) > 0 {
-		c := x.stack[len(x.stack)-1]
-		x.stack = x.stack[:len(x.stack)-1]
+	s.stack = append(s.stack[:0], c)
+	for len(s.stack) > 0 {
+		c := s.stack[len(s.stack)-1]
+		s.stack = s.stack[:len(s.stack)-1]
 		s.work++
 		if !c.has(slot) {
 			s.settle(&c)
 		}
 		if c.has(slot) {
 			c.erase(slot)
-			x.next.add(c)
+			s.next.add(c)
 			continue
 		}
-		if !x.seen.add(c) {
+		if !s.seen.add(c) {
 			continue
 		}
-		if x.seen.len() > s.limits.Width || x.next.len() > s.limits.Width || s.work > s.limits.Work {
+		if s.seen.len() > s.limits.Width || s.next.len() > s.limits.Width || s.work > s.limits.Work {
 			return false
 		}
 		s.extend(c)
@@ -217,7 +193,7 @@ func (s *Search) extend(c config) {
 	push := func(op int32, mode Mode, used config) {
 		if next, ok := s.model(c.state, op); ok && (next != c.state || mode == Certain) {
 			used.state = next
-			s.with.stack = append(s.with.stack, used)
+			s.stack = append(s.stack, used)
 		}
 	}
 	for slot, op := range s.open {

@@ -28,10 +28,6 @@ func Runs(opts simtest.Options) ([]simtest.Config, error) {
 	return cfgs, nil
 }
 
-// streamMemory is the memory limit of the garbage collector in workers that stream their histories, whose runs may be
-// arbitrarily long. Pebble and the program itself take more.
-const streamMemory = "GOMEMLIMIT=512MiB"
-
 // Launcher makes runs in workers built from the source tree around the current folder. They are built when they are
 // first needed, and only once.
 type Launcher struct {
@@ -74,9 +70,6 @@ func (w *Launcher) Make(ctx context.Context, cfgs []simtest.Config, flags harnes
 		if err := b.Need(cfg.Bug); err != nil {
 			return nil, err
 		}
-	}
-	if slices.ContainsFunc(cfgs, func(c simtest.Config) bool { return c.Stream }) {
-		b.Env = append(b.Env, streamMemory)
 	}
 	pool := NewPool(b, min(runtime.NumCPU(), max(len(cfgs), 1)))
 	defer pool.Close()
