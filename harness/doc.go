@@ -6,9 +6,9 @@
 // # What a system has to bring
 //
 // A System adds its nodes to a Room and makes clients, which are a workloads.KV. That is all. Nodes are world.Nodes,
-// whose actors run in the simulated world (one seed is one run, repeated bit for bit) or, with Trial.Wall, on
-// goroutines and sockets in wall time. A system whose nodes are something else, such as processes, is a nemesis.Target
-// itself.
+// whose actors run in the simulated world (one seed is one run, repeated bit for bit). A system
+// whose nodes are something else, such as processes, is a nemesis.Target itself, and may run in
+// wall time (Trial.Wall).
 //
 // What it can do beside that are powers of package nemesis, methods that the System has as well: Leader names who
 // leads, so that faults go for him; TransferLeader, AddPeer and so on let faults use the system's own commands.

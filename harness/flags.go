@@ -30,6 +30,9 @@ type options struct {
 
 // newOptions defines the flags. Their defaults are those of the trial, and those given.
 func newOptions(fs *flag.FlagSet, t Trial, seeds int, shrink time.Duration) *options {
+	if t.Wall {
+		shrink = shrinkWall
+	}
 	o := &options{Trial: t, flags: fs, common: Flags{
 		Workload: t.Workload, Nemesis: t.Nemesis, Seed: t.Seed, SecondSeed: t.SecondSeed, Seeds: seeds, Duration: t.Duration,
 		Clients: t.Clients, Unhealed: t.Unhealed, Schedule: t.Schedule, Out: cmp.Or(t.Out, DefaultOut), Shrink: shrink,
@@ -40,7 +43,6 @@ func newOptions(fs *flag.FlagSet, t Trial, seeds int, shrink time.Duration) *opt
 		"what the system promises of reads of registers: linearizable, own-writes, monotonic or stale")
 	fs.StringVar(&o.Consistency, "consistency", o.Consistency,
 		"what the system promises of transactions: "+txn.LevelNames()+"; \"\" for what it says itself")
-	fs.BoolVar(&o.Wall, "wall", o.Wall, "run in wall time, on goroutines and sockets")
 	fs.IntVar(&o.again, "again", 1,
 		"how often to make each run in wall time, with the same faults: it is said in how many it failed")
 	fs.IntVar(&o.Knobs.Rate, "rate", o.Knobs.Rate, fmt.Sprintf(
@@ -71,9 +73,6 @@ func (o *options) read(arguments []string) error {
 			return err
 		}
 		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
-	}
-	if o.Wall && !IsSet(o.flags, "shrink") {
-		f.Shrink = shrinkWall
 	}
 	return cmp.Or(f.Check(o.flags, SeedsMax), o.checkAgain(),
 		RejectFlags(o.flags, !transactions, "without -workload=txn", "consistency"),

@@ -28,10 +28,9 @@ func TestHastyClientsEnd(t *testing.T) {
 	t.Parallel()
 	system := wild{client: func(world.Proc) workloads.KV { return hasty{errors.New("out of order")} }}
 	for _, wall := range []bool{false, true} {
-		r, err := harness.Run(harness.Trial{
-			System: system, Nemesis: "none", Duration: 100 * time.Millisecond, Wall: wall,
-			Knobs: workloads.Knobs{FinalWithin: 100 * time.Millisecond},
-		})
+		trial := system.trial(wall, 100*time.Millisecond)
+		trial.Knobs.FinalWithin = 100 * time.Millisecond
+		r, err := harness.Run(trial)
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Contains(t, r.Err().Error(), "can't be read")

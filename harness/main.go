@@ -68,11 +68,7 @@ type Program struct {
 func (p Program) Run(t Trial, arguments []string) int {
 	t = t.withDefaults()
 	t.Again = ""
-	shrink := DefaultShrink
-	if t.Wall {
-		shrink = shrinkWall
-	}
-	o := newOptions(p.Flags, t, 1, shrink)
+	o := newOptions(p.Flags, t, 1, DefaultShrink)
 	o.program = p.Name
 	err := o.read(arguments)
 	if errors.Is(err, flag.ErrHelp) {

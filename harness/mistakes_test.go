@@ -15,14 +15,16 @@ import (
 )
 
 // rangesOnly has clients that know ranges, but no batches.
-type rangesOnly struct{ toy }
+type rangesOnly struct{ instant }
 
 type rangesKV struct {
 	workloads.KV
 	workloads.Ranges
 }
 
-func (rangesOnly) Client(p world.Proc, i int) workloads.KV { return rangesKV{KV: toy{}.Client(p, i)} }
+func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
+	return rangesKV{KV: r.instant.Client(p, i)}
+}
 
 // A mistake of the call is an error, and no verdict on the system.
 func TestMistakesAreNoVerdicts(t *testing.T) {
@@ -37,7 +39,8 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 		"a trial can't have 1001 clients: want 1 to":   {System: toy{}, Clients: 1001},
 		"this system has no placement driver":          {System: toy{}, Nemesis: "pd-kill"},
 		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
-		"workload batch needs a client that reads and": {System: rangesOnly{}, Workload: "batch", Wall: true},
+		"workload batch needs a client that reads and": {System: rangesOnly{newInstant()}, Workload: "batch", Wall: true},
+		"a run in wall time needs a System that":       {System: toy{}, Wall: true},
 	} {
 		_, err := harness.Run(trial)
 		require.ErrorContains(t, err, want)
@@ -51,6 +54,7 @@ func TestExitCodesOfMistakes(t *testing.T) {
 		"-workload=scan":  "workload scan needs a client that scans",
 		"-schedule=/none": "open /none",
 		"-duration=soon":  "-duration=soon: want a time",
+		"-again=2":        "ask for -seeds=2",
 		"more":            `unexpected argument "more"`,
 	} {
 		var b bytes.Buffer

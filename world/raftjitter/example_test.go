@@ -33,15 +33,20 @@ func newNode(id uint64) *raft.RawNode {
 }
 
 // A node campaigns after the same number of ticks in every run of a seed.
-func ExampleFix() {
+func ExampleSet() {
 	const seed = 7 // an actor draws it from world.Env.Rand when it boots
+	setTimeout := func(node *raft.RawNode) {
+		status := node.BasicStatus()
+		jitter := raftjitter.Hash(seed, status.ID, status.GetTerm()) % electionTicks
+		raftjitter.Set(node, electionTicks+int(jitter))
+	}
 	for id := uint64(1); id <= 3; id++ {
 		node := newNode(id)
-		raftjitter.Fix(node, seed, electionTicks)
+		setTimeout(node)
 		ticks := 0
 		for node.BasicStatus().RaftState == raft.StateFollower {
 			node.Tick()
-			raftjitter.Fix(node, seed, electionTicks)
+			setTimeout(node)
 			ticks++
 		}
 		fmt.Printf("node %d campaigns after %d ticks\n", id, ticks)

@@ -4,7 +4,7 @@
 // that. In a simulated world nothing may be left to such chance: two runs of one seed would elect different leaders,
 // and a failure could not be repeated. So this package overwrites the field that holds the last draw.
 //
-// Whoever runs a raft.RawNode in world/sim calls Fix after NewRawNode, and again after every call that may start a new
+// Whoever runs a raft.RawNode in world/sim calls Set after NewRawNode, and again after every call that may start a new
 // draw: Tick, Step, Campaign, Advance and ApplyConfChange. Draws happen at changes of role or term, so calling it once
 // too often costs nothing, and once too seldom shows as two runs of one seed that differ. The seed is one number of
 // world.Env.Rand, drawn when the node boots. In the real world it isn't needed.
@@ -17,15 +17,8 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// Fix sets the election timeout of rn to a number of ticks in [electionTicks, 2*electionTicks), as the library does,
-// that depends on the seed, the node's id and its term alone. electionTicks is raft.Config.ElectionTick.
-func Fix(rn *raft.RawNode, seed uint64, electionTicks int) {
-	status := rn.BasicStatus()
-	Set(rn, electionTicks+int(Hash(seed, status.ID, status.GetTerm())%uint64(electionTicks)))
-}
-
-// Set overwrites the election timeout, in ticks, that rn drew last. It is for those who choose their timeouts
-// themselves.
+// Set overwrites the election timeout, in ticks, that rn drew last. The library itself draws
+// from [ElectionTick, 2*ElectionTick); Hash derives such a number from a seed.
 func Set(rn *raft.RawNode, ticks int) {
 	r := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(rn), raftOffset))
 	*(*int)(unsafe.Add(r, jitterOffset)) = ticks
