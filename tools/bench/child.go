@@ -31,16 +31,12 @@ var makeSide = map[string]func() side{
 	"dragonboat": func() side { return &dragonboat{} },
 	"served":     func() side { return &served{} },
 	"etcd":       func() side { return &etcdSide{} },
-	"hashicorp":  func() side { return &hashicorp{} },
 }
 
 // sidesOf is who is compared in a scenario if nobody says.
 func sidesOf(sc scenario) []string {
-	switch {
-	case sc.Kind == kindServed:
+	if sc.Kind == kindServed {
 		return []string{"served", "etcd"}
-	case sc.Kind == kindLoad && sc.Regions == 1:
-		return []string{"ordeal", "dragonboat", "hashicorp"}
 	}
 	return []string{"ordeal", "dragonboat"}
 }

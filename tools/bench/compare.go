@@ -33,7 +33,6 @@ func compare(o options, chosen []scenario) (err error) {
 		lines := json.NewEncoder(f)
 		out = func(r *result) error { return lines.Encode(r) }
 	}
-	var rows []row
 	for _, sc := range chosen {
 		sides := sidesOf(sc)
 		switch {
@@ -59,13 +58,7 @@ func compare(o options, chosen []scenario) (err error) {
 		}
 		if len(runs) > 0 {
 			show(runs, sides)
-			if sc.Kind == kindLoad || sc.Kind == kindServed {
-				rows = append(rows, newRow(sc, sides, runs))
-			}
 		}
-	}
-	if o.page != "" && len(rows) > 0 {
-		err = errors.Join(err, writePage(o.page, rows))
 	}
 	return err
 }

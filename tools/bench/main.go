@@ -32,7 +32,7 @@ type options struct {
 	foreignMax             float64
 	scenarios, sides       string
 	dir, jsonPath, profile string
-	page, before           string
+	before                 string
 	list                   bool
 
 	// child is set in the process of one side.
@@ -56,7 +56,6 @@ func parseOptions() options {
 	flag.StringVar(&o.dir, "dir", "",
 		"folder for the disks (default a new one in the system's folder for temporary files)")
 	flag.StringVar(&o.jsonPath, "json", "", "file for every run as JSON, one object a line")
-	flag.StringVar(&o.page, "page", "", "`file` for a table of all loads in Markdown; a plot goes beside it")
 	flag.StringVar(&o.before, "before", "",
 		"`program` that go build made of this folder at an earlier commit: its store takes part as the side before")
 	flag.StringVar(&o.profile, "profile", "", "folder for CPU and allocation profiles of every run")
