@@ -37,11 +37,6 @@ func (t *test) choose(a sandbox.Allows) {
 	switch {
 	case t.noDisk:
 		missing("disks", "-no-disk")
-	case t.strong && a.Root != "":
-		missing("disks", "-strong needs root: "+a.Root)
-	case t.strong:
-		t.Disks, t.Strong = true, true
-		has = append(has, "disks that lose what ext4 does")
 	case a.Seccomp != "":
 		missing("disks", a.Seccomp)
 	default:

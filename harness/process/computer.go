@@ -248,16 +248,8 @@ func (s *System) localComputer(n *Node, log *journal) (computer, error) {
 		return l, nil
 	}
 	var err error
-	if s.cfg.Strong {
-		l.disk, err = disk.NewStrong(n.Dir, strongBytes)
-	} else {
-		l.disk, err = disk.New(n.Dir)
-	}
-	if err != nil {
+	if l.disk, err = disk.New(n.Dir); err != nil {
 		return nil, fmt.Errorf("the disk of %s: %w", n.Name, err)
 	}
 	return l, nil
 }
-
-// strongBytes is how much an ext4 of its own can hold. What is not written takes no room.
-const strongBytes = 4 << 30

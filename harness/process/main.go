@@ -48,7 +48,6 @@ type test struct {
 	args    string
 	net     string
 	noDisk  bool
-	strong  bool
 	flags   *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
 	adapterFlags []string
@@ -108,7 +107,6 @@ func (t *test) define(fs *flag.FlagSet) {
 	fs.StringVar(&t.net, "net", netAuto, "what joins nodes: namespaces, proxies, or plain loopback, whose links can't "+
 		"be hurt; auto takes the first that this machine allows")
 	fs.BoolVar(&t.noDisk, "no-disk", false, "leave disks alone: a power loss takes nothing, and they have no trouble")
-	fs.BoolVar(&t.strong, "strong", false, "as root: each node's disk is an ext4 of its own, which loses what ext4 does")
 	fs.BoolVar(&t.simulated, "simulated", false, "run nodes and clients in simulated time: a seed is a run, which repeats "+
 		"exactly; for systems in Go")
 	fs.StringVar(&t.replay, "replay", "", "`folder` of a simulated trial to repeat, event by event")

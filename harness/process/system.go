@@ -27,9 +27,7 @@ type Config struct {
 	// Network makes the network of a trial. Without Disks a power loss takes nothing, without Clocks none jump.
 	Network func() (network.Network, error)
 	Disks   bool
-	// Strong makes each disk an ext4 of its own, which takes root.
-	Strong bool
-	Clocks bool
+	Clocks  bool
 	// simulation is nil in wall time.
 	simulation *simulation
 	// Timeout bounds one request of a client.

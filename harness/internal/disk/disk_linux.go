@@ -15,9 +15,6 @@ type Disk struct {
 	// dir is the folder with the data as it was named, and real the same without symbolic links.
 	dir, real string
 
-	// image is the file system of a strong disk, or nil.
-	image *image
-
 	mu      sync.Mutex
 	undo    undo
 	trouble Trouble
@@ -89,24 +86,15 @@ func (d *Disk) Holds() time.Time {
 
 // CutPower lets no change and no sync through any more: whoever asks for one gets no answer. Then kill the processes,
 // and call Settle.
-func (d *Disk) CutPower() error {
+func (d *Disk) CutPower() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return d.cutPower()
+	d.cutPower()
 }
 
-func (d *Disk) cutPower() error {
-	if d.off {
-		return nil
-	}
+func (d *Disk) cutPower() {
 	d.off = true
 	d.wake()
-	if d.image != nil {
-		if err := d.image.cutPower(); err != nil {
-			return fmt.Errorf("cut the power of %s: %w", d.dir, err)
-		}
-	}
-	return nil
 }
 
 // Settle puts back what was not synced when the power was cut. All processes must have been killed. If the power was
@@ -121,9 +109,6 @@ func (d *Disk) Settle() (Loss, error) {
 		return Loss{}, err
 	}
 	l, err := d.undo.lose()
-	if d.image != nil {
-		err = d.image.settle()
-	}
 	d.off = false
 	if err != nil {
 		return l, fmt.Errorf("put back what was not synced below %s: %w", d.dir, err)
@@ -170,8 +155,7 @@ func (d *Disk) Wipe() error {
 	return nil
 }
 
-// Close lets go of the files. They stay as they are, but those of a strong disk are gone. All processes must have been
-// killed.
+// Close lets go of the files. They stay as they are. All processes must have been killed.
 func (d *Disk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -179,9 +163,6 @@ func (d *Disk) Close() error {
 		return err
 	}
 	d.undo.forget()
-	if d.image != nil {
-		return d.image.close()
-	}
 	return nil
 }
 

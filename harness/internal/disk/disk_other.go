@@ -16,7 +16,6 @@ type Disk struct{}
 var errOther = fmt.Errorf("disks that lose power need Linux on amd64 or arm64: %w", errors.ErrUnsupported)
 
 func New(string) (*Disk, error)                    { return nil, errOther }
-func NewStrong(string, int64) (*Disk, error)       { return nil, errOther }
 func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
 func (*Disk) Await(context.Context, Trap) string   { return "" }
 func (*Disk) Hurt(Trouble)                         {}

@@ -49,8 +49,20 @@ func newDisk(t *testing.T) (d *Disk, dir string) {
 	return d, dir
 }
 
-// begin starts a victim, or a program if there is no victim of this name.
+// begin starts a process on d; see newProcess.
 func begin(t testing.TB, d *Disk, command ...string) *process {
+	t.Helper()
+	p := newProcess(t, d.dir, command...)
+	p.disk = d
+	started, err := d.Wrap(p.cmd)
+	require.NoError(t, err)
+	p.start()
+	require.NoError(t, started())
+	return p
+}
+
+// newProcess prepares a victim to run in dir, or a program if there is no victim of that name.
+func newProcess(t testing.TB, dir string, command ...string) *process {
 	t.Helper()
 	c := exec.Command(command[0], command[1:]...)
 	if victims[command[0]] != nil {
@@ -59,20 +71,20 @@ func begin(t testing.TB, d *Disk, command ...string) *process {
 		c = exec.Command(self)
 		c.Env = append(os.Environ(), victimName+"="+command[0])
 	}
-	c.Dir = d.dir
+	c.Dir = dir
 	c.Stderr = os.Stderr
 	c.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	out, err := c.StdoutPipe()
 	require.NoError(t, err)
 	in, err := c.StdinPipe()
 	require.NoError(t, err)
-	started, err := d.Wrap(c)
-	require.NoError(t, err)
-	require.NoError(t, c.Start())
-	p := &process{t: t, disk: d, cmd: c, in: in, lines: bufio.NewScanner(out)}
-	t.Cleanup(p.kill)
-	require.NoError(t, started())
-	return p
+	return &process{t: t, cmd: c, in: in, lines: bufio.NewScanner(out)}
+}
+
+func (p *process) start() {
+	p.t.Helper()
+	require.NoError(p.t, p.cmd.Start())
+	p.t.Cleanup(p.kill)
 }
 
 // until reads what the process prints up to this line.
@@ -98,7 +110,7 @@ func (p *process) kill() {
 // losePower ends the process by a power loss.
 func (p *process) losePower() Loss {
 	p.t.Helper()
-	require.NoError(p.t, p.disk.CutPower())
+	p.disk.CutPower()
 	p.kill()
 	l, err := p.disk.Settle()
 	require.NoError(p.t, err)

@@ -41,9 +41,6 @@ func (w *watch) names(c *call) verdict {
 		return verdict{kind: hangs}
 	}
 	d.counts.Names++
-	if d.undo.off {
-		return asUsual
-	}
 	if outside > 0 {
 		// It leaves the data or comes to it. The steps before it could not be taken back any more.
 		d.undo.journal()
@@ -151,9 +148,6 @@ func (d *Disk) truncate(path string, size int64) error {
 
 // did remembers how to take back a change of names.
 func (u *undo) did(s step) {
-	if u.off {
-		return
-	}
 	if len(u.steps) >= stepsMax {
 		u.journal()
 	}

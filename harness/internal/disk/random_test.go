@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 
@@ -82,16 +81,22 @@ func exists(name string) bool {
 // Whatever a process does, a simulated power loss leaves what ext4 leaves.
 func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	t.Parallel()
-	strong, strongDir := newStrong(t)
-	if strong == nil {
+	e := newExt4(t)
+	if e == nil {
 		return
 	}
-	simulated, simulatedDir := newDisk(t)
+	d, dir := newDisk(t)
 	for seed := range 6 {
 		// ext4 may always write earlier than it must, so it has several tries. It seldom needs them.
 		for try := 1; ; try++ {
-			want, did := strong.random(t, strongDir, seed)
-			got, _ := simulated.random(t, simulatedDir, seed)
+			p := e.begin("random")
+			did := p.changeRandomly(seed)
+			e.losePower(p)
+			require.NoError(t, d.Wipe())
+			p = begin(t, d, "random")
+			p.changeRandomly(seed)
+			p.losePower()
+			want, got := list(t, e.dir), list(t, dir)
 			if try == 5 {
 				require.Equal(t, want, got, "seed %d\n%s", seed, did)
 			}
@@ -102,36 +107,12 @@ func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	}
 }
 
-// random returns what is left of what a seed did, and what that was.
-func (d *Disk) random(t *testing.T, dir string, seed int) (left files, did string) {
-	require.NoError(t, d.Wipe())
-	syncAll(t, dir)
-	p := begin(t, d, "random")
+// changeRandomly makes the victim "random" apply the changes of a seed, and returns its log.
+func (p *process) changeRandomly(seed int) (did string) {
 	p.until("ready")
 	fmt.Fprintln(p.in, seed)
 	for p.lines.Scan() && p.lines.Text() != "done" {
 		did += p.lines.Text() + "\n"
 	}
-	p.losePower()
-	return list(t, dir), did
-}
-
-// newStrong returns a disk that is ext4, or nil if it did so in another process, which has mounts of its own.
-func newStrong(t *testing.T) (d *Disk, dir string) {
-	t.Helper()
-	if !hasOwnMounts(t) {
-		return nil, ""
-	}
-	dir = filepath.Join(t.TempDir(), "data")
-	require.NoError(t, os.Mkdir(dir, 0o700))
-	d, err := NewStrong(dir, 32<<20)
-	if err != nil {
-		t.Skip("this machine does not let us mount: ", err)
-	}
-	t.Cleanup(func() {
-		require.NoError(t, d.Close())
-		require.Empty(t, list(t, dir))
-		require.NoFileExists(t, dir+".ext4")
-	})
-	return d, dir
+	return did
 }

@@ -48,9 +48,7 @@ func (d *Disk) springs(rename bool, path string) bool {
 		d.undo.journal()
 	}
 	if t.CutsPower {
-		if err := d.cutPower(); err != nil {
-			d.note(err.Error())
-		}
+		d.cutPower()
 	}
 	d.trap = nil
 	t.call <- call + strings.TrimPrefix(path, d.real+"/")

@@ -31,8 +31,6 @@ const (
 // The kernel may write anything earlier than it must. So taking too much for durable is never wrong, and taking too
 // little always is.
 type undo struct {
-	// off remembers nothing: the file system itself loses what was not synced.
-	off   bool
 	files map[inode]*file
 	steps []step
 	pages int
@@ -82,7 +80,7 @@ func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, erro
 	if f := u.files[inodeOf(st)]; f != nil {
 		return f, nil
 	}
-	if u.off || u.mapped[inodeOf(st)] {
+	if u.mapped[inodeOf(st)] {
 		return nil, nil
 	}
 	h, err := open()

@@ -138,7 +138,7 @@ func (w *watch) sync(v verdict) verdict {
 		return verdict{kind: isDone, errno: unix.EIO}
 	}
 	d.undo.synced(v.sync)
-	if v.kind == syncsFirst || d.undo.off {
+	if v.kind == syncsFirst {
 		return verdict{}
 	}
 	return verdict{kind: isDone}

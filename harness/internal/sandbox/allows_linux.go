@@ -12,7 +12,7 @@ import (
 )
 
 func allows(refused string) Allows {
-	return Allows{Namespaces: refused, Seccomp: whyNot(trySeccomp), Ptrace: whyNot(tryPtrace), Root: whyNoRoot()}
+	return Allows{Namespaces: refused, Seccomp: whyNot(trySeccomp), Ptrace: whyNot(tryPtrace)}
 }
 
 // whyNoNamespaces finds out who refused them.
@@ -82,20 +82,4 @@ func tryPtrace() error {
 	unix.Kill(pid, unix.SIGKILL)
 	_, err = syscall.Wait4(pid, nil, 0, nil)
 	return err
-}
-
-func whyNoRoot() string {
-	if os.Geteuid() != 0 {
-		return "started by an ordinary user"
-	}
-	all, _ := os.ReadFile("/proc/self/uid_map")
-	if fields := strings.Fields(string(all)); len(fields) != 3 || fields[2] != "4294967295" {
-		return "root of a container only"
-	}
-	header := unix.CapUserHeader{Version: unix.LINUX_CAPABILITY_VERSION_3}
-	var data [2]unix.CapUserData
-	if err := unix.Capget(&header, &data[0]); err != nil || data[0].Effective&(1<<unix.CAP_SYS_ADMIN) == 0 {
-		return "root of a container only"
-	}
-	return ""
 }

@@ -29,15 +29,13 @@ type Allows struct {
 	Seccomp string
 	// Ptrace: a child can be traced.
 	Ptrace string
-	// Root: the trial has the machine's own root rights.
-	Root string
 }
 
 // String is one line for people.
 func (a Allows) String() string {
 	var words []string
 	for _, row := range []struct{ name, refused string }{
-		{"namespaces", a.Namespaces}, {"seccomp notification", a.Seccomp}, {"ptrace", a.Ptrace}, {"root", a.Root},
+		{"namespaces", a.Namespaces}, {"seccomp notification", a.Seccomp}, {"ptrace", a.Ptrace},
 	} {
 		if row.refused == "" {
 			words = append(words, row.name)

@@ -1,0 +1,129 @@
+//go:build linux && (amd64 || arm64)
+
+package disk
+
+import (
+	"bytes"
+	"maps"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"syscall"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"golang.org/x/sys/unix"
+)
+
+// ownMounts is the environment variable of the test's program in a mount namespace of its own.
+const ownMounts = "ORDEAL_TEST_MOUNTS"
+
+// hasOwnMounts says whether this process has a mount namespace that others can't copy. If not, the test is run in one.
+func hasOwnMounts(t *testing.T) bool {
+	t.Helper()
+	if os.Geteuid() != 0 {
+		t.Skip("mounting needs root")
+	}
+	if _, err := exec.LookPath("mkfs.ext4"); err != nil {
+		t.Skip(err)
+	}
+	if os.Getenv(ownMounts) != "" {
+		return true
+	}
+	c := exec.Command("/proc/self/exe", "-test.run=^"+t.Name()+"$", "-test.v")
+	c.Env = append(os.Environ(), ownMounts+"=1")
+	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
+	out, err := c.CombinedOutput()
+	if err != nil && len(out) == 0 {
+		t.Skip("this machine allows no mount namespace: ", err)
+	}
+	require.NoError(t, err, string(out))
+	if bytes.Contains(out, []byte("--- SKIP")) {
+		t.Skip(string(out))
+	}
+	return false
+}
+
+// ext4 is a real file system on a loop device, against which tests validate the model.
+type ext4 struct {
+	t          *testing.T
+	dir, image string
+}
+
+// newExt4 mounts an empty file system. It returns nil if the test has already run in a child
+// process; see hasOwnMounts.
+func newExt4(t *testing.T) *ext4 {
+	t.Helper()
+	if !hasOwnMounts(t) {
+		return nil
+	}
+	e := &ext4{t: t, dir: t.TempDir(), image: filepath.Join(t.TempDir(), "image")}
+	out, err := exec.Command("mkfs.ext4", "-q", "-E", "lazy_itable_init=1,nodiscard", e.image, "32M").CombinedOutput()
+	require.NoError(t, err, string(out))
+	if err := e.mount(); err != nil {
+		t.Skip("cannot mount a loop device: ", err)
+	}
+	t.Cleanup(e.unmount)
+	return e
+}
+
+func (e *ext4) mount() error {
+	return exec.Command("mount", "-t", "ext4", "-o", "loop", e.image, e.dir).Run()
+}
+
+// unmount retries while the kernel is still closing the files of a killed process.
+func (e *ext4) unmount() {
+	unmounted := func() bool { return unix.Unmount(e.dir, 0) == nil }
+	require.Eventually(e.t, unmounted, settleMax, 5*time.Millisecond)
+}
+
+// begin durably empties the file system and starts a victim on it.
+func (e *ext4) begin(victim string) *process {
+	entries, err := os.ReadDir(e.dir)
+	require.NoError(e.t, err)
+	for _, entry := range entries {
+		require.NoError(e.t, os.RemoveAll(filepath.Join(e.dir, entry.Name())))
+	}
+	e.onRoot(unix.Syncfs)
+	p := newProcess(e.t, e.dir, victim)
+	p.start()
+	return p
+}
+
+// losePower shuts the file system down without flushing its journal, kills p, and remounts.
+func (e *ext4) losePower(p *process) {
+	const shutdown, noLogFlush = 0x8004587d, 2 // EXT4_IOC_SHUTDOWN, EXT4_GOING_FLAGS_NOLOGFLUSH
+	e.onRoot(func(fd int) error { return unix.IoctlSetPointerInt(fd, shutdown, noLogFlush) })
+	p.kill()
+	e.unmount()
+	require.NoError(e.t, e.mount())
+}
+
+// onRoot calls f with a descriptor of the root directory.
+func (e *ext4) onRoot(f func(fd int) error) {
+	root, err := os.Open(e.dir)
+	require.NoError(e.t, err)
+	defer root.Close()
+	require.NoError(e.t, f(int(root.Fd())))
+}
+
+// TestExt4LosesTheSame checks the expected results of the model against real ext4.
+func TestExt4LosesTheSame(t *testing.T) {
+	t.Parallel()
+	e := newExt4(t)
+	if e == nil {
+		return
+	}
+	for _, l := range losses {
+		if l.name == "everything synced" {
+			continue // it would sync the whole machine
+		}
+		p := e.begin(l.name)
+		p.until("done")
+		e.losePower(p)
+		if got := list(t, e.dir); l.unlucky == nil || !maps.Equal(got, l.unlucky) {
+			require.Equal(t, l.left, got, l.name)
+		}
+	}
+}
