@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
 )
 
@@ -110,7 +109,7 @@ func (noProc) Now() world.Time { return 0 }
 func TestReadersOnlyRead(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
-		o := run(t, 1, w, Knobs{Readers: 2, KeysMax: 50}, clienttest.Faults{}, time.Second)
+		o := run(t, 1, w, Knobs{Readers: 2, KeysMax: 50}, TestFaults{}, 200*time.Millisecond)
 		wrote := map[int]bool{}
 		for _, op := range o.history.Ops {
 			if op.Kind != checker.Get && op.Kind != checker.Scan && op.Invoke > 0 {

@@ -1,16 +1,89 @@
 package workloads_test
 
 import (
+	"math"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
 	"ordeal/cluster"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
 	"ordeal/system/kvclient"
-	"ordeal/system/kvclient/clienttest"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
-// The tests of package workloads can't import our own store's client as workloads see it, since that imports workloads.
-func init() {
-	workloads.NewStoreClient = func(p world.Proc) workloads.KV {
-		return cluster.NewKV(kvclient.New(p, []world.Addr{clienttest.PDAddr}, kvclient.Options{}))
+// The internal tests cannot import package cluster, because it imports workloads.
+func init() { workloads.StartCluster = startCluster }
+
+// simCluster implements workloads.TestCluster.
+type simCluster struct {
+	sim    *cluster.Sim
+	t      *testing.T
+	forget float64
+}
+
+func startCluster(t *testing.T, w *sim.World, splitKeys [][]byte) workloads.TestCluster {
+	cfg := cluster.DefaultConfig()
+	cfg.Stores, cfg.SplitKeys = 3, splitKeys
+	c, err := cluster.NewSim(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+	return &simCluster{sim: c, t: t}
+}
+
+func (c *simCluster) Go(client int, f func(world.Proc, workloads.KV)) {
+	c.sim.World.Go(cluster.FirstClient+world.NodeID(client), "client", func(p world.Proc) {
+		caller := forgetfulCaller{kvclient.ProcCaller(p), c}
+		pd := []world.Addr{{Node: cluster.PDNode}}
+		f(p, cluster.NewKV(kvclient.NewCaller(caller, pd, kvclient.Options{CallTimeout: 200 * time.Millisecond})))
+	})
+}
+
+func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
+	c.forget = f.Forget
+	if !f.Nemesis {
+		return
 	}
+	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,kill,pause")
+	require.NoError(c.t, err)
+	w := c.sim.World
+	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
+		w.SetLinkQuality(cluster.FirstClient, sim.LinkQuality{Loss: 0.1})
+		w.After(d, func() { w.ResetLinkQuality(cluster.FirstClient) })
+		nemesis.Run(p, c.sim, nemesis.Draw(p.Rand(), families, d, len(c.sim.Stores()), nemesis.Options{}), d, nil)
+	})
+}
+
+func (c *simCluster) Contents(p world.Proc) map[string]string {
+	pairs, _, err := c.sim.Client(p).Scan(nil, nil, math.MaxInt)
+	require.NoError(c.t, err)
+	contents := map[string]string{}
+	for _, pair := range pairs {
+		contents[string(pair.GetKey())] = string(pair.GetValue())
+	}
+	return contents
+}
+
+// forgetfulCaller acknowledges a share of the writes without sending them.
+type forgetfulCaller struct {
+	kvclient.Caller
+	cluster *simCluster
+}
+
+func (f forgetfulCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+	read := req.GetGet() != nil || req.GetBatchGet() != nil || req.GetScan() != nil
+	if read || f.Rand().Float64() >= f.cluster.forget {
+		return f.Caller.CallStore(to, req, timeout)
+	}
+	f.Sleep(time.Millisecond)
+	resp := wire.Failure(req, nil, "") // without an error, it is an acknowledgment
+	if cas := resp.GetCas(); cas != nil {
+		cas.Succeed = true
+	}
+	return resp, nil
 }

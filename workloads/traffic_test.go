@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 	"fmt"
-	"math/rand/v2"
 	"slices"
 	"strings"
 	"testing"
@@ -14,8 +13,9 @@ import (
 
 	"ordeal/checker"
 	"ordeal/checker/objects"
-	"ordeal/system/kvclient/clienttest"
+	"ordeal/internal/testutil"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
 const (
@@ -23,75 +23,92 @@ const (
 	regions = 8
 	// latest is how long after it was sent a request may still take effect.
 	latest = 4 * time.Second
-	// eventsMax ends a run whose clients never stop.
-	eventsMax = 5_000_000
 )
 
-// NewStoreClient returns a client of the cluster of package clienttest; client_test.go sets it.
-var NewStoreClient func(world.Proc) KV
+// TestCluster is a simulated cluster; client_test.go implements it.
+type TestCluster interface {
+	// Go starts a proc with a new client.
+	Go(client int, f func(world.Proc, KV))
+	// InjectFaults starts to inject faults. The nemesis ends after d.
+	InjectFaults(f TestFaults, d time.Duration)
+	// Contents returns all keys and their values.
+	Contents(world.Proc) map[string]string
+}
+
+// TestFaults selects the faults of a run.
+type TestFaults struct {
+	// Nemesis changes regions, crashes and pauses stores, and drops some of a client's messages.
+	Nemesis bool
+	// Forget is the probability that a write is acknowledged but not executed.
+	Forget float64
+}
+
+// StartCluster starts a cluster that is split at the given keys; client_test.go sets it.
+var StartCluster func(t *testing.T, w *sim.World, splitKeys [][]byte) TestCluster
 
 // outcome is what a run leaves.
 type outcome struct {
-	cluster *clienttest.Cluster
-	history *checker.History
-	keys    *KeySet
-	unread  []string
-	model   string
+	contents map[string]string
+	history  *checker.History
+	keys     *KeySet
+	unread   []string
+	model    string
 }
 
-// run lets clients of a workload work on a cluster for some time, and then read all keys. Where there are faults there
-// is trouble of all kinds.
-func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults clienttest.Faults, d time.Duration) outcome {
+// run lets clients of a workload work on a cluster for some time, and then read all keys.
+func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, d time.Duration) outcome {
 	t.Helper()
-	c := clienttest.New(seed, 5, SplitKeys(regions)...)
-	o := outcome{cluster: c, keys: NewKeySet(), model: w.Model}
+	net := sim.DefaultNet()
+	net.Loss = 0
+	sw := sim.New(sim.Config{Seed: seed, Net: net})
+	defer sw.Close()
+	c := StartCluster(t, sw, SplitKeys(regions))
+	o := outcome{keys: NewKeySet(), model: w.Model}
 	knobs.Regions = regions
 	var recs []*checker.Recorder
-	ready, working := w.Setup == nil, clients
+	var end world.Time // zero until the setup is complete
+	working, reading := clients, clients
 	for id := range clients {
 		ctx := &Ctx{
 			Rec: checker.NewRecorder(id), ID: id, Clients: clients, Keys: o.keys, Knobs: knobs, Model: w.Model,
-			Stop: func() bool { return c.Now() >= world.Time(d) },
+			Stop: func() bool { return end != 0 && sw.Now() >= end },
 			Fail: func(_ checker.Property, format string, args ...any) { t.Errorf(format, args...) },
 		}
 		recs = append(recs, ctx.Rec)
-		c.Go(func(p world.Proc) {
-			ctx.Proc, ctx.Rand = p, p.Rand()
-			ctx.Client = NewStoreClient(p)
-			if id == 0 && !ready {
-				w.Setup(ctx)
-				ready = true
-				c.Faults = faults
+		c.Go(id, func(p world.Proc, kv KV) {
+			ctx.Proc, ctx.Rand, ctx.Client = p, p.Rand(), kv
+			if id == 0 {
+				if w.Setup != nil {
+					w.Setup(ctx)
+				}
+				end = p.Now().Add(d)
+				c.InjectFaults(faults, d)
 			}
-			for !ready {
+			for end == 0 {
 				p.Sleep(time.Millisecond)
 			}
 			w.Client(ctx)
 			working--
 			for working > 0 {
-				p.Sleep(time.Millisecond)
+				p.Sleep(10 * time.Millisecond)
 			}
-			p.Sleep(latest)
+			if faults.Nemesis {
+				p.Sleep(latest)
+			}
 			o.unread = append(o.unread, FinalReads(ctx, Share(o.keys.Used(), id, clients))...)
-		})
-	}
-	if w.Setup == nil {
-		c.Faults = faults
-	}
-	if faults != (clienttest.Faults{}) {
-		c.Trouble(5*time.Millisecond, d, func(r *rand.Rand) []byte {
-			if used := o.keys.Used(); len(used) > 0 {
-				return []byte(used[r.IntN(len(used))])
+			if reading--; reading == 0 {
+				o.contents = c.Contents(p)
 			}
-			return []byte(coarse.key(r.IntN(int(coarse)), ""))
 		})
 	}
-	require.True(t, c.Run(eventsMax), "seed %d: clients do not stop", seed)
+	stopped := sw.RunWhile(func() bool { return o.contents == nil }, sw.Now().Add(time.Hour))
+	require.True(t, stopped, "seed %d: clients do not stop", seed)
 	o.history = checker.Merge(recs...)
 	return o
 }
 
-var trouble = clienttest.Faults{LoseRequest: 0.004, LoseReply: 0.004, Slow: 0.004, Busy: 0.05, Undetermined: 0.002}
+// paced limits the rate of operations, so that a run is cheap and yet long enough for faults.
+var paced = Knobs{RotateAfter: 100, KeysMax: 300, ThinkMax: 20 * time.Millisecond}
 
 // judge judges a history as what the workload's keys are.
 func judge(t *testing.T, w Workload, h *checker.History) checker.Result {
@@ -125,8 +142,8 @@ func TestHistoriesAreValid(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
 		kinds, total := map[checker.OpKind]checker.Counts{}, 0
-		for seed := range uint64(6) {
-			o := run(t, seed, w, Knobs{RotateAfter: 100, KeysMax: 300}, trouble, 5*time.Second)
+		for seed := range testutil.Size[uint64](2, 6) {
+			o := run(t, seed, w, paced, TestFaults{Nemesis: true}, 5*time.Second)
 			require.Empty(t, o.unread, "%s, seed %d", w.Name, seed)
 			r := judge(t, w, o.history)
 			require.Equal(t, checker.OK, r.Verdict, "%s, seed %d: %v", w.Name, seed, r.Reasons)
@@ -171,10 +188,10 @@ func requireFinalReads(t *testing.T, o outcome) {
 		}
 	}
 	for _, key := range o.keys.Used() {
-		value, found := o.cluster.Value([]byte(key))
+		value, found := o.contents[key]
 		require.Equal(t, found, last[key].Found, key)
 		want := checker.Op{}
-		(&Ctx{Model: o.model}).sawContents(&want, Value{found, string(value)})
+		(&Ctx{Model: o.model}).sawContents(&want, Value{found, value})
 		require.Equal(t, want.Read, last[key].Read, key)
 		require.Equal(t, want.Items, last[key].Items, key)
 	}
@@ -184,27 +201,28 @@ func requireFinalReads(t *testing.T, o outcome) {
 // get away with it: some seconds show it in most cases.
 func TestWrongClusterIsFound(t *testing.T) {
 	t.Parallel()
-	const seeds = 10
+	// Seeds are tried until detections outnumber misses by lead.
+	const lead, seedsMax = 2, 20
 	for _, w := range withoutTransactions() {
-		faults := trouble
-		faults.Forget = 0.01
-		found := 0
-		for seed := range uint64(seeds) {
-			o := run(t, seed, w, Knobs{RotateAfter: 100, KeysMax: 300}, faults, 12*time.Second)
+		found, missed := 0, 0
+		for seed := uint64(0); found < missed+lead; seed++ {
+			require.Less(t, seed, uint64(seedsMax), "%s: found with only %d seeds", w.Name, found)
+			o := run(t, seed, w, paced, TestFaults{Forget: 0.01}, 3*time.Second)
 			if judge(t, w, o.history).Verdict == checker.FAIL {
 				found++
+			} else {
+				missed++
 			}
 		}
-		t.Logf("%s: found with %d of %d seeds", w.Name, found, seeds)
-		require.Greater(t, 2*found, seeds, w.Name)
+		t.Logf("%s: found with %d of %d seeds", w.Name, found, found+missed)
 	}
 }
 
 func TestSameSeedSameHistory(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
-		a := run(t, 3, w, Knobs{RotateAfter: 100}, trouble, 2*time.Second)
-		b := run(t, 3, w, Knobs{RotateAfter: 100}, trouble, 2*time.Second)
+		a := run(t, 3, w, paced, TestFaults{Nemesis: true}, time.Second)
+		b := run(t, 3, w, paced, TestFaults{Nemesis: true}, time.Second)
 		require.Equal(t, a.history, b.history, w.Name)
 		require.Equal(t, a.keys.Used(), b.keys.Used(), w.Name)
 	}
@@ -217,7 +235,7 @@ func TestKeysRotate(t *testing.T) {
 	for _, name := range []string{"register", "scan", "append"} {
 		w, err := ByName(name)
 		require.NoError(t, err)
-		o := run(t, 1, w, Knobs{RotateAfter: after, HotKeys: 5}, clienttest.Faults{}, 4*time.Second)
+		o := run(t, 1, w, Knobs{RotateAfter: after, HotKeys: 5}, TestFaults{}, time.Second)
 		require.NotEmpty(t, o.keys.retired, name)
 		writes, gets := map[string]int{}, map[string]int{}
 		for _, op := range o.history.Ops {
@@ -246,7 +264,7 @@ func TestScansCrossBorders(t *testing.T) {
 	t.Parallel()
 	w, err := ByName("scan")
 	require.NoError(t, err)
-	o := run(t, 1, w, Knobs{RotateAfter: 50}, clienttest.Faults{}, 3*time.Second)
+	o := run(t, 1, w, Knobs{RotateAfter: 50}, TestFaults{}, time.Second)
 	crossed, scans := 0, 0
 	for _, op := range o.history.Ops {
 		if op.Kind != checker.Scan {
@@ -270,11 +288,11 @@ func TestChurnGrows(t *testing.T) {
 	t.Parallel()
 	w, err := ByName("churn")
 	require.NoError(t, err)
-	o := run(t, 1, w, Knobs{KeysMax: 200}, clienttest.Faults{}, 4*time.Second)
+	o := run(t, 1, w, Knobs{KeysMax: 200}, TestFaults{}, 4*time.Second)
 	require.Len(t, o.keys.Used(), clients*200)
 	sizes := 0
 	for _, key := range o.keys.Used() {
-		value, _ := o.cluster.Value([]byte(key))
+		value := o.contents[key]
 		sizes += len(value)
 		require.LessOrEqual(t, len(value), churnValueMax)
 	}
@@ -285,7 +303,7 @@ func TestIdle(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {
 		w.Setup = nil
-		o := run(t, 1, w, Knobs{Idle: true}, clienttest.Faults{}, 10*time.Second)
+		o := run(t, 1, w, Knobs{Idle: true}, TestFaults{}, 10*time.Second)
 		require.Empty(t, o.history.Ops, w.Name)
 	}
 }
@@ -294,7 +312,7 @@ func TestThinkTime(t *testing.T) {
 	t.Parallel()
 	w, err := ByName("register")
 	require.NoError(t, err)
-	o := run(t, 1, w, Knobs{ThinkMax: 200 * time.Millisecond}, clienttest.Faults{}, 10*time.Second)
+	o := run(t, 1, w, Knobs{ThinkMax: 200 * time.Millisecond}, TestFaults{}, 10*time.Second)
 	n := len(o.history.Ops) - len(o.keys.Used())
 	require.InDelta(t, clients*100, n, clients*20, "ten a second each")
 }

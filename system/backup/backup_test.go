@@ -4,43 +4,87 @@ import (
 	"context"
 	"fmt"
 	"maps"
-	"math/rand/v2"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/cluster"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/internal/testutil"
+	"ordeal/nemesis"
 	"ordeal/system/backup"
 	"ordeal/system/kvclient"
-	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
+	"ordeal/world/sim"
 )
 
-const (
-	// eventsMax ends a test whose client runs for ever.
-	eventsMax = 5_000_000
-	keys      = 2500
-)
+const keys = 2500
 
 func key(i int) []byte { return fmt.Appendf(nil, "k%04d", i) }
 
-func anyKey(r *rand.Rand) []byte { return key(r.IntN(keys)) }
+// newCluster starts a simulated cluster that is split at the given keys and loses no messages.
+func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *cluster.Sim {
+	t.Helper()
+	net := sim.DefaultNet()
+	net.Loss = 0
+	w := sim.New(sim.Config{Seed: seed, Net: net})
+	t.Cleanup(func() { require.NoError(t, w.Close()) })
+	cfg := cluster.DefaultConfig()
+	cfg.Stores, cfg.SplitKeys = stores, splitKeys
+	c, err := cluster.NewSim(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+	return c
+}
 
 // within runs f as the only client of a cluster.
-func within(t *testing.T, c *clienttest.Cluster, f func(*backup.Job)) {
+func within(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
 	t.Helper()
 	done := false
-	c.Go(func(p world.Proc) {
+	c.World.Go(cluster.FirstClient, "client", func(p world.Proc) {
 		f(&backup.Job{
-			Proc: p, Client: kvclient.New(p, []world.Addr{clienttest.PDAddr}, kvclient.Options{}), Dir: t.TempDir(), FileBytesMax: 3000,
+			Proc: p, Client: c.Client(p), Dir: t.TempDir(), FileBytesMax: 3000,
 			Now: func() time.Time { return time.Unix(0, int64(p.Now())) },
 		})
 		done = true
 	})
-	require.True(t, c.Run(eventsMax), "the client is still at it")
-	require.True(t, done)
+	require.True(t, c.World.RunWhile(func() bool { return !done }, c.World.Now().Add(time.Hour)), "the client did not finish")
+}
+
+// withFaults calls f while a nemesis runs and the client's links are slow and lossy. It returns
+// when all faults have healed.
+func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
+	families, err := nemesis.ParseFamilies("split,merge,transfer-leader,replace,kill,pause")
+	require.NoError(t, err)
+	const duration = 5 * time.Second
+	stop, healed := false, false
+	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
+		for !stop {
+			nemesis.Run(p, c, nemesis.Draw(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}), duration, nil)
+			p.Sleep(100 * time.Millisecond)
+		}
+		healed = true
+	})
+	c.World.SetLinkQuality(cluster.FirstClient, sim.LinkQuality{Loss: 0.1, Reorder: 0.5, Delay: 100 * time.Millisecond})
+	f()
+	c.World.ResetLinkQuality(cluster.FirstClient)
+	for stop = true; !healed; {
+		p.Sleep(time.Second)
+	}
+}
+
+// busyCaller refuses nine of ten requests to stores with ServerIsBusy.
+type busyCaller struct{ kvclient.Caller }
+
+func (c busyCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+	if c.Rand().IntN(10) > 0 {
+		return wire.Failure(req, region.ServerIsBusy("injected"), ""), nil
+	}
+	return c.Caller.CallStore(to, req, timeout)
 }
 
 // fill writes every key, and returns what is there.
@@ -73,34 +117,30 @@ func held(t *testing.T, j *backup.Job) map[string]string {
 // TestThereAndBack backs up and restores while regions split, merge and move, stores crash, and messages get lost or come late.
 func TestThereAndBack(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(12) {
+	for seed := range testutil.Size[uint64](3, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
-			c := clienttest.New(seed, 4, key(300), key(600))
+			c := newCluster(t, seed, 4, key(300), key(600))
 			within(t, c, func(j *backup.Job) {
 				want := fill(t, j)
-				trouble := func() {
-					c.Faults = clienttest.Faults{LoseRequest: 0.05, LoseReply: 0.05, Slow: 0.02, Busy: 0.1, Undetermined: 0.05}
-					c.Trouble(20*time.Millisecond, time.Duration(j.Proc.Now())+20*time.Second, anyKey)
-				}
-				trouble()
-				m, err := j.Backup(t.Context(), nil, nil)
-				require.NoError(t, err)
-				require.EqualValues(t, keys, m.Pairs)
-				require.Greater(t, len(m.Files), 1)
-				_, err = backup.Verify(j.Dir)
+				withFaults(t, c, j.Proc, func() {
+					m, err := j.Backup(t.Context(), nil, nil)
+					require.NoError(t, err)
+					require.EqualValues(t, keys, m.Pairs)
+					require.Greater(t, len(m.Files), 1)
+				})
+				_, err := backup.Verify(j.Dir)
 				require.NoError(t, err)
 
-				j.Proc.Sleep(30 * time.Second)
 				_, err = j.Client.(*kvclient.Client).Put(key(7), []byte("other"))
 				require.NoError(t, err)
 				_, err = j.Restore(t.Context(), false)
 				require.ErrorContains(t, err, "the cluster holds something else")
 				require.Equal(t, "other", held(t, j)[string(key(7))])
-				trouble()
-				_, err = j.Restore(t.Context(), true)
-				require.NoError(t, err)
-				j.Proc.Sleep(30 * time.Second)
+				withFaults(t, c, j.Proc, func() {
+					_, err = j.Restore(t.Context(), true)
+					require.NoError(t, err)
+				})
 				require.Equal(t, want, held(t, j))
 			})
 		})
@@ -110,12 +150,12 @@ func TestThereAndBack(t *testing.T) {
 // TestInterrupted: both go on where they were.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
-	within(t, clienttest.New(1, 3, key(100), key(500)), func(j *backup.Job) {
+	within(t, newCluster(t, 1, 3, key(100), key(500)), func(j *backup.Job) {
 		want := fill(t, j)
 		tells := 0
 		interrupted := func() context.Context {
 			ctx, cancel := context.WithCancel(t.Context())
-			j.Proc.Sleep(time.Minute) // something is told at once
+			j.Proc.Sleep(5 * time.Second) // something is told at once
 			j.Tell = func(backup.Total, []byte) { tells++; cancel() }
 			return ctx
 		}
@@ -153,14 +193,14 @@ func TestSlowDeletion(t *testing.T) {
 	for i := 10; i < keys; i += 10 {
 		borders = append(borders, key(i))
 	}
-	c := clienttest.New(1, 3, borders...)
+	c := newCluster(t, 1, 3, borders...)
 	within(t, c, func(j *backup.Job) {
 		fill(t, j)
-		c.Faults = clienttest.Faults{Busy: 0.9}
+		busy := *j
+		busy.Client = kvclient.NewCaller(busyCaller{kvclient.ProcCaller(j.Proc)}, []world.Addr{{Node: cluster.PDNode}}, kvclient.Options{})
 		began := j.Proc.Now()
-		require.NoError(t, j.Empty(t.Context()))
+		require.NoError(t, busy.Empty(t.Context()))
 		require.Greater(t, j.Proc.Now().Sub(began), 2*time.Minute)
-		c.Faults = clienttest.Faults{}
 		require.Empty(t, held(t, j))
 	})
 }
@@ -168,7 +208,7 @@ func TestSlowDeletion(t *testing.T) {
 // TestOtherCluster: a backup does not go on in another cluster, and replaces data there only if the caller names it.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
-	within(t, clienttest.New(1, 3), func(j *backup.Job) {
+	within(t, newCluster(t, 1, 3), func(j *backup.Job) {
 		all := fill(t, j)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()

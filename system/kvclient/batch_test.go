@@ -12,8 +12,8 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
-	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
 )
 
@@ -27,8 +27,8 @@ func pairsAt(value string, at ...int) []*kvrpcpb.KvPair {
 
 func TestBatches(t *testing.T) {
 	t.Parallel()
-	c := clienttest.New(1, 3, key(500))
-	within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+	c := newCluster(t, 1, 3, key(500))
+	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		w, err := cl.BatchPut(pairsAt("x", 1, 3, 2))
 		require.NoError(t, err)
 		require.NotZero(t, w.GetRegionId())
@@ -45,20 +45,20 @@ func TestBatches(t *testing.T) {
 		require.ErrorIs(t, err, kvclient.ErrNotExecuted)
 		require.ErrorContains(t, err, "k600 lies outside of r", "the error names the border")
 		require.ErrorContains(t, err, ",k500)")
-		require.Zero(t, c.Applied["y"])
+		require.Empty(t, c.applied["y"])
 		_, err = cl.Split(key(2))
 		require.NoError(t, err)
 		_, err = cl.BatchPut(pairsAt("y", 1, 3))
 		require.ErrorIs(t, err, kvclient.ErrSpansRegions)
-		require.Zero(t, c.Applied["y"])
+		require.Empty(t, c.applied["y"])
 	})
 }
 
 func TestInvalidArguments(t *testing.T) {
 	t.Parallel()
-	c := clienttest.New(1, 3)
+	c := newCluster(t, 1, 3)
 	long, large := make([]byte, region.MaxKeySize+1), make([]byte, region.MaxValueSize+1)
-	within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		many := make([]*kvrpcpb.KvPair, region.BatchKeysMax+1)
 		var heavy []*kvrpcpb.KvPair
 		for i := range region.BatchBytesMax / region.MaxValueSize {
@@ -91,19 +91,13 @@ func TestInvalidArguments(t *testing.T) {
 // TestReverseScan reads downwards across borders that move while it does, from leaders and from any replica.
 func TestReverseScan(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(20) {
-		c := clienttest.New(seed, 4, key(300), key(600))
-		var want []string
-		opts := kvclient.Options{ReadFrom: kvclient.ReadFrom(seed % 2)}
-		within(t, c, opts, func(_ world.Proc, cl *kvclient.Client) {
-			for i := 0; i < 1000; i += 7 {
-				want = append(want, string(key(i)))
-				_, err := cl.Put(key(i), []byte("v"))
-				require.NoError(t, err)
-			}
-		})
-		c.Trouble(2*time.Millisecond, time.Duration(c.Now())+400*time.Millisecond, anyKey)
-		within(t, c, opts, func(p world.Proc, cl *kvclient.Client) {
+	for seed := range testutil.Size[uint64](8, 20) {
+		c := newCluster(t, seed, 4, key(300), key(600))
+		want := putEvery(c, 7)
+		c.faults = faults{disturb: 0.2, notReady: 0.1}
+		opts := patient
+		opts.ReadFrom = kvclient.ReadFrom(seed % 2)
+		c.run(opts, func(p world.Proc, cl *kvclient.Client) {
 			for range 40 {
 				from, to := p.Rand().IntN(1000), p.Rand().IntN(1000)
 				if from >= to {
@@ -130,15 +124,11 @@ func TestReverseScan(t *testing.T) {
 func TestDeleteRange(t *testing.T) {
 	t.Parallel()
 	told := map[string]int{}
-	for seed := range uint64(60) {
-		c := clienttest.New(seed, 4, key(300), key(600))
-		within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
-			for i := 0; i < 1000; i += 50 {
-				_, err := cl.Put(key(i), []byte("v"))
-				require.NoError(t, err)
-			}
-			c.Faults = clienttest.Faults{LoseRequest: 0.05, LoseReply: 0.05, Busy: 0.3, Undetermined: 0.1}
-			c.Trouble(2*time.Millisecond, time.Duration(c.Now())+100*time.Millisecond, anyKey)
+	c := newCluster(t, 1, 4, key(300), key(600))
+	for round := range 60 {
+		all := putEvery(c, 50)
+		c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+			c.faults = faults{disturb: 0.1, busy: 0.3, lost: 0.05, undetermined: 0.05}
 			from, to := key(130), key(820)
 			done, positions, err := cl.DeleteRange(from, to)
 			switch {
@@ -152,16 +142,19 @@ func TestDeleteRange(t *testing.T) {
 				require.ErrorIs(t, err, kvclient.ErrNotExecuted)
 				done = from
 			}
-			c.Faults = clienttest.Faults{}
+			c.faults = faults{}
+			p.Sleep(time.Second)
+			left, _, scanErr := cl.Scan(nil, nil, len(all))
+			require.NoError(t, scanErr)
 			for i := 0; i < 1000; i += 50 {
-				_, found := c.Value(key(i))
+				found := slices.Contains(keysOf(left), string(key(i)))
 				switch {
 				case bytes.Compare(key(i), from) < 0, bytes.Compare(key(i), to) >= 0:
-					require.True(t, found, "seed %d: key %d is outside", seed, i)
+					require.True(t, found, "round %d: key %d is outside", round, i)
 				case bytes.Compare(key(i), done) < 0:
-					require.False(t, found, "seed %d: key %d was deleted", seed, i)
+					require.False(t, found, "round %d: key %d was deleted", round, i)
 				case !errors.Is(err, kvclient.ErrOutcomeUnknown):
-					require.Equal(t, err != nil, found, "seed %d: key %d", seed, i)
+					require.Equal(t, err != nil, found, "round %d: key %d", round, i)
 				}
 			}
 		})

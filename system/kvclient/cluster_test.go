@@ -3,7 +3,7 @@ package kvclient_test
 import (
 	"errors"
 	"fmt"
-	"math/rand/v2"
+	"slices"
 	"testing"
 	"time"
 
@@ -13,34 +13,34 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/testutil"
 	"ordeal/system/kvclient"
-	"ordeal/system/kvclient/clienttest"
 	"ordeal/world"
 )
 
-// eventsMax ends a test whose client runs for ever.
-const eventsMax = 5_000_000
+// patient gives an operation enough time to outlast any number of disturbances.
+var patient = kvclient.Options{OpTimeout: time.Minute}
 
-// within runs f as the only client of a cluster.
-func within(t *testing.T, c *clienttest.Cluster, opts kvclient.Options, f func(world.Proc, *kvclient.Client)) {
-	t.Helper()
-	done := false
-	c.Go(func(p world.Proc) {
-		f(p, kvclient.New(p, []world.Addr{clienttest.PDAddr}, opts))
-		done = true
+// putEvery writes every step-th of the 1,000 keys, and returns the keys written.
+func putEvery(c *testCluster, step int) (keys []string) {
+	var pairs []*kvrpcpb.KvPair
+	for i := 0; i < 1000; i += step {
+		keys, pairs = append(keys, string(key(i))), append(pairs, pairsAt("v", i)...)
+	}
+	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+		for len(pairs) > 0 {
+			n, err := cl.BatchPutPart(pairs)
+			require.NoError(c.t, err)
+			pairs = pairs[n:]
+		}
 	})
-	require.True(t, c.Run(eventsMax), "the client is still at it")
-	require.True(t, done)
+	return keys
 }
-
-func key(i int) []byte { return fmt.Appendf(nil, "k%03d", i) }
-
-func anyKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
 
 func TestOperations(t *testing.T) {
 	t.Parallel()
-	c := clienttest.New(1, 3, key(500))
-	within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+	c := newCluster(t, 1, 3, key(500))
+	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		k := key(1)
 		_, found, w, err := cl.Get(k)
 		require.NoError(t, err)
@@ -80,8 +80,10 @@ func TestOperations(t *testing.T) {
 
 func TestAdmin(t *testing.T) {
 	t.Parallel()
-	c := clienttest.New(1, 4, key(500))
-	within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+	c := newCluster(t, 1, 4, key(500))
+	c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+		// settle is enough for a change to complete and to be reported to PD.
+		const settle = 300 * time.Millisecond
 		stores, err := cl.Stores()
 		require.NoError(t, err)
 		require.Len(t, stores, 4)
@@ -90,37 +92,40 @@ func TestAdmin(t *testing.T) {
 		require.Len(t, halves, 2)
 		require.Equal(t, key(250), halves[0].GetEndKey())
 		require.Equal(t, key(250), halves[1].GetStartKey())
-		c.Report()
+		p.Sleep(settle)
 		regions, err := cl.Regions()
 		require.NoError(t, err)
 		require.Len(t, regions, 3)
-		r, leader, err := cl.LocateRegion(key(300))
+		r, _, err := cl.LocateRegion(key(300))
 		require.NoError(t, err)
 		require.Equal(t, halves[1].GetId(), r.GetId())
 
+		require.NoError(t, cl.Merge(halves[0], r))
+		p.Sleep(settle)
+		_, err = cl.Put(key(100), []byte("in the merged region"))
+		require.NoError(t, err)
+		merged, leader, err := cl.LocateRegion(key(100))
+		require.NoError(t, err)
+		require.Equal(t, r.GetId(), merged.GetId())
+		require.ErrorIs(t, cl.Merge(halves[0], merged), kvclient.ErrNotExecuted, "it is gone")
+
+		peers := merged.GetPeers()
+		to := peers[slices.IndexFunc(peers, func(m *metapb.Peer) bool { return m.GetId() != leader.GetId() })]
+		require.NoError(t, cl.TransferLeader(merged, to))
+		p.Sleep(settle)
 		id, err := cl.AllocID()
 		require.NoError(t, err)
-		grown, err := cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: id, StoreId: 4})
+		spare := stores[slices.IndexFunc(stores, func(s *metapb.Store) bool { return region.FindPeer(merged, s.GetId()) == nil })]
+		added := &metapb.Peer{Id: id, StoreId: spare.GetId()}
+		_, _, err = cl.Status(merged, added)
+		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "the store has no such peer yet")
+		grown, err := cl.ChangePeer(merged, pdpb.ConfChangeType_AddNode, added)
 		require.NoError(t, err)
 		require.Len(t, grown.GetPeers(), 4)
-		to := region.FindPeer(grown, 4)
-		require.NoError(t, cl.TransferLeader(grown, to))
 		status, told, err := cl.Status(grown, to)
 		require.NoError(t, err)
 		require.Equal(t, to.GetId(), status.GetLeader().GetId())
 		require.Equal(t, grown.GetRegionEpoch().GetConfVer(), told.GetRegionEpoch().GetConfVer())
-		_, _, err = cl.Status(grown, leader)
-		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "this store answers only for the leader")
-
-		require.NoError(t, cl.Merge(halves[0], grown))
-		c.Report()
-		k := key(100)
-		_, err = cl.Put(k, []byte("in the merged region"))
-		require.NoError(t, err)
-		r, _, err = cl.LocateRegion(k)
-		require.NoError(t, err)
-		require.Equal(t, grown.GetId(), r.GetId())
-		require.ErrorIs(t, cl.Merge(halves[0], grown), kvclient.ErrNotExecuted, "it is gone")
 
 		_, err = cl.Split(key(300))
 		require.NoError(t, err)
@@ -132,18 +137,11 @@ func TestAdmin(t *testing.T) {
 // TestScan reads across borders that move while it does.
 func TestScan(t *testing.T) {
 	t.Parallel()
-	for seed := range uint64(30) {
-		c := clienttest.New(seed, 4, key(300), key(600))
-		var want []string
-		within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
-			for i := 0; i < 1000; i += 7 {
-				want = append(want, string(key(i)))
-				_, err := cl.Put(key(i), []byte("v"))
-				require.NoError(t, err)
-			}
-		})
-		c.Trouble(2*time.Millisecond, time.Duration(c.Now())+400*time.Millisecond, anyKey)
-		within(t, c, kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+	for seed := range testutil.Size[uint64](8, 30) {
+		c := newCluster(t, seed, 4, key(300), key(600))
+		want := putEvery(c, 7)
+		c.faults = faults{disturb: 0.2}
+		c.run(patient, func(p world.Proc, cl *kvclient.Client) {
 			for range 60 {
 				from, to := p.Rand().IntN(1000), p.Rand().IntN(1000)
 				if from >= to {
@@ -155,10 +153,12 @@ func TestScan(t *testing.T) {
 				require.Equal(t, between(want, string(key(from)), string(key(to)), limit), keysOf(pairs), "seed %d", seed)
 				require.NotEmpty(t, positions)
 			}
-			pairs, positions, err := cl.Scan(nil, nil, len(want))
+			c.faults = faults{}
+			p.Sleep(5 * time.Second) // merges complete
+			pairs, positions, err := cl.Scan(nil, nil, len(want)+1)
 			require.NoError(t, err)
 			require.Equal(t, want, keysOf(pairs))
-			require.Greater(t, len(positions), 2)
+			require.Len(t, positions, len(c.Regions()))
 		})
 	}
 }
@@ -171,17 +171,18 @@ func TestManyPiecesOfStaleCache(t *testing.T) {
 	for i := 1; i < regions; i++ {
 		borders = append(borders, key(i))
 	}
-	c := clienttest.New(1, 3, borders...)
-	within(t, c, kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+	c := newCluster(t, 1, 3, borders...)
+	c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
 		for range 2 {
 			began := p.Now()
 			_, positions, err := cl.Scan(nil, nil, 10)
 			require.NoError(t, err)
 			require.Len(t, positions, regions)
 			require.Less(t, p.Now().Sub(began), time.Second)
-			for i := range regions {
-				c.MoveLeader(key(i))
+			for _, r := range c.Regions() {
+				require.NoError(t, c.TransferLeader(p, r.ID, r.Leader%3+1))
 			}
+			p.Sleep(time.Second)
 		}
 	})
 }
@@ -189,8 +190,8 @@ func TestManyPiecesOfStaleCache(t *testing.T) {
 // TestScanOfLargeValues: a store stops at its bound in bytes, in the middle of the region.
 func TestScanOfLargeValues(t *testing.T) {
 	t.Parallel()
-	c := clienttest.New(1, 3, key(5))
-	within(t, c, kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
+	c := newCluster(t, 1, 3, key(5))
+	c.run(kvclient.Options{}, func(_ world.Proc, cl *kvclient.Client) {
 		var want []string
 		for i := range 14 {
 			want = append(want, string(key(i)))
@@ -231,23 +232,22 @@ func keysOf(pairs []*kvrpcpb.KvPair) []string {
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
 	told := map[string]int{}
-	for seed := range uint64(20) {
-		c := clienttest.New(seed, 5, key(250), key(500), key(750))
-		c.Faults = clienttest.Faults{LoseRequest: 0.02, LoseReply: 0.02, Slow: 0.02, Busy: 0.1, Undetermined: 0.01}
-		c.Trouble(5*time.Millisecond, 20*time.Second, anyKey)
+	for seed := range testutil.Size[uint64](3, 20) {
+		c := newCluster(t, seed, 5, key(250), key(500), key(750))
+		c.faults = faults{disturb: 0.02, busy: 0.1, lost: 0.04, late: 0.02, undetermined: 0.01}
 		outcomes := map[string]error{}
-		for id := range 4 {
-			c.Go(func(p world.Proc) {
-				cl := kvclient.New(p, []world.Addr{clienttest.PDAddr}, kvclient.Options{OpTimeout: 2 * time.Second})
-				for n := 0; p.Now() < world.Time(20*time.Second); n++ {
-					value := fmt.Sprintf("c%d-%d", id, n)
-					_, outcomes[value] = cl.Put(anyKey(p.Rand()), []byte(value))
-				}
-			})
+		written := 0
+		write := func(p world.Proc, cl *kvclient.Client) {
+			for written < 800 {
+				written++
+				value := fmt.Sprint(written)
+				_, outcomes[value] = cl.Put(anyKey(p.Rand()), []byte(value))
+			}
 		}
-		require.True(t, c.Run(eventsMax))
+		c.run(kvclient.Options{CallTimeout: 100 * time.Millisecond, OpTimeout: time.Second}, write, write, write, write)
+		require.Empty(t, c.WaitQuiescent(time.Minute))
 		for value, err := range outcomes {
-			n := c.Applied[value]
+			n := len(c.applied[value])
 			switch {
 			case err == nil:
 				told["done"]++
@@ -263,21 +263,33 @@ func TestOutcomes(t *testing.T) {
 		}
 	}
 	t.Log(told)
-	require.Greater(t, told["done"], 5_000)
+	require.Greater(t, told["done"], 1_500)
 	require.NotZero(t, told["not executed"])
 	require.NotZero(t, told["unknown, applied 0 times"])
 	require.NotZero(t, told["unknown, applied 1 times"])
+}
+
+// TestSlowPD checks that a write is not sent if routing it has left too little time for a response.
+func TestSlowPD(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 1, 3)
+	c.faults = faults{pdDelay: 490 * time.Millisecond} // for the region, and again for the store
+	c.run(kvclient.Options{OpTimeout: time.Second}, func(_ world.Proc, cl *kvclient.Client) {
+		_, err := cl.Put(key(1), []byte("v"))
+		require.ErrorIs(t, err, kvclient.ErrNotExecuted)
+		require.ErrorContains(t, err, "left for the next request")
+		require.Empty(t, c.applied)
+	})
 }
 
 // TestSameSeedSameRun: nothing in a client depends on chance other than its Proc's.
 func TestSameSeedSameRun(t *testing.T) {
 	t.Parallel()
 	run := func() (results []string) {
-		c := clienttest.New(7, 5, key(500))
-		c.Faults = clienttest.Faults{LoseRequest: 0.05, LoseReply: 0.05, Slow: 0.05, Busy: 0.1}
-		c.Trouble(5*time.Millisecond, 5*time.Second, anyKey)
-		within(t, c, kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
-			for p.Now() < world.Time(5*time.Second) {
+		c := newCluster(t, 7, 5, key(500))
+		c.faults = faults{disturb: 0.1, busy: 0.1, lost: 0.05, late: 0.05}
+		c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
+			for range 100 {
 				w, err := cl.Put(anyKey(p.Rand()), []byte("v"))
 				results = append(results, fmt.Sprint(p.Now(), w.GetRegionId(), w.GetApplyIndex(), err))
 			}

@@ -1,0 +1,162 @@
+package kvclient_test
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/cluster"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+func key(i int) []byte { return fmt.Appendf(nil, "k%03d", i) }
+
+func anyKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
+
+// faults describes the faults to inject. Probabilities are per request to a store.
+type faults struct {
+	// disturb changes the cluster after the client has routed the request; see testCluster.disturb.
+	disturb float64
+	// busy refuses the request with ServerIsBusy, and notReady a replica read with
+	// ReadIndexNotReady.
+	busy, notReady float64
+	// lost drops the request or its response. late delivers the request after its timeout.
+	lost, late float64
+	// undetermined executes the request or not, and responds with UndeterminedResult.
+	undetermined float64
+	// pdDelay is added to every call to PD.
+	pdDelay time.Duration
+}
+
+// logPosition identifies a Raft entry.
+type logPosition struct{ region, index uint64 }
+
+// testCluster is a simulated cluster that injects faults into the calls of its clients.
+type testCluster struct {
+	*cluster.Sim
+	t      *testing.T
+	faults faults
+	// applied holds, for each value, the entries that have written it.
+	applied map[string]map[logPosition]bool
+}
+
+// newCluster starts a cluster that is split at the given keys. Its network loses nothing and PD
+// does not balance, so that only the test causes failures and moves regions.
+func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *testCluster {
+	t.Helper()
+	net := sim.DefaultNet()
+	net.Loss = 0
+	w := sim.New(sim.Config{Seed: seed, Net: net})
+	t.Cleanup(func() { require.NoError(t, w.Close()) })
+	c := &testCluster{t: t, applied: map[string]map[logPosition]bool{}}
+	cfg := cluster.DefaultConfig()
+	cfg.Stores, cfg.SplitKeys, cfg.PD.Schedulers = stores, splitKeys, nil
+	cfg.Store.Events = &event.Bus{}
+	cfg.Store.Events.Wrote.On(func(e event.Wrote) {
+		if c.applied[string(e.Value)] == nil {
+			c.applied[string(e.Value)] = map[logPosition]bool{}
+		}
+		c.applied[string(e.Value)][logPosition{e.Region, e.Index}] = true
+	})
+	var err error
+	c.Sim, err = cluster.NewSim(w, cfg)
+	require.NoError(t, err)
+	require.NoError(t, c.Start())
+	return c
+}
+
+// run runs the functions concurrently, each with a new client, until all have returned.
+func (c *testCluster) run(opts kvclient.Options, clients ...func(world.Proc, *kvclient.Client)) {
+	c.t.Helper()
+	running := len(clients)
+	for i, f := range clients {
+		c.World.Go(cluster.FirstClient+world.NodeID(i), "client", func(p world.Proc) {
+			caller := faultyCaller{kvclient.ProcCaller(p), p, c}
+			f(p, kvclient.NewCaller(caller, []world.Addr{{Node: cluster.PDNode}}, opts))
+			running--
+		})
+	}
+	finished := c.World.RunWhile(func() bool { return running > 0 }, c.World.Now().Add(time.Hour))
+	require.True(c.t, finished, "a client did not finish")
+}
+
+// disturb splits or merges a random region, moves its leader or a replica, or crashes its leader.
+// It ignores errors, because the cluster may refuse any of these changes.
+func (c *testCluster) disturb(p world.Proc) {
+	rnd, regions, stores := p.Rand(), c.Regions(), c.Stores()
+	i := rnd.IntN(len(regions))
+	r := regions[i]
+	switch rnd.IntN(10) {
+	case 0, 1, 2:
+		_ = c.Split(p, anyKey(rnd))
+	case 3, 4:
+		_, _ = nemesis.Merge{Region: uint64(i), Right: rnd.IntN(2) == 0}.Apply(p, c.Sim)
+	case 5, 6:
+		_ = c.TransferLeader(p, r.ID, r.Peers[rnd.IntN(len(r.Peers))].Store)
+	case 7, 8:
+		_ = c.AddPeer(p, r.ID, stores[rnd.IntN(len(stores))]) // PD then removes a replica
+	default:
+		if _, err := c.Crash(r.Leader); err == nil {
+			c.World.After(time.Second, func() { require.NoError(c.t, c.Restart(r.Leader)) })
+		}
+	}
+}
+
+// faultyCaller injects the faults of a testCluster.
+type faultyCaller struct {
+	kvclient.Caller
+	proc    world.Proc
+	cluster *testCluster
+}
+
+func (f faultyCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+	c := f.cluster
+	chance := func(p float64) bool { return f.Rand().Float64() < p }
+	maybeSend := func() {
+		if chance(0.5) {
+			_, _ = f.Caller.CallStore(to, req, timeout)
+		}
+	}
+	if chance(c.faults.disturb) {
+		c.disturb(f.proc)
+	}
+	switch ctx := wire.Context(req); {
+	case chance(c.faults.busy):
+		return wire.Failure(req, region.ServerIsBusy("injected"), ""), nil
+	case ctx.GetReplicaRead() && chance(c.faults.notReady):
+		return wire.Failure(req, region.ReadIndexNotReady(ctx.GetRegionId(), "injected"), ""), nil
+	case chance(c.faults.undetermined):
+		maybeSend()
+		return wire.Failure(req, region.UndeterminedResult("injected"), ""), nil
+	case chance(c.faults.lost):
+		maybeSend()
+		f.Sleep(timeout)
+		return nil, world.ErrTimeout
+	case chance(c.faults.late):
+		f.Sleep(timeout)
+		c.World.Go(cluster.ProbeNode, "late request", func(p world.Proc) {
+			_, _ = kvclient.ProcCaller(p).CallStore(to, req, timeout)
+		})
+		return nil, world.ErrTimeout
+	}
+	return f.Caller.CallStore(to, req, timeout)
+}
+
+// CallPD limits scans to two regions, so that the client has to request further pages.
+func (f faultyCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+	if scan := req.GetScanRegions(); scan != nil {
+		scan.Limit = 2
+	}
+	f.Sleep(f.cluster.faults.pdDelay)
+	return f.Caller.CallPD(to, req, timeout)
+}
