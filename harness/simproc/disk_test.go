@@ -13,16 +13,16 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness/internal/disk/disktest"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/internal/testutil"
 )
 
-// diskSeeds is how often each way to change a file is tried.
-const diskSeeds = 20
+// Each case runs with seedsMin seeds, and with up to seedsMax until all its outcomes have occurred.
+var seedsMin, seedsMax = testutil.Size[uint64](8, 40), uint64(200)
 
 // hangMax is far more than the program needs until it spins, also on a busy machine.
 const hangMax = 5 * time.Second
-
-const gone = "(no file)"
 
 // TestPowerLoss holds what is left of a file against what ext4 can leave: anything else accuses servers that are right, or
 // acquits wrong ones.
@@ -54,67 +54,45 @@ func TestPowerLoss(t *testing.T) {
 			lastOutput(t, program, way, why)
 		})
 	}
-	for _, c := range []struct {
-		// lives are the ways of one process after the other, of which the last one loses power.
-		lives string
-		disk  Disk
-		left  []string
-	}{
-		{lives: "sync", left: []string{"synced", "synced more"}},
-		{lives: "syncfs", left: []string{"synced", "synced more"}},
-		{lives: "race", left: []string{"synced"}},
-		{lives: "truncate", left: []string{"01234", "01234x"}},
-		{lives: "page", left: []string{"new", "new tail", "old"}},
-		{lives: "grown", left: []string{"\x00\x00\x00\x00"}},
-		{lives: "mapped", left: []string{"new", "old"}},
-		{lives: "mapped wait", left: []string{"new", "old"}},
-		{lives: "msync", left: []string{"NEW", "new"}},
-		{lives: "replace", left: []string{"new", "old"}},
-		{lives: "link", left: []string{gone, "text"}},
-		{lives: "failed", disk: Disk{Fails: true}, left: []string{"\x00\x00\x00\x00"}},
-		{lives: "rewritten", disk: Disk{Fails: true}, left: []string{"text"}},
-		{lives: "unsynced wait", left: []string{"synced", "synced not"}},
-		{lives: "unsynced wait wait", left: []string{"synced", "synced not"}},
-		{lives: "panic wait", left: []string{"synced", "synced not"}},
-		{lives: "fatal wait", left: []string{"synced", "synced not"}},
-		{lives: "unsynced resync", left: []string{"synced not"}},
-	} {
-		t.Run(c.lives, func(t *testing.T) {
+	// The shared cases, and those that depend on the simulated runtime.
+	for _, c := range append(disktest.Cases(), []*disktest.Case{
+		{Name: "concurrent syncs", Scripts: []string{"race"}, Outcomes: []string{"f=synced"}},
+		{Name: "panic", Scripts: []string{"panic", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
+		{Name: "fatal error", Scripts: []string{"fatal", ""}, Outcomes: []string{"f=old", "f=oldnew"}},
+	}...) {
+		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			seen := map[string]bool{}
-			for seed := range uint64(diskSeeds) {
-				seen[powerLoss(t, program, seed, c.disk, strings.Fields(c.lives))] = true
+			for seed := uint64(0); seed < seedsMin || seed < seedsMax && len(seen) < len(c.Outcomes); seed++ {
+				seen[powerLoss(t, program, seed, c)] = true
 			}
-			require.Equal(t, c.left, slices.Sorted(maps.Keys(seen)))
+			require.Equal(t, slices.Sorted(slices.Values(c.Outcomes)), slices.Sorted(maps.Keys(seen)))
 		})
 	}
 }
 
-// powerLoss returns what the file holds after the last of the lives.
-func powerLoss(t *testing.T, program string, seed uint64, disk Disk, lives []string) string {
+// powerLoss runs a case and returns its outcome.
+func powerLoss(t *testing.T, program string, seed uint64, c *disktest.Case) string {
 	t.Helper()
 	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
 	defer w.Close()
 	n := w.AddNode("server")
-	n.SetDisk(disk)
-	for i, way := range lives {
+	n.SetDisk(Disk{Fails: c.SyncFails})
+	for i, script := range c.Scripts {
 		var out bytes.Buffer
-		require.NoError(t, n.Start(Command{Path: program, Args: []string{way}, Output: &out}))
+		require.NoError(t, n.Start(Command{Path: program, Args: []string{script}, Output: &out}))
 		_, err := w.RunWhile(func() bool { return n.Up() && !strings.Contains(out.String(), "done") }, time.Second)
 		require.NoError(t, err)
-		if i < len(lives)-1 {
+		if i < len(c.Scripts)-1 {
 			n.Kill()
 		}
 	}
 	require.True(t, n.Up(), n.Ended())
 	n.CutPower()
-	text, err := os.ReadFile(filepath.Join(n.Dir(), "file"))
-	if os.IsNotExist(err) {
-		return gone
-	}
+	left, err := disktest.Describe(n.Dir())
 	require.NoError(t, err)
-	return string(text)
+	return left
 }
 
 // hang runs a process that never gives its turn back. It returns how it has ended, and what it has printed.
@@ -139,7 +117,7 @@ func stoppedLoss(t *testing.T, program string) {
 	require.NoError(t, n.Start(Command{Path: program, Args: []string{"count"}}))
 	require.NoError(t, w.Run(time.Second))
 	size := func() int64 {
-		st, err := os.Stat(filepath.Join(n.Dir(), "file"))
+		st, err := os.Stat(filepath.Join(n.Dir(), "f"))
 		require.NoError(t, err)
 		return st.Size()
 	}

@@ -68,7 +68,7 @@ func newProcess(t testing.TB, dir string, command ...string) *process {
 	if victims[command[0]] != nil {
 		self, err := os.Executable()
 		require.NoError(t, err)
-		c = exec.Command(self)
+		c = exec.Command(self, command[1:]...)
 		c.Env = append(os.Environ(), victimName+"="+command[0])
 	}
 	c.Dir = dir

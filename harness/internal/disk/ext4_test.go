@@ -4,16 +4,19 @@ package disk
 
 import (
 	"bytes"
-	"maps"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"ordeal/harness/internal/disk/disktest"
 )
 
 // ownMounts is the environment variable of the test's program in a mount namespace of its own.
@@ -78,15 +81,19 @@ func (e *ext4) unmount() {
 	require.Eventually(e.t, unmounted, settleMax, 5*time.Millisecond)
 }
 
-// begin durably empties the file system and starts a victim on it.
-func (e *ext4) begin(victim string) *process {
+// wipe durably empties the file system.
+func (e *ext4) wipe() {
 	entries, err := os.ReadDir(e.dir)
 	require.NoError(e.t, err)
 	for _, entry := range entries {
 		require.NoError(e.t, os.RemoveAll(filepath.Join(e.dir, entry.Name())))
 	}
 	e.onRoot(unix.Syncfs)
-	p := newProcess(e.t, e.dir, victim)
+}
+
+// begin starts a victim on the file system.
+func (e *ext4) begin(command ...string) *process {
+	p := newProcess(e.t, e.dir, command...)
 	p.start()
 	return p
 }
@@ -115,15 +122,21 @@ func TestExt4LosesTheSame(t *testing.T) {
 	if e == nil {
 		return
 	}
-	for _, l := range losses {
-		if l.name == "everything synced" {
-			continue // it would sync the whole machine
+	for _, c := range disktest.Cases() {
+		if c.SyncFails || c.Name == "sync" {
+			continue // a loop device does not fail on demand, and sync would flush the whole machine
 		}
+		e.wipe()
+		e.losePower(runScripts(c.Scripts, func(script string) *process { return e.begin("script", script) }))
+		if left := describe(t, e.dir); !slices.Contains(c.Ext4, left) {
+			assert.Equal(t, c.Outcomes[0], left, c.Name)
+		}
+	}
+	for _, l := range losses {
+		e.wipe()
 		p := e.begin(l.name)
 		p.until("done")
 		e.losePower(p)
-		if got := list(t, e.dir); l.unlucky == nil || !maps.Equal(got, l.unlucky) {
-			require.Equal(t, l.left, got, l.name)
-		}
+		assert.Equal(t, l.left, list(t, e.dir), l.name)
 	}
 }

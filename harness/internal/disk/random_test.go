@@ -89,6 +89,7 @@ func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	for seed := range 6 {
 		// ext4 may always write earlier than it must, so it has several tries. It seldom needs them.
 		for try := 1; ; try++ {
+			e.wipe()
 			p := e.begin("random")
 			did := p.changeRandomly(seed)
 			e.losePower(p)
