@@ -71,18 +71,19 @@ func TestSeveralWorkloads(t *testing.T) {
 	run := func(arguments ...string) string {
 		var b bytes.Buffer
 		fs := flag.NewFlagSet("toy", flag.ContinueOnError)
-		arguments = append(arguments, "-out=", "-duration=100ms")
-		harness.Program{Name: "toy", Flags: fs, Out: &b, Status: &b}.Run(harness.Trial{System: toy{}}, arguments)
+		trial := harness.Trial{System: toy{}, Duration: 100 * time.Millisecond}
+		harness.Program{Name: "toy", Flags: fs, Out: &b, Status: &b}.Run(trial, arguments)
 		return b.String()
 	}
-	out := run("-workload=all", "-nemesis=none", "-seeds=2")
+	out := run("-workload=all", "-nemesis=none", "-seeds=2", "-out=")
 	for _, name := range []string{"register", "churn", "append", "set", "counter"} {
 		require.Contains(t, out, name+" seed 1: OK")
 		require.Contains(t, out, name+" seed 2: OK")
 	}
 	require.NotContains(t, out, "scan")
 	require.Contains(t, run("-workload=register,nonsense"), `unknown workload "nonsense"`)
-	require.Contains(t, run("-workload=all", "-nemesis=list"), "partition: ")
+	require.Contains(t, run("-nemesis=list"), "partition: ")
+	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
 }
 
 // A flag of 0 stands for the default, as in a Trial: these are two seeds and not one of them twice.
