@@ -389,3 +389,8 @@ func count(picture image.Image, of color.Color) int {
 	}
 	return n
 }
+
+func TestMain(m *testing.M) {
+	defer browsertest.Close()
+	m.Run()
+}

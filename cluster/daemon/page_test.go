@@ -92,3 +92,8 @@ func TestHeatMapIsBounded(t *testing.T) {
 	}
 	require.EqualValues(t, len(regions), sum)
 }
+
+func TestMain(m *testing.M) {
+	defer browsertest.Close()
+	m.Run()
+}

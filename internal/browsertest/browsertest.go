@@ -7,6 +7,7 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"sync"
 	"testing"
 	"time"
 
@@ -36,20 +37,47 @@ var Desktop = Screen{"1400", 1400, 900, false, false}
 var screens = []Screen{{"phone", 390, 844, false, true}, {"800-dark", 800, 900, true, false}, {"800", 800, 900, false, false},
 	{"1400-dark", 1400, 900, true, false}, Desktop}
 
-// Open shows a page on Desktop, in a browser of its own that ends with the test. A test is skipped where there is no
-// browser, but not by CI.
+// shared is the browser of the test process. Starting one costs more than most tests do.
+var shared struct {
+	once sync.Once
+	ctx  context.Context
+	err  error
+	stop func()
+}
+
+// Close ends the browser, if one was started. A package that calls Open calls Close from TestMain.
+func Close() {
+	if shared.stop != nil {
+		shared.stop()
+	}
+}
+
+func start(path string) {
+	// The browser's temporary files include sockets, whose paths must be short.
+	temp, err := os.MkdirTemp("", "page")
+	if shared.err = err; err != nil {
+		return
+	}
+	ctx, stop := chromedp.NewExecAllocator(context.Background(), append(chromedp.DefaultExecAllocatorOptions[:],
+		chromedp.ExecPath(path), chromedp.NoSandbox, chromedp.DisableGPU, chromedp.UserDataDir(filepath.Join(temp, "user")),
+		chromedp.Env("TMPDIR="+temp), chromedp.WSURLReadTimeout(Timeout))...)
+	ctx, cancel := chromedp.NewContext(ctx)
+	shared.ctx, shared.stop = ctx, func() {
+		cancel()
+		stop()
+		_ = os.RemoveAll(temp) // a browser that is slow to exit may still write there
+	}
+	shared.err = chromedp.Do(ctx)
+}
+
+// Open shows a page on Desktop, in a window that closes with the test. If there is no browser, the
+// test is skipped, or fails if the variable CI is true.
 func Open(t *testing.T, address string, options ...chromedp.ContextOption) context.Context {
 	t.Helper()
-	// What browsers leave in the system's folder for temporary files goes with the test. There are sockets in it, whose
-	// paths must be short.
-	temp, err := os.MkdirTemp("", "page")
-	require.NoError(t, err)
-	t.Cleanup(func() { _ = os.RemoveAll(temp) }) // a browser that is slow to end may still write there
-	allocator := append(chromedp.DefaultExecAllocatorOptions[:], chromedp.ExecPath(find(t)), chromedp.NoSandbox,
-		chromedp.DisableGPU, chromedp.UserDataDir(t.TempDir()), chromedp.Env("TMPDIR="+temp), chromedp.WSURLReadTimeout(Timeout))
-	ctx, cancel := context.WithTimeout(t.Context(), Timeout)
-	t.Cleanup(cancel)
-	ctx, cancel = chromedp.NewExecAllocator(ctx, allocator...)
+	path := find(t)
+	shared.once.Do(func() { start(path) })
+	require.NoError(t, shared.err)
+	ctx, cancel := context.WithTimeout(shared.ctx, Timeout)
 	t.Cleanup(cancel)
 	ctx, cancel = chromedp.NewContext(ctx, options...)
 	t.Cleanup(cancel)

@@ -17,6 +17,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/internal/browsertest"
 	"ordeal/internal/coverage"
 )
 
@@ -28,7 +29,8 @@ func TestMain(m *testing.M) {
 		fmt.Fprintln(os.Stderr, Work(os.Stdin, os.Stdout, fakeRun, func() { os.Exit(0) }))
 		os.Exit(1)
 	}
-	os.Exit(m.Run())
+	defer browsertest.Close()
+	m.Run()
 }
 
 // What a fake run does is chosen by its seed.

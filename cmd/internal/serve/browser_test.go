@@ -36,3 +36,8 @@ func TestBrowserShowsNewRuns(t *testing.T) {
 	require.Contains(t, browsertest.Ask[string](t, ctx, "document.querySelector('#list table').textContent"), "Lost element: 5")
 	require.Equal(t, "4 of 4 in "+dir, browsertest.Ask[string](t, ctx, "document.querySelector('#found').textContent"))
 }
+
+func TestMain(m *testing.M) {
+	defer browsertest.Close()
+	m.Run()
+}
