@@ -51,18 +51,20 @@ var plantedBugs = []testutil.PlantedMistake{
 	{"tighten.go", "if st.Call <= first ||", "if planted(N, st.Call <= first, true) ||"},
 }
 
-// TestPlantedBugs: TestEnginesAgree finds every mistake of the list.
+// TestPlantedBugs checks that TestEnginesAgree finds every bug of the list. The short form tries a
+// sample.
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
 		t.Skip("this is a program with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"internal/linear/": "linear", "internal/frontier/": "frontier", "": "checker"})
-	sound, err := tryPlanted(program, -1)
+	sound, err := tryPlanted(program, -1, testutil.Size(8000, 100_000))
 	require.NoError(t, err, "with no bug chosen: %s", sound)
-	for n, bug := range plantedBugs {
+	for n := 0; n < len(plantedBugs); n += testutil.Size(5, 1) {
+		bug := plantedBugs[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			out, err := tryPlanted(program, n)
+			out, err := tryPlanted(program, n, 100_000)
 			require.Error(t, err, "not found: in %s, %s", bug.File, bug.Planted)
 			require.Contains(t, out, "history ", "it must fail by a history")
 			_, what, _ := strings.Cut(out, "history ")
@@ -73,6 +75,6 @@ func TestPlantedBugs(t *testing.T) {
 }
 
 // tryPlanted runs TestEnginesAgree with one of the bugs.
-func tryPlanted(program testutil.PlantedProgram, n int) (string, error) {
-	return program.Run(n, "-test.run=^TestEnginesAgree$", "-test.failfast", "-test.parallel=1", "-histories=100000")
+func tryPlanted(program testutil.PlantedProgram, n, histories int) (string, error) {
+	return program.Run(n, "-test.run=^TestEnginesAgree$", "-test.failfast", "-test.parallel=1", fmt.Sprint("-histories=", histories))
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
@@ -54,7 +55,8 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
 	failed := 0
-	for n := range 6000 {
+	histories := testutil.Size(1000, 20_000)
+	for n := range histories {
 		h := randomHistory(r, shape{ops: 4 + r.IntN(30), clients: 1 + r.IntN(4), keys: 1 + r.IntN(2), span: 1 + r.IntN(20), unknown: 0.1, scans: true})
 		for range n % 3 {
 			mutate(r, h)
@@ -78,7 +80,7 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 			}
 		}
 	}
-	require.Greater(t, failed, 1000)
+	require.Greater(t, failed, histories/6)
 }
 
 // touching says whether a client began an operation before the instant after its last one had ended, as it may after a

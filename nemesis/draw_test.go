@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 func drawSeed(seed uint64, stores int, points ...string) Schedule {
@@ -73,7 +75,7 @@ func TestDrawIsVariedAndBounded(t *testing.T) {
 func TestDrawKeepsAMajorityUp(t *testing.T) {
 	t.Parallel()
 	for _, stores := range []int{3, 4, 5, 9} {
-		for seed := range uint64(100) {
+		for seed := range testutil.Size[uint64](15, 300) {
 			s := drawSeed(seed, stores, "crashA", "crashInSnapshot")
 			for _, e := range s {
 				down, armed := 0, 0

@@ -16,12 +16,13 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
 
 var (
-	quorumScripts = flag.Int("quorum-scripts", 150, "how many random scripts TestMajorityIsKept runs")
+	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500), "how many random scripts TestMajorityIsKept runs")
 	quorumSeed    = flag.Int("quorum-seed", 1, "the seed of the first one")
 )
 

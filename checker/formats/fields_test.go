@@ -13,10 +13,11 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
-var misread = flag.Int("misread", 2_000, "how many histories of a sound store are read with fields renamed, dropped and added")
+var misread = flag.Int("misread", testutil.Size(500, 20_000), "how many histories of a sound store are read with fields renamed, dropped and added")
 
 // soundHistory is what clients of a few registers saw, each of which acts when an operation is invoked.
 func soundHistory(r *rand.Rand) *checker.History {

@@ -13,11 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
 var (
-	histories     = flag.Int("histories", 3000, "`how many` random histories of each kind are judged")
+	histories     = flag.Int("histories", testutil.Size(800, 30_000), "`how many` random histories of each kind are judged")
 	historiesSeed = flag.Uint64("histories.seed", 5, "`seed` of random histories")
 )
 

@@ -52,21 +52,23 @@ var plantedMistakes = []testutil.PlantedMistake{
 	{"causal.go", "if n > 0 && of[n-1].latest >= b.saw {", "if n > 0 && planted(N, of[n-1].latest >= b.saw, false) {"},
 }
 
-// TestPlantedMistakes: TestReferee finds every mistake of the list.
+// TestPlantedMistakes checks that TestReferee finds every bug of the list. The short form tries a
+// sample.
 func TestPlantedMistakes(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
 		t.Skip("this is a program with planted mistakes")
 	}
 	program := testutil.BuildPlanted(t, plantedMistakes, map[string]string{"": "txn"})
-	run := func(n int) (string, error) {
-		return program.Run(n, "-test.run=^TestReferee$", "-test.failfast", "-test.parallel=1", "-test.timeout=20s", "-histories=60000")
+	run := func(n int, args ...string) (string, error) {
+		return program.Run(n, append(args, "-test.run=^TestReferee$", "-test.failfast", "-test.parallel=1")...)
 	}
-	sound, err := run(-1)
+	sound, err := run(-1, fmt.Sprint("-histories=", testutil.Size(5000, 60_000)))
 	require.NoError(t, err, "with no mistake: %s", sound)
-	for n, m := range plantedMistakes {
+	for n := 0; n < len(plantedMistakes); n += testutil.Size(5, 1) {
+		m := plantedMistakes[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			out, err := run(n)
+			out, err := run(n, "-histories=60000", "-test.timeout=1m") // a bug may cause an endless loop
 			require.Error(t, err, "not found: in %s, %s", m.File, m.Planted)
 			_, what, _ := strings.Cut(out, "history ")
 			t.Logf("in %s, %s\nis found by history %s", m.File, m.Planted, what)

@@ -13,11 +13,12 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
 var (
-	histories = flag.Int("histories", 100_000, "how many random histories of transactions the referee judges, half of them of lists")
+	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000), "how many random histories of transactions the referee judges, half of them of lists")
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first of them")
 )
 
