@@ -35,7 +35,7 @@ func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	for i, p := range ours.GetPeers() {
 		m := &ordealpb.RaftMessage{RegionId: r.ID, RegionEpoch: theirs.GetRegionEpoch(), FromPeer: leader, ToPeer: p, IsTombstone: true}
 		if i%2 == 0 {
-			m.ToPeer, m.IsTombstone, m.Message = theirs.GetPeers()[i], false, raft.AppendMessage(nil, &raft.Message{})
+			m.ToPeer, m.IsTombstone, m.Message = theirs.GetPeers()[i], false, wire.Marshal(&raft.Message{})
 		}
 		if to := world.NodeID(p.GetStoreId()); c.store(to) != nil {
 			send(to, &ordealpb.StorePacket{ClusterId: id, Raft: []*ordealpb.RaftMessage{m}})

@@ -28,7 +28,7 @@ func (b *packets) of(to uint64) *ordealpb.PDPacket {
 
 func (b *packets) add(m *raft.Message) {
 	p := b.of(m.GetTo())
-	p.Raft = append(p.Raft, raft.AppendMessage(nil, m))
+	p.Raft = append(p.Raft, wire.Marshal(m))
 }
 
 // take returns one packet for each member and empties the list.

@@ -62,8 +62,6 @@ jobs:
           - {package: ./checker/formats, target: FuzzEDN}
           - {package: ./nemesis, target: FuzzParseSchedule}
           - {package: ./pd, target: FuzzStep}
-          - {package: ./internal/proto/wire, target: FuzzWire}
-          - {package: ./raft, target: FuzzMessage}
           - {package: ./internal/engine, target: FuzzKeys}
           - {package: ./internal/engine/wal, target: FuzzTurnLog}
           - {package: ./internal/proto/region, target: FuzzKeys}

@@ -59,7 +59,7 @@ func (c *conn) sendCalls() {
 	for _, m := range c.calls.Take() {
 		c.toServer(func() {
 			batch := &tikvpb.BatchCommandsRequest{}
-			must(wire.UnmarshalBatchCalls(m, batch))
+			must(proto.Unmarshal(m, batch))
 			must(c.store.StartBatch(c.ctx, batch, c))
 		})
 	}
@@ -79,7 +79,7 @@ func (c *conn) sendAnswers() {
 		c.answers, c.open = c.answers[n:], c.open-n
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
-			must(wire.UnmarshalBatchAnswers(m.Bytes, batch))
+			must(proto.Unmarshal(m.Bytes, batch))
 			c.calls.Receive(batch)
 		})
 	}

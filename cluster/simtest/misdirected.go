@@ -5,6 +5,8 @@ import (
 	"slices"
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/cluster/invariants"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
@@ -172,11 +174,12 @@ func refused(resp *ordealpb.Response) bool {
 func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
 		for _, m := range misdirections(r) {
-			reply, err := p.Call(world.Addr{Node: r.Leader}, wire.MarshalRequest(m.req), misdirectedTimeout)
+			reply, err := p.Call(world.Addr{Node: r.Leader}, wire.Marshal(m.req), misdirectedTimeout)
 			if err != nil {
 				continue
 			}
-			if resp, err := wire.UnmarshalResponse(reply); err == nil && !refused(resp) {
+			resp := &ordealpb.Response{}
+			if proto.Unmarshal(reply, resp) == nil && !refused(resp) {
 				inv.Misdirected(r.Leader, r.ID, m.why)
 			}
 		}

@@ -29,23 +29,6 @@ func (b *Batch) Put(key, value []byte) {
 	b.addedData(len(key)+len(value), b.batch.Set(key, value, nil))
 }
 
-// PutFunc sets key to the size bytes that value appends to an empty slice, which is memory of the batch. It panics if
-// there are more or fewer.
-func (b *Batch) PutFunc(key []byte, size int, value func([]byte) []byte) {
-	if region, index, ok := DecodeRaftLogKey(key); ok {
-		from := 0
-		b.entries, from = beginPut(b.entries, position{region, index}, size)
-		fillIn(b.entries[from:], value, key)
-		endPut(b.entries, from)
-		b.added(len(key) + size)
-		return
-	}
-	op := b.batch.SetDeferred(len(key), size)
-	copy(op.Key, key)
-	fillIn(op.Value, value, key)
-	b.addedData(len(key)+size, op.Finish())
-}
-
 // Delete removes key if it is there.
 func (b *Batch) Delete(key []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {

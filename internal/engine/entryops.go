@@ -72,38 +72,17 @@ func onlyEntries(start, end []byte) bool {
 		bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
 }
 
-// beginPut appends the operation that sets an entry to size bytes. The caller writes these behind ops[:value], and calls
-// endPut.
-func beginPut(ops []byte, at position, size int) (out []byte, value int) {
+// appendPut appends the operation that sets an entry.
+func appendPut(ops []byte, at position, value []byte) []byte {
 	if at == positionsEnd {
 		panic(fmt.Sprintf("engine: region %d can't have an entry %d", at.region, at.index))
 	}
 	ops = append(ops, opPut)
 	ops = binary.LittleEndian.AppendUint64(ops, at.region)
 	ops = binary.LittleEndian.AppendUint64(ops, at.index)
-	ops = binary.LittleEndian.AppendUint32(ops, uint32(size))
-	ops = append(ops, 0, 0, 0, 0)
-	return append(ops, make([]byte, size)...), len(ops)
-}
-
-// endPut adds the checksum of the value that ops end with.
-func endPut(ops []byte, value int) {
-	binary.LittleEndian.PutUint32(ops[value-4:], crc32.Checksum(ops[value:], castagnoli))
-}
-
-// appendPut appends the operation that sets an entry.
-func appendPut(ops []byte, at position, value []byte) []byte {
-	ops, from := beginPut(ops, at, len(value))
-	copy(ops[from:], value)
-	endPut(ops, from)
-	return ops
-}
-
-// fillIn has value write exactly the bytes of b.
-func fillIn(b []byte, value func([]byte) []byte, of []byte) {
-	if v := value(b[:0:len(b)]); len(v) != len(b) || (len(b) > 0 && &v[0] != &b[0]) {
-		panic(fmt.Sprintf("engine: a value of %d bytes instead of %d for %x", len(v), len(b), of))
-	}
+	ops = binary.LittleEndian.AppendUint32(ops, uint32(len(value)))
+	ops = binary.LittleEndian.AppendUint32(ops, crc32.Checksum(value, castagnoli))
+	return append(ops, value...)
 }
 
 func appendRemove(ops []byte, from, to position) []byte {

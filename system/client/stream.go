@@ -10,9 +10,9 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
@@ -159,5 +159,5 @@ type encodedCodec struct{}
 func (encodedCodec) Name() string                  { return "proto" }
 func (encodedCodec) Marshal(v any) ([]byte, error) { return v.([]byte), nil }
 func (encodedCodec) Unmarshal(b []byte, v any) error {
-	return wire.UnmarshalBatchAnswers(b, v.(*tikvpb.BatchCommandsResponse))
+	return proto.Unmarshal(b, v.(proto.Message))
 }

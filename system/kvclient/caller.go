@@ -28,12 +28,12 @@ func ProcCaller(p world.Proc) Caller { return procCaller{p} }
 type procCaller struct{ world.Proc }
 
 func (c procCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
-	reply, err := c.Call(to, wire.MarshalRequest(req), timeout)
+	reply, err := c.Call(to, wire.Marshal(req), timeout)
 	if err != nil {
 		return nil, err
 	}
-	resp, err := wire.UnmarshalResponse(reply)
-	return resp, unreadable(err)
+	resp := &ordealpb.Response{}
+	return resp, unreadable(proto.Unmarshal(reply, resp))
 }
 
 func (c procCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {

@@ -83,8 +83,8 @@ func (c *command) load(key []byte) record {
 }
 
 func readState(b []byte) *ordealpb.TxnKey {
-	t, err := wire.UnmarshalTxnKey(b)
-	if err != nil {
+	t := &ordealpb.TxnKey{}
+	if err := proto.Unmarshal(b, t); err != nil {
 		panic(fmt.Sprintf("mvcc: read the state of a key: %v", err))
 	}
 	return t
@@ -95,7 +95,7 @@ func (c *command) save(r record) {
 		c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: stateKey(r.encoded)})
 		return
 	}
-	c.put(stateKey(r.encoded), wire.MarshalTxnKey(r.TxnKey))
+	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
 }
 
 // locks says whether a transaction has the lock.

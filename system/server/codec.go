@@ -5,13 +5,11 @@ import (
 	"google.golang.org/grpc/mem"
 	"google.golang.org/protobuf/proto"
 
-	"ordeal/internal/proto/tikvpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
 )
 
-// codec is protobuf's, with package wire for batches. It also learns when a held answer has left, which is after the end of
-// its call.
+// codec extends gRPC's protobuf codec. It sends messages that are already encoded, and releases the
+// hold of a response once gRPC has sent it, which happens after the call has returned.
 type codec struct{ encoding.CodecV2 }
 
 // Marshal implements encoding.CodecV2.
@@ -34,14 +32,6 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 		return mem.BufferSlice{mem.NewBuffer(&b, holds(m.Holds))}, nil
 	}
 	return c.CodecV2.Marshal(v)
-}
-
-// Unmarshal implements encoding.CodecV2.
-func (c codec) Unmarshal(data mem.BufferSlice, v any) error {
-	if batch, ok := v.(*tikvpb.BatchCommandsRequest); ok {
-		return wire.UnmarshalBatchCalls(data.Materialize(), batch)
-	}
-	return c.CodecV2.Unmarshal(data, v)
 }
 
 // holds are the mem.BufferPool of one message.

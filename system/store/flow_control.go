@@ -3,11 +3,12 @@ package store
 import (
 	"time"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -102,8 +103,8 @@ func (s *operations) ignore(ev *world.Event) {
 	s.recordState(stateDiskStalled, 0, 0)
 	switch ev.Kind {
 	case world.EventRequest:
-		body, err := wire.UnmarshalRequest(ev.Payload)
-		if err != nil {
+		body := &ordealpb.Request{}
+		if err := proto.Unmarshal(ev.Payload, body); err != nil {
 			s.replyUnreadable(ev)
 			return
 		}

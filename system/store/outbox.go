@@ -1,80 +1,57 @@
 package store
 
 import (
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
 // outbox collects a turn's messages by destination, in order of first use, into one packet for each store, or several
-// if they don't fit. Raft messages, of which there are many, are encoded at once, into memory that is reused in the
-// next turn.
+// if they don't fit. A message must not be modified after it was added.
 type outbox struct {
 	packets []outPacket
-	free    [][]byte
 }
 
 type outPacket struct {
 	to   world.Addr
-	raft []byte
-	// rest is everything that is no Raft message, or nil. It has about restBytes.
-	rest      *ordealpb.StorePacket
-	restBytes int
+	body *ordealpb.StorePacket
+	// bytes is the approximate size of body.
+	bytes int
 }
 
 // packetMax is how large a packet may get before the next one is started. After an outage all regions may send much to
 // a store at once, and a world limits the size of a packet.
 const packetMax = 4 << 20
 
-// packetRoomMax bounds the memory that is kept for a later packet.
-const packetRoomMax = 256 << 10
-
 func (o *outbox) add(to world.Addr, m *ordealpb.RaftMessage) {
-	p := o.at(to)
-	p.raft = wire.AppendRaft(p.raft, m)
+	p := o.packet(to, proto.Size(m))
+	p.Raft = append(p.Raft, m)
 }
 
-// packet returns the part of a store's packet that is not Raft messages. The caller adds about so many bytes to it.
+// packet returns the packet being filled for a store. The caller adds about the given number of
+// bytes to it.
 func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
-	p := o.at(to)
-	if p.rest == nil {
-		p.rest = &ordealpb.StorePacket{}
-	}
-	p.restBytes += bytes
-	return p.rest
-}
-
-// at returns the packet for a store that is being filled.
-func (o *outbox) at(to world.Addr) *outPacket {
 	for i := len(o.packets) - 1; i >= 0; i-- {
 		if p := &o.packets[i]; p.to == to {
-			if len(p.raft)+p.restBytes < packetMax {
-				return p
+			if p.bytes >= packetMax {
+				break
 			}
-			break
+			p.bytes += bytes
+			return p.body
 		}
 	}
-	p := outPacket{to: to}
-	if n := len(o.free); n > 0 {
-		p.raft, o.free = o.free[n-1], o.free[:n-1]
-	}
-	o.packets = append(o.packets, p)
-	return &o.packets[len(o.packets)-1]
+	body := &ordealpb.StorePacket{}
+	o.packets = append(o.packets, outPacket{to: to, body: body, bytes: bytes})
+	return body
 }
 
 // take empties the outbox and appends what was in it to sends, packet by packet.
 func (o *outbox) take(sends []world.Send, clusterID uint64) []world.Send {
-	for i := range o.packets {
-		p := &o.packets[i]
-		var rest []byte
-		if p.rest != nil {
-			rest = wire.Marshal(p.rest)
-		}
-		payload := append(make([]byte, 0, len(p.raft)+len(rest)+wire.ClusterIDSizeMax), p.raft...)
-		sends = append(sends, world.Send{To: p.to, Payload: wire.AppendClusterID(append(payload, rest...), clusterID)})
-		if cap(p.raft) <= packetRoomMax {
-			o.free = append(o.free, p.raft[:0])
-		}
+	for _, p := range o.packets {
+		p.body.ClusterId = clusterID
+		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
 	}
 	clear(o.packets)
 	o.packets = o.packets[:0]

@@ -4,9 +4,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -23,8 +23,8 @@ func TestOutboxMemory(t *testing.T) {
 	}
 	regions := func(sends []world.Send) (of []uint64) {
 		for _, s := range sends {
-			p, err := wire.UnmarshalPacket(s.Payload)
-			require.NoError(t, err)
+			p := &ordealpb.StorePacket{}
+			require.NoError(t, proto.Unmarshal(s.Payload, p))
 			for _, m := range p.GetRaft() {
 				of = append(of, m.GetRegionId())
 			}
@@ -49,8 +49,8 @@ func TestOutboxRest(t *testing.T) {
 	box.add(to, &ordealpb.RaftMessage{RegionId: 7})
 	sends := box.take(nil, 1)
 	require.Len(t, sends, 1)
-	p, err := wire.UnmarshalPacket(sends[0].Payload)
-	require.NoError(t, err)
+	p := &ordealpb.StorePacket{}
+	require.NoError(t, proto.Unmarshal(sends[0].Payload, p))
 	require.Equal(t, uint64(7), p.GetRaft()[0].GetRegionId())
 	require.Equal(t, uint64(3), p.GetSnapshotAcks()[0].GetId())
 }
@@ -72,8 +72,8 @@ func TestOutboxCutsPackets(t *testing.T) {
 	messages, chunks := 0, 0
 	for _, s := range box.take(nil, 1) {
 		require.Less(t, len(s.Payload), packetMax+each+1024)
-		p, err := wire.UnmarshalPacket(s.Payload)
-		require.NoError(t, err)
+		p := &ordealpb.StorePacket{}
+		require.NoError(t, proto.Unmarshal(s.Payload, p))
 		for _, m := range p.GetRaft() {
 			if s.To == to {
 				messages++

@@ -4,10 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/event"
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -39,10 +39,10 @@ func TestDivide(t *testing.T) {
 		}
 		return FilterPass
 	})
-	now, err := wire.UnmarshalPacket(sent)
-	require.NoError(t, err)
-	later, err := wire.UnmarshalPacket(kept)
-	require.NoError(t, err)
+	now := &ordealpb.StorePacket{}
+	require.NoError(t, proto.Unmarshal(sent, now))
+	later := &ordealpb.StorePacket{}
+	require.NoError(t, proto.Unmarshal(kept, later))
 	require.Equal(t, []uint64{3, 7}, []uint64{now.GetRaft()[0].GetRegionId(), now.GetSnapshotChunks()[0].GetId()})
 	require.Equal(t, []uint64{1, 8}, []uint64{later.GetRaft()[0].GetRegionId(), later.GetSnapshotChunks()[0].GetId()})
 	require.Len(t, now.GetRaft(), 1)

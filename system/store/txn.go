@@ -67,8 +67,8 @@ func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 
 // applyTxn evaluates a transactional command and carries out what it writes.
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
-	call, err := wire.UnmarshalTxnCall(op.GetValue())
-	if err != nil {
+	call := &tikvpb.BatchCommandsRequest_Request{}
+	if err := proto.Unmarshal(op.GetValue(), call); err != nil {
 		panic("store: an entry has no transactional command: " + err.Error())
 	}
 	inner := wire.Inner(call)

@@ -121,11 +121,13 @@ func (e *Encoder) Encode(answers []Answer) (m *Encoded, n int) {
 }
 
 func (m *Encoded) add(a Answer) {
-	if m.Bytes = wire.AppendBatchAnswer(m.Bytes, a.id, a.resp); a.hold != nil {
+	m.Bytes = wire.Append(m.Bytes, &tikvpb.BatchCommandsResponse{
+		Responses:      []*tikvpb.BatchCommandsResponse_Response{a.resp},
+		RequestIds:     []uint64{a.id},
+		HealthFeedback: a.resp.GetGetHealthFeedback().GetHealthFeedback(),
+	})
+	if a.hold != nil {
 		m.Holds = append(m.Holds, a.hold)
-	}
-	if health := a.resp.GetGetHealthFeedback(); health != nil {
-		m.Bytes = append(m.Bytes, wire.Marshal(&tikvpb.BatchCommandsResponse{HealthFeedback: health.GetHealthFeedback()})...)
 	}
 }
 

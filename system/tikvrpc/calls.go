@@ -59,7 +59,10 @@ func (c *Calls) Add(call *tikvpb.BatchCommandsRequest_Request, from Caller) (id 
 	}
 	c.lastID++
 	last := &c.unsent[len(c.unsent)-1]
-	*last = wire.AppendBatchCall(*last, c.lastID, call)
+	*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
+		Requests:   []*tikvpb.BatchCommandsRequest_Request{call},
+		RequestIds: []uint64{c.lastID},
+	})
 	c.waiting[c.lastID] = waiter{from, c.rounds}
 	return c.lastID, nil
 }

@@ -6,6 +6,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 )
@@ -43,8 +44,8 @@ func FuzzBatch(f *testing.F) {
 				continue
 			}
 			plain(req.GetContext())
-			read, err := wire.UnmarshalRequest(wire.MarshalRequest(wrap(req)))
-			if err != nil {
+			read := &ordealpb.Request{}
+			if err := proto.Unmarshal(wire.Marshal(wrap(req)), read); err != nil {
 				t.Fatalf("a store can't read %v: %v", req, err)
 			}
 			if !proto.Equal(read, wrap(req)) {

@@ -114,13 +114,13 @@ func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordea
 	}
 	plain(about)
 	to := world.Addr{Node: s.Node, Actor: uint16(about.GetRegionId() % uint64(s.Shards))}
-	s.Host.AskShard(to, wire.MarshalRequest(req), limit, func(reply []byte, err error) {
+	s.Host.AskShard(to, wire.Marshal(req), limit, func(reply []byte, err error) {
 		if err != nil {
 			then(wire.Failure(req, withoutAnswer(err), ""))
 			return
 		}
-		resp, err := wire.UnmarshalResponse(reply)
-		if err != nil || resp.GetBody() == nil {
+		resp := &ordealpb.Response{}
+		if err := proto.Unmarshal(reply, resp); err != nil || resp.GetBody() == nil {
 			then(wire.Failure(req, nil, "the request is unreadable"))
 			return
 		}
@@ -128,8 +128,7 @@ func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordea
 	})
 }
 
-// plain leaves out what clients tell of a call and stores don't need: messages without it are read in a fraction of the
-// time.
+// plain clears the fields of a request context that the store does not use.
 func plain(c *kvrpcpb.Context) {
 	if c == nil {
 		return

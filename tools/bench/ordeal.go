@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/cluster"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
@@ -258,12 +260,13 @@ func (c *ordealConn) call(n int, r *route, req *ordealpb.Request) (*ordealpb.Res
 	if c.o.sc.Kind == kindFailover || c.o.sc.Kind == kindRestart {
 		timeout = retryTimeout
 	}
-	reply, err := c.p.Call(r.addr, wire.MarshalRequest(req), timeout)
+	reply, err := c.p.Call(r.addr, wire.Marshal(req), timeout)
 	if err != nil {
 		c.turn(n, r)
 		return nil, err
 	}
-	return wire.UnmarshalResponse(reply)
+	resp := &ordealpb.Response{}
+	return resp, proto.Unmarshal(reply, resp)
 }
 
 // check makes an error of a refusal, and takes from it who leads.

@@ -5,8 +5,6 @@ compile_native_go_fuzzer_v2 ordeal/checker FuzzJSONL checker_jsonl
 compile_native_go_fuzzer_v2 ordeal/checker/formats FuzzEDN checker_formats_edn
 compile_native_go_fuzzer_v2 ordeal/nemesis FuzzParseSchedule nemesis_parse_schedule
 compile_native_go_fuzzer_v2 ordeal/pd FuzzStep pd_step
-compile_native_go_fuzzer_v2 ordeal/internal/proto/wire FuzzWire wire
-compile_native_go_fuzzer_v2 ordeal/raft FuzzMessage raft_message
 compile_native_go_fuzzer_v2 ordeal/system/backup FuzzFile backup_file
 compile_native_go_fuzzer_v2 ordeal/system/backup FuzzPairs backup_pairs
 compile_native_go_fuzzer_v2 ordeal/internal/engine FuzzKeys engine_keys
