@@ -14,7 +14,7 @@ import (
 // SingleNode is one node of a cluster whose other nodes are other processes. Shutdown of its world ends it.
 type SingleNode struct {
 	World *real.World
-	store *store.Node
+	store *store.Store
 	pd    *pd.Member
 	// looks are what wants to look at the node between two turns.
 	looks chan func()
@@ -38,16 +38,14 @@ func (w watched) Step(now world.Time, in []world.Event, out *world.Effects) {
 }
 
 // StartSingleNode boots a store, or, from PDNode on, a PD member. Its data are in dir. net says
-// where each node of the cluster is reached; this one listens at its own, and World.Reach adds others. A store has one
-// shard.
+// where each node of the cluster is reached; this one listens at its own, and World.Reach adds others.
 func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (*SingleNode, error) {
-	cfg.Store.Shards = 1 // a look is at one turn's end, and other shards would go on
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
 	p := &SingleNode{World: real.New(net), looks: make(chan func())}
 	disk := engine.NewDirDisk(filepath.Join(dir, "data"))
-	node := cfg.storeNode(id, disk, storeHooks{booted: func(n *store.Node) { p.store = n }})
+	node := cfg.storeNode(id, disk, storeHooks{booted: func(n *store.Store) { p.store = n }})
 	if id >= PDNode && id < FirstClient {
 		node = cfg.pdNode(id, disk, pdHooks{booted: func(m *pd.Member) { p.pd = m }})
 	}
@@ -76,7 +74,7 @@ func (p *SingleNode) clusterID() uint64 {
 
 // Look calls f with the store, or with the member of PD, between two of its turns. f must be quick,
 // and keep nothing that may change. Look fails if no turn ends before ctx does.
-func (p *SingleNode) Look(ctx context.Context, f func(*store.Node, *pd.Member)) error {
+func (p *SingleNode) Look(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})
 	select {
 	case p.looks <- func() { f(p.store, p.pd); close(done) }:

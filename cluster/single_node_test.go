@@ -24,7 +24,7 @@ func TestLookAtPart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), settleMax)
 	defer cancel()
 	for leads := false; !leads; {
-		require.NoError(t, p.Look(ctx, func(s *store.Node, m *pd.Member) {
+		require.NoError(t, p.Look(ctx, func(s *store.Store, m *pd.Member) {
 			require.Nil(t, s)
 			leads = m.Term() > 0
 		}))

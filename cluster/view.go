@@ -24,7 +24,7 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()
 	m := event.Machine{
-		Up: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.failsAt(on), Deaf: len(s.deaf) > 0,
+		Up: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.failsAt(on), Deaf: s.deaf,
 		DiskFails: s.trouble != nemesis.DiskFault{}, DiskStalls: s.trouble.Stalls, DiskLow: s.trouble.Low,
 	}
 	if !m.Deaf && !c.World.Paused(on) {
@@ -104,13 +104,13 @@ func (c *Sim) Waiting(on world.NodeID, region uint64) int {
 	return 0
 }
 
-// noteDeaf notes which shards hear nothing but their disk.
+// noteDeaf records whether a store ignores messages because its disk is stalled.
 func (c *Sim) noteDeaf(e event.Load) {
 	switch s := c.store(e.Store); {
 	case e.DiskStalled:
-		s.deaf[e.Shard] = true
-	case s.deaf[e.Shard]:
-		delete(s.deaf, e.Shard)
+		s.deaf = true
+	case s.deaf:
+		s.deaf = false
 		s.heard = c.World.Now()
 	}
 }

@@ -64,7 +64,7 @@ func (n *node) collectGarbage(p world.Proc) {
 func (n *node) leadsTxn() (leads bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookMax)
 	defer cancel()
-	_ = n.part.Look(ctx, func(_ *store.Node, m *pd.Member) {
+	_ = n.part.Look(ctx, func(_ *store.Store, m *pd.Member) {
 		leads = m != nil && m.Term() > 0 &&
 			slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return TakesTxn(s.Meta) })
 	})

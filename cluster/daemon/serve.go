@@ -45,7 +45,7 @@ func (n *node) serve() (stop func(), err error) {
 	cfg := server.Config{World: n.part.World, Node: n.id(), HTTP: n.pages(), Identity: n.identity, Insecure: n.Insecure,
 		ConnsMax: clientsMax(), Members: n.pdMembersForClients}
 	if n.Role == Store {
-		cfg.Shards, cfg.Answered = 1, n.counts.call
+		cfg.IsStore, cfg.Answered = true, n.counts.call
 	}
 	s, err := server.New(cfg)
 	if err != nil {
@@ -142,7 +142,7 @@ func answer(w http.ResponseWriter, err error) {
 func (n *node) healthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
-	if n.part.Look(ctx, func(*store.Node, *pd.Member) {}) != nil {
+	if n.part.Look(ctx, func(*store.Store, *pd.Member) {}) != nil {
 		return fmt.Errorf("nothing was done for %v: the disk may stand still, or the machine has too much to do", lookMax)
 	}
 	return nil
@@ -156,7 +156,7 @@ func (n *node) ready(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
 	var why error
-	err := n.part.Look(ctx, func(s *store.Node, m *pd.Member) {
+	err := n.part.Look(ctx, func(s *store.Store, m *pd.Member) {
 		if s == nil {
 			why = votes(m, n.id())
 			return
@@ -200,7 +200,7 @@ func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
 	look, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
-	_ = n.part.Look(look, func(_ *store.Node, m *pd.Member) {
+	_ = n.part.Look(look, func(_ *store.Store, m *pd.Member) {
 		if m != nil && m.Term() > 0 {
 			v = n.viewOf(m)
 		}

@@ -15,10 +15,9 @@ func TestPdRequests(t *testing.T) {
 			v.PDRequestSent.Tell(event.PDRequestSent{Store: 1, ID: 9})
 			v.PDRequestSent.Tell(event.PDRequestSent{Store: 1, ID: 8})
 		}},
-		{"each life has ids of its own, and each shard", nil, func(v *Observer) {
+		{"each life has ids of its own, and each store", nil, func(v *Observer) {
 			for _, id := range []uint64{7, 8, 900, 901, 3} {
 				v.PDRequestSent.Tell(event.PDRequestSent{Store: 1, ID: id})
-				v.PDRequestSent.Tell(event.PDRequestSent{Store: 1, Shard: 1, ID: id})
 				v.PDRequestSent.Tell(event.PDRequestSent{Store: 2, ID: id})
 			}
 		}},

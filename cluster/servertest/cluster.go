@@ -99,12 +99,9 @@ func start(t testing.TB, cfg cluster.Config, change func(*server.Config)) *Clust
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, c.Close()) })
 	for id, ln := range listeners {
-		sc := server.Config{World: c.World, Node: id, Shards: cfg.Store.Shards, Members: func() map[world.NodeID]string {
+		sc := server.Config{World: c.World, Node: id, IsStore: id != cluster.PDNode, Members: func() map[world.NodeID]string {
 			return map[world.NodeID]string{cluster.PDNode: c.PDs[0]}
 		}}
-		if id == cluster.PDNode {
-			sc.Shards = 0
-		}
 		if change != nil {
 			change(&sc)
 		}

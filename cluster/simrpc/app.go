@@ -32,7 +32,6 @@ type Faults struct {
 // Config describes an App and its cluster.
 type Config struct {
 	ClusterID uint64
-	Shards    int
 	// PD tells where the PD members are now.
 	PD     func() []world.Addr
 	Faults Faults

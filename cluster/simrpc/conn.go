@@ -51,7 +51,7 @@ func newConn(a *App, node world.NodeID) *conn {
 	c := &conn{app: a, node: node, life: a.w.Life(node), pdLeader: members[a.rand.IntN(len(members))].Node}
 	c.up, c.down = pipe{conn: c, fill: c.sendCalls}, pipe{conn: c, fill: c.sendAnswers}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
-	c.store = tikvrpc.Store{Host: host{c}, Node: node, Shards: a.cfg.Shards}
+	c.store = tikvrpc.Store{Host: host{c}, Node: node}
 	return c
 }
 

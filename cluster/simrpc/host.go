@@ -53,7 +53,7 @@ func (h host) Wait(n int, start func(done func())) {
 	}
 }
 
-func (h host) AskShard(to world.Addr, request []byte, timeout time.Duration, then func([]byte, error)) {
+func (h host) AskStore(to world.Addr, request []byte, timeout time.Duration, then func([]byte, error)) {
 	h.Go(func() {
 		if h.app.w.Life(h.node) != h.life { // procs outlive their node
 			then(nil, fmt.Errorf("%w: the server is gone", world.ErrRefused))

@@ -22,7 +22,7 @@ type traffic struct {
 }
 
 var traffics = []traffic{
-	trafficCosts("packets", "packets in a tick from one shard to a store", "stores exchange too many messages", traffic{}),
+	trafficCosts("packets", "packets in a tick from one store to another", "stores exchange too many messages", traffic{}),
 	trafficCosts("bytes", "hundreds of bytes in a tick from one store to another, for each peer", "stores exchange too many bytes", traffic{bytes: true}),
 	trafficCosts("pd-calls", "messages in ten ticks from a store to PD, for each peer", "a store calls PD too often", traffic{toPD: true}),
 }
@@ -69,11 +69,11 @@ func (m *trafficMeter) endWindow() {
 		for _, from := range r.cluster.Stores() {
 			for _, to := range targets {
 				n, bytes := r.w.Sent(from, to)
-				per := float64(r.knobs.shards)
+				per := 1.0
 				if t.bytes {
-					n, per = bytes, 100*(peers[from]+per)
+					n, per = bytes, 100*(peers[from]+1)
 				} else if t.toPD {
-					per = (peers[from] + per) / 10
+					per = (peers[from] + 1) / 10
 				}
 				if rate := float64(n-m.before[i][[2]world.NodeID{from, to}]) / per / ticks; rate > most {
 					most, where = rate, fmt.Sprintf("from store %d to node %d", from, to)

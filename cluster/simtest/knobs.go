@@ -38,7 +38,6 @@ type knobs struct {
 	drift  float64
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
-	shards   int
 	pd       pdKnobs
 	pdGroup  pdGroupKnobs
 	buffers  buffers
@@ -62,8 +61,6 @@ const (
 	tickMax      = 100 * time.Millisecond
 	// lateMax is the longest delay of a duplicated message.
 	lateMax = 4 * time.Second
-	// shardsMax bounds the shards of a store.
-	shardsMax = 3
 )
 
 func drawKnobs(cfg Config) knobs {
@@ -106,7 +103,6 @@ func drawKnobs(cfg Config) knobs {
 	k.opTimeout = drawOpTimeout(cfg.draws())
 	k.snapshots = drawSnapshots(cfg.draws())
 	k.snapshots.slowDown(cfg)
-	k.shards = 1 + rng.IntN(shardsMax)
 	k.sizes = drawSizes(cfg)
 	k.pdGroup = drawPDGroup(cfg.draws())
 	k.buffers = drawBuffers(cfg.draws(), cfg.Regions)
@@ -172,7 +168,7 @@ const crowdEvery, crowdKeysMax, crowdClientsMax = 5, 4, 16
 const manyRegions = 256
 
 // manyTickMin is the shortest tick of stores with many regions, manyWaitingMin the least number of calls that may
-// wait in one of their shards: one at a time, visiting thousands of regions would take too long.
+// wait in one of them: one at a time, visiting thousands of regions would take too long.
 const (
 	manyTickMin    = 50 * time.Millisecond
 	manyWaitingMin = probersMax
@@ -234,7 +230,7 @@ func (k knobs) cluster(cfg Config) cluster.Config {
 	c.Store.TickInterval = k.tick
 	c.Store.LeaseReads, c.Store.ClockDrift = k.leases, k.drift
 	k.snapshots.configure(&c.Store)
-	c.Store.Shards, c.Store.TrafficInterval = k.shards, k.trafficInterval
+	c.Store.TrafficInterval = k.trafficInterval
 	k.sizes.apply(&c.Store)
 	k.hibernate.configure(&c.Store)
 	k.pd.configure(&c)

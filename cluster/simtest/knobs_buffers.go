@@ -9,7 +9,7 @@ import (
 
 // buffers are bounds that runs hardly ever reach with their defaults, so each is tiny in some runs.
 type buffers struct {
-	// barriers is how many turns of a shard may wait for the disk.
+	// barriers is how many turns of a store may wait for the disk.
 	barriers int
 	// ops and opsBytes bound the operations of one log entry.
 	ops, opsBytes int

@@ -17,7 +17,6 @@ var knobGroups = []struct {
 	{"net", func(k *knobs, _ Config) { k.net = quietNet() }},
 	{"disk", func(k *knobs, _ Config) { k.disk = sim.DefaultDisk() }},
 	{"clocks", func(k *knobs, _ Config) { k.drift = 0 }},
-	{"shards", func(k *knobs, _ Config) { k.shards = 1 }},
 	{"hibernate", func(k *knobs, _ Config) { k.hibernate = hibernateKnobs{reportTicks: reportTicksMin} }},
 	{"reads", func(k *knobs, cfg Config) {
 		k.leases, k.readFrom, k.traffic.Readers, k.opTimeout = false, make([]kvclient.ReadFrom, cfg.Clients), 0, 0

@@ -12,7 +12,7 @@ import (
 )
 
 // In one run of frontEvery some clients are one application that speaks TiKV's protocol, as those of package client do. The
-// others call shards directly, and learn at which place in the log they were answered.
+// others call stores directly, and learn at which place in the log they were answered.
 const (
 	frontEvery = 3
 	// breakEveryMin and slowEveryMin are doubled up to three times, slowMin up to six times.
@@ -41,7 +41,7 @@ func drawFront(cfg Config) frontKnobs {
 	return k
 }
 
-// appOf returns the application of client i, nil if it calls shards directly.
+// appOf returns the application of client i, nil if it calls stores directly.
 func (r *run) appOf(i int) *simrpc.App {
 	if i < r.cfg.Clients-r.knobs.front.clients {
 		return nil

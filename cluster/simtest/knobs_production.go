@@ -45,7 +45,6 @@ func (k *knobs) useProduction(p production) {
 	keep(p, &k.tick, s.TickInterval)
 	keep(p, &k.logEntries, s.LogEntriesMax)
 	keep(p, &k.drift, s.ClockDrift)
-	keep(p, &k.shards, s.Shards)
 	keep(p, &k.leases, true) // as `ordeal store` sets it
 	keep(p, &k.callTimeout, time.Second)
 	keep(p, &k.opTimeout, 0)

@@ -42,7 +42,7 @@ func TestRegister1AckBeforeSync(t *testing.T) {
 		Workload: "register", Seed: 1, SecondSeed: 6, Duration: 1250000000,
 		Stores: 3, Replicas: 3, Regions: 4, Clients: 1,
 		Nemesis:  []string{"kill", "crash-at"},
-		Defaults: []string{"net", "disk", "clocks", "shards", "hibernate", "reads", "sizes", "pd"},
+		Defaults: []string{"net", "disk", "clocks", "hibernate", "reads", "sizes", "pd"},
 		Schedule: "" +
 			"+0.215s for 0.476s kill store(3)\n" +
 			"+1.134s for 0.023s kill leader(1)\n",

@@ -36,8 +36,8 @@ type observer struct {
 	leaders []leadership
 	// leadersMax bounds leaders.
 	leadersMax int
-	// waiting counts the client calls that wait in each shard.
-	waiting map[shardOf]uint64
+	// waiting counts the client calls that wait in each store.
+	waiting map[world.NodeID]uint64
 	// placement tracks who moves peers, timeline records what the report shows of it.
 	placement *placement
 	timeline  *timeline
@@ -70,7 +70,7 @@ func renameForPD(text string) string {
 func newWatch(w *sim.World, regions int) *observer {
 	v := &observer{
 		w: w, stores: &event.Bus{}, pds: &pd.Events{}, reached: coverage.NewCounts(cluster.States()),
-		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[shardOf]uint64{},
+		placement: newPlacement(w.Now), timeline: newTimeline(w.Now, regions), waiting: map[world.NodeID]uint64{},
 		leadersMax: leadersMax + leadersPerRegion*regions,
 	}
 	v.inv = invariants.New(w.Now, v.stores)
@@ -98,7 +98,7 @@ func (v *observer) listen() {
 		}
 	})
 	v.stores.Hibernated.On(func(event.Hibernated) { v.hibernations++ })
-	v.stores.Load.On(func(e event.Load) { v.waiting[shardOf{e.Store, e.Shard}] = e.Requests })
+	v.stores.Load.On(func(e event.Load) { v.waiting[e.Store] = e.Requests })
 	reached := func(e event.Reached) { v.reached.Reached(e.State) }
 	v.stores.Reached.On(reached)
 	v.pds.Reached.On(reached)

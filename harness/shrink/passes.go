@@ -8,7 +8,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// Pass makes smaller what only trials of one system have, such as its number of shards.
+// Pass makes smaller what only trials of one system have, such as its number of regions.
 type Pass[C any] struct {
 	// Parts is how many things can be taken away at most.
 	Parts func(C) int

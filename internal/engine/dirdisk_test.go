@@ -57,15 +57,15 @@ func TestDirDiskErrors(t *testing.T) {
 	require.ErrorContains(t, err, file)
 }
 
-// TestDirDiskFromManyGoroutines is for the race detector: shards commit and read while others sync, and close at the
+// TestDirDiskFromManyGoroutines is for the race detector: writers commit and read while others sync, and close at the
 // end.
 func TestDirDiskFromManyGoroutines(t *testing.T) {
 	t.Parallel()
-	const shards, commits = 4, 50
+	const writers, commits = 4, 50
 	d := NewDirDisk(t.TempDir())
 	e := open(t, d)
 	var wg sync.WaitGroup
-	for s := range shards {
+	for s := range writers {
 		wg.Go(func() {
 			b := e.NewBatch()
 			for i := range commits {
@@ -82,8 +82,8 @@ func TestDirDiskFromManyGoroutines(t *testing.T) {
 		})
 	}
 	wg.Wait()
-	require.Equal(t, uint64(shards*commits), d.Position())
+	require.Equal(t, uint64(writers*commits), d.Position())
 	_, pairs := e.Hash(nil, nil)
-	require.Equal(t, shards*commits, pairs)
+	require.Equal(t, writers*commits, pairs)
 	require.NoError(t, d.Close())
 }

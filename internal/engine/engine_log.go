@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"sync"        //tidy:sync shards of a store commit and read at the same time in the real world
+	"sync"        //tidy:sync commits, reads and syncs run concurrently in the real world
 	"sync/atomic" //tidy:sync see engine.go
 
 	"github.com/cockroachdb/pebble/v2"

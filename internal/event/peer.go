@@ -70,16 +70,15 @@ type RegistrationRefused struct {
 	Why   string
 }
 
-// Load is what waits in a shard of the store at the end of a turn, with the bounds.
+// Load is what waits in the store at the end of a turn, with the bounds.
 type Load struct {
 	Store world.NodeID
-	Shard int
 	// Requests and Bytes are those of clients' calls, which wait until they are answered.
 	Requests, RequestsMax uint64
 	Bytes, BytesMax       uint64
 	// Barriers are turns that wait for the disk.
 	Barriers, BarriersMax uint64
-	// DiskStalled says that the shard handles nothing but completed syncs.
+	// DiskStalled says that the store handles nothing but completed syncs.
 	DiskStalled bool
 	// PDCalls are calls to PD that wait for an answer.
 	PDCalls, PDCallsMax uint64
@@ -101,9 +100,8 @@ type MessageReceived struct {
 	Region, Peer, To uint64
 }
 
-// PDRequestSent: a shard of the store has put a question to PD, and takes an answer with this id for the one to it.
+// PDRequestSent: the store has put a question to PD, and takes an answer with this id for the one to it.
 type PDRequestSent struct {
 	Store world.NodeID
-	Shard int
 	ID    uint64
 }

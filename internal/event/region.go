@@ -97,7 +97,7 @@ type RegionReported struct {
 	Region    *metapb.Region
 }
 
-// PDMembersLearned: a shard has heard of a newer list of PD members, which may be kept.
+// PDMembersLearned: a store has heard of a newer list of PD members, which may be kept.
 type PDMembersLearned struct {
 	Store   world.NodeID
 	Members *ordealpb.PDMembers

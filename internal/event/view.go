@@ -62,7 +62,7 @@ type Machine struct {
 	Up, Hearing time.Duration
 	// Healthy says that it suffers from no fault, and did not a moment ago.
 	Healthy bool
-	// Deaf says that a shard of the store hears nothing but its disk.
+	// Deaf says that the store hears nothing but its disk.
 	Deaf bool
 	// DiskFails says that its disk has any fault, DiskStalls and DiskLow which.
 	DiskFails, DiskStalls, DiskLow bool

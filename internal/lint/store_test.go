@@ -22,7 +22,7 @@ var partsOfStore = map[string][]string{
 	"snapshots":   {"snap*.go"},
 	"splits":      {"split*.go"},
 	"transport":   {"transport.go"},
-	"turn":        {"turn.go", "exclusive.go", "unsynced.go"},
+	"turn":        {"turn.go", "unsynced.go"},
 }
 
 func TestPartsOfTheStoreOwnTheirState(t *testing.T) {

@@ -143,8 +143,8 @@ func (o *op) learn(act action, e *entry) {
 		if !e.next() {
 			o.c.cache.forget(e)
 			e.asked = 0
-			// PD is asked for the region, and so for stores that may have come back with fewer
-			// shards.
+			// PD is asked for the region, and so for stores that may have come back at another
+			// address.
 			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.silent })
 		}
 	}
@@ -210,7 +210,7 @@ func (o *op) ask(e *entry, req *ordealpb.Request) (*ordealpb.Response, *failure)
 	if o.replica != nil {
 		storeID = o.replica.GetStoreId()
 	}
-	addr, f := o.address(storeID, e.region.GetId())
+	addr, f := o.address(storeID)
 	if f != nil {
 		f.entry = e
 		return nil, f

@@ -2,7 +2,6 @@ package kvclient
 
 import (
 	"fmt"
-	"strconv"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -139,19 +138,11 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	return got, nil
 }
 
-// storeAddr is where a store's first shard is reached, and how many it has.
+// storeAddr is where a store is reached.
 type storeAddr struct {
-	first  world.Addr
-	shards uint64
+	addr world.Addr
 	// silent says that the store did not answer there when it was asked last.
 	silent bool
-}
-
-// of is where a region's shard is reached.
-func (a storeAddr) of(region uint64) world.Addr {
-	addr := a.first
-	addr.Actor += uint16(region % a.shards)
-	return addr
 }
 
 // heard records whether a store has answered at its known address.
@@ -162,10 +153,10 @@ func (c *Client) heard(storeID uint64, answered bool) {
 	}
 }
 
-// address returns the address of a region's peer on a store.
-func (o *op) address(storeID, regionID uint64) (world.Addr, *failure) {
-	if addr, ok := o.c.stores[storeID]; ok {
-		return addr.of(regionID), nil
+// address returns the address of a store.
+func (o *op) address(storeID uint64) (world.Addr, *failure) {
+	if a, ok := o.c.stores[storeID]; ok {
+		return a.addr, nil
 	}
 	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetStore{GetStore: &pdpb.GetStoreRequest{StoreId: storeID}}}
 	got, f := pdCall(o, req, (*ordealpb.PDResponse).GetGetStore)
@@ -175,30 +166,12 @@ func (o *op) address(storeID, regionID uint64) (world.Addr, *failure) {
 		}
 		return world.Addr{}, f
 	}
-	addr, err := addrOf(got.GetStore())
+	addr, err := world.ParseAddr(got.GetStore().GetAddress())
 	if err != nil {
 		return world.Addr{}, &failure{cause: storeUnknown, err: fmt.Errorf("store %d: %w", storeID, err)}
 	}
-	o.c.stores[storeID] = addr
-	return addr.of(regionID), nil
-}
-
-// addrOf reads a store's address and the number of its shards: one if it does not say.
-func addrOf(s *metapb.Store) (storeAddr, error) {
-	first, err := world.ParseAddr(s.GetAddress())
-	if err != nil {
-		return storeAddr{}, err
-	}
-	a := storeAddr{first: first, shards: 1}
-	for _, l := range s.GetLabels() {
-		if l.GetKey() != region.ShardsLabel {
-			continue
-		}
-		if a.shards, err = strconv.ParseUint(l.GetValue(), 10, 16); err != nil || a.shards == 0 {
-			return storeAddr{}, fmt.Errorf("label %s=%q: want a number above 0", l.GetKey(), l.GetValue())
-		}
-	}
-	return a, nil
+	o.c.stores[storeID] = storeAddr{addr: addr}
+	return addr, nil
 }
 
 // pdBody is one of the answers of PD.

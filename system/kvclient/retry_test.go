@@ -4,7 +4,6 @@ import (
 	"errors"
 	"math/rand/v2"
 	"slices"
-	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -36,12 +35,12 @@ type script struct {
 	asked   []uint64
 	pdAsked int
 	waited  time.Duration
-	// shards is how many each store has.
-	shards uint64
+	// actor is the part of each store's address that changes when the stores move.
+	actor uint16
 }
 
 func newScript(answers ...answer) *script {
-	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), answers: answers, shards: 1}
+	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), answers: answers}
 }
 
 func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.Region {
@@ -66,7 +65,7 @@ func (s *script) Call(to world.Addr, request []byte, timeout time.Duration) ([]b
 		return nil, err
 	}
 	s.asked = append(s.asked, uint64(to.Node))
-	if uint64(to.Actor) >= s.shards {
+	if to.Actor != s.actor {
 		return nil, world.ErrRefused
 	}
 	do := answer(succeed)
@@ -91,8 +90,7 @@ func (s *script) servePD(request []byte) ([]byte, error) {
 	resp := &ordealpb.PDResponse{}
 	if get := req.GetGetStore(); get != nil {
 		store := &metapb.Store{
-			Id: get.GetStoreId(), Address: world.Addr{Node: world.NodeID(get.GetStoreId())}.String(),
-			Labels: []*metapb.StoreLabel{{Key: region.ShardsLabel, Value: strconv.FormatUint(s.shards, 10)}},
+			Id: get.GetStoreId(), Address: world.Addr{Node: world.NodeID(get.GetStoreId()), Actor: s.actor}.String(),
 		}
 		resp.Body = &ordealpb.PDResponse_GetStore{GetStore: &pdpb.GetStoreResponse{Store: store}}
 	} else {
@@ -306,15 +304,15 @@ func TestAnswerEndsTheSearch(t *testing.T) {
 	require.Equal(t, 1+3, s.pdAsked, "the region once, the address of each store once")
 }
 
-// TestFewerShards: stores that come back with fewer shards are found once all peers were asked in vain, and not before:
+// TestMovedStores: stores that come back at a new address are found once all peers were asked in vain, and not before:
 // while only one store is down, PD need not be there.
-func TestFewerShards(t *testing.T) {
+func TestMovedStores(t *testing.T) {
 	t.Parallel()
 	none := refusing(region.NotLeader(1, nil), "")
 	s := newScript(none, none)
 	c := New(s, []world.Addr{pdAddr}, Options{})
-	for _, shards := range []uint64{2, 1} {
-		s.shards = shards
+	for _, actor := range []uint16{1, 0} {
+		s.actor = actor
 		_, err := c.Put([]byte("k"), []byte("v"))
 		require.NoError(t, err)
 	}

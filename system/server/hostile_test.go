@@ -103,7 +103,7 @@ func TestOtherMachinesNeedCertificates(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)
 	members := func() map[world.NodeID]string { return map[world.NodeID]string{cluster.PDNode: c.PDs[0]} }
-	s, err := server.New(server.Config{World: c.World, Node: 1, Shards: 1, Members: members})
+	s, err := server.New(server.Config{World: c.World, Node: 1, IsStore: true, Members: members})
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "0.0.0.0:0")
 	require.NoError(t, err)

@@ -25,7 +25,7 @@ type pdClient struct {
 
 func newAsker(cfg Config) *pdClient {
 	a := &pdClient{cfg: cfg, open: make(chan struct{}, askedMax)}
-	if a.last.Store(uint64(cfg.Node)); cfg.Shards > 0 {
+	if a.last.Store(uint64(cfg.Node)); cfg.IsStore {
 		a.last.Store(uint64(a.members()[0]))
 	}
 	return a

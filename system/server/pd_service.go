@@ -126,7 +126,7 @@ func forClients(s *metapb.Store) {
 		if l.GetKey() == region.ClientsLabel {
 			s.Address, s.StatusAddress = l.GetValue(), l.GetValue()
 		}
-		return slices.Contains([]string{region.ClientsLabel, region.ShardsLabel, region.DiskLabel}, l.GetKey())
+		return slices.Contains([]string{region.ClientsLabel, region.DiskLabel}, l.GetKey())
 	})
 }
 

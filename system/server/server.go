@@ -55,8 +55,8 @@ type Config struct {
 	World *real.World
 	// Node is the store, or the member of PD, that is served.
 	Node world.NodeID
-	// Shards is how many actors a store has; 0 for a PD member.
-	Shards int
+	// IsStore is true if the node is a store, and false if it is a PD member.
+	IsStore bool
 	// Members tells where clients reach the PD members now, as host:port. A store needs none.
 	Members func() map[world.NodeID]string
 	// HTTP gets the requests for pages that this package does not have. It may be nil.
@@ -78,7 +78,7 @@ func (c Config) validate() error {
 		return errors.New("server: there is no World")
 	case c.Members == nil:
 		return errors.New("server: want Members, which are those of the placement driver")
-	case c.Shards == 0 && c.Members()[c.Node] == "":
+	case !c.IsStore && c.Members()[c.Node] == "":
 		return fmt.Errorf("server: Members does not have node %d itself", c.Node)
 	}
 	return nil
@@ -124,7 +124,7 @@ func New(cfg Config) (*Server, error) {
 	if cfg.HTTP != nil {
 		pages.Handle("/", cfg.HTTP)
 	}
-	if d := newPD(cfg); cfg.Shards > 0 {
+	if d := newPD(cfg); cfg.IsStore {
 		newStore(cfg, s.stopping.Done()).register(s.rpc)
 		pages.HandleFunc(orderRoute, d.page(d.order)) // for the buttons of the cluster's page, which every node serves
 	} else {

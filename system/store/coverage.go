@@ -76,7 +76,6 @@ const (
 	stateQuarantinedMerging
 	stateQuarantineStuck
 	stateQuarantineEnded
-	stateEntriesDeferred
 )
 
 // States returns the states that a store, or one of its groups, may come to with a region.
@@ -211,8 +210,6 @@ var states = []coverage.State{
 		About: "a quarantined replica's data could not be cut out of a damaged block"},
 	stateQuarantineEnded: {Name: "quarantine-ended",
 		About: "a quarantined replica's data were cut out"},
-	stateEntriesDeferred: {Name: "held-for-alone",
-		About: "committed entries waited for an exclusive turn"},
 }
 
 // recordState tells the listener that a region of this store has come to a state. other is a second region that takes part

@@ -17,12 +17,10 @@ import (
 
 // DiffWithDisk returns a region of which the store's memory differs from its disk, and how; "" if there is none. It is for
 // observers, between two turns. What is in a damaged block is not compared.
-func (n *Node) DiffWithDisk() (id uint64, how string) {
-	for _, s := range n.shards {
-		for _, p := range s.sortedPeers {
-			if how = s.unlike(p); how != "" {
-				return p.region.GetId(), how
-			}
+func (s *Store) DiffWithDisk() (id uint64, how string) {
+	for _, p := range s.sortedPeers {
+		if how = s.unlike(p); how != "" {
+			return p.region.GetId(), how
 		}
 	}
 	return 0, ""

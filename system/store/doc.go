@@ -9,12 +9,6 @@
 // is committed once, followed by one durability barrier. Messages that depend on nothing new leave at once; the others
 // leave when the barrier is durable. turn.go is the only place that knows this order.
 //
-// # Shards
-//
-// A store consists of one or more such actors, each with its own regions; a region's id determines its shard. The few
-// operations that take regions of two shards are done in an exclusive turn, during which the other shards wait; see
-// exclusive.go.
-//
 // # Regions
 //
 // A region is a half-open key range with an epoch: conf_ver rises with membership, version with the range. Every

@@ -15,11 +15,11 @@ import (
 // MaxOthers is how many peers may talk to one of ours that are not in its region.
 const MaxOthers = 64
 
-// RegionShare is which part of a shard's room for client calls a region may take, one call at least: a region that can't
+// RegionShare is which part of a store's room for client calls a region may take, one call at least: a region that can't
 // answer leaves the others some.
 const RegionShare = 8
 
-// load counts the requests that wait for an answer, at one region or in one shard.
+// load counts the requests that wait for an answer, at one region or in the whole store.
 type load struct {
 	requests int
 	bytes    uint64
@@ -46,7 +46,7 @@ func (s *operations) tick() {
 }
 
 // admit counts a request of so many bytes that is to be answered later, if there is room for it at its region and in
-// the shard. Writes and reads are counted alike: both hold memory until they are answered.
+// the store. Writes and reads are counted alike: both hold memory until they are answered.
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := costOf(req.body, size)
 	if s.diskLow && grows(req.body) {
@@ -118,7 +118,7 @@ func (s *operations) ignore(ev *world.Event) {
 // tellLoad tells what waits.
 func (s *operations) tellLoad() {
 	s.cfg.Events.Load.Tell(event.Load{
-		Store: s.id(), Shard: s.shard,
+		Store:    s.id(),
 		Requests: uint64(s.load.requests), RequestsMax: uint64(s.cfg.WaitingMax),
 		Bytes: s.load.bytes, BytesMax: s.cfg.WaitingBytesMax,
 		Barriers: s.turn.openBarriers(), BarriersMax: uint64(s.cfg.BarriersMax), DiskStalled: s.turn.diskStalled(),

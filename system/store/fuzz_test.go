@@ -69,9 +69,9 @@ func FuzzRequest(f *testing.F) {
 		s := fuzzCluster(t)
 		m := s.machine(1)
 		s.calls = append(s.calls, call{id: s.nextCall, to: m.id, label: "fuzzed"})
-		m.inbox = append(m.inbox, arrival{0, world.Event{
+		m.inbox = append(m.inbox, world.Event{
 			Kind: world.EventRequest, From: world.Addr{Node: 1001}, Call: s.nextCall, Payload: payload,
-		}})
+		})
 		s.nextCall++
 		s.settle()
 		s.tickAll(3)
@@ -99,7 +99,7 @@ func FuzzPacket(f *testing.F) {
 		}
 		s := fuzzCluster(t)
 		m := s.machine(1)
-		m.inbox = append(m.inbox, arrival{0, world.Event{Kind: world.EventMessage, From: world.Addr{Node: 2}, Payload: payload}})
+		m.inbox = append(m.inbox, world.Event{Kind: world.EventMessage, From: world.Addr{Node: 2}, Payload: payload})
 		s.settle()
 		s.checkInvariants()
 	})

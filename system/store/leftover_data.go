@@ -11,8 +11,8 @@ import (
 
 // LeftoverData returns data on the store's disk that belong to none of its peers, or "" if there are none. The store must be
 // at rest: chunks of a snapshot count as well. Data in a damaged block are not found.
-func (n *Node) LeftoverData() string {
-	for _, look := range []func() string{n.strayData, n.strayRaft, n.strayPieces, n.strayViews} {
+func (s *Store) LeftoverData() string {
+	for _, look := range []func() string{s.strayData, s.strayRaft, s.strayPieces, s.strayViews} {
 		if what := look(); what != "" {
 			return what
 		}
@@ -21,12 +21,12 @@ func (n *Node) LeftoverData() string {
 }
 
 // strayData looks between the regions.
-func (n *Node) strayData() (what string) {
+func (s *Store) strayData() (what string) {
 	var from []byte
-	for _, r := range append(n.ranges.overlap(0, nil, nil), nil) {
+	for _, r := range append(s.ranges.overlap(0, nil, nil), nil) {
 		if r == nil || len(r.GetStartKey()) > 0 {
 			lo, hi := engine.DataRange(from, r.GetStartKey())
-			n.first(lo, hi, func(k []byte) { what = "data of key " + region.FormatKey(engine.UserKey(k)) })
+			s.firstKey(lo, hi, func(k []byte) { what = "data of key " + region.FormatKey(engine.UserKey(k)) })
 		}
 		if from = r.GetEndKey(); what != "" || r != nil && len(from) == 0 {
 			break
@@ -37,18 +37,18 @@ func (n *Node) strayData() (what string) {
 
 // strayRaft looks for logs without a peer, and for entries outside of a peer's log. An uninitialised peer leaves its
 // hard state behind in a restart: the peer may have voted, and needs to know that if a message creates it again.
-func (n *Node) strayRaft() (what string) {
+func (s *Store) strayRaft() (what string) {
 	_, end := engine.RegionRaftRange(^uint64(0))
 	for next, found := uint64(0), true; found && what == ""; {
 		start, _ := engine.RegionRaftRange(next)
 		found = false
-		n.first(start, end, func(k []byte) {
+		s.firstKey(start, end, func(k []byte) {
 			id, _ := engine.DecodeRaftKey(k)
 			found, next = true, id+1
-			p := n.shards[n.shards[0].cfg.shardOf(id)].peers[id]
+			p := s.peers[id]
 			switch {
 			case p != nil:
-				what = n.strayEntry(p)
+				what = s.strayEntry(p)
 			case !bytes.Equal(k, engine.HardStateKey(id)):
 				what = fmt.Sprintf("a log of region %d", id)
 			}
@@ -58,40 +58,38 @@ func (n *Node) strayRaft() (what string) {
 }
 
 // strayEntry looks on both sides of a peer's log.
-func (n *Node) strayEntry(p *peer) (what string) {
+func (s *Store) strayEntry(p *peer) (what string) {
 	id, first, last := p.region.GetId(), p.group.Truncated().Index+1, p.group.LastIndex()
 	for _, side := range [][2]uint64{{0, first}, {last + 1, math.MaxUint64}} {
 		lo, hi := engine.RaftLogRange(id, side[0], side[1])
-		n.first(lo, hi, func(k []byte) {
+		s.firstKey(lo, hi, func(k []byte) {
 			what = fmt.Sprintf("an entry of region %d (%x), whose log goes from %d to %d", id, k, first, last)
 		})
 	}
 	return what
 }
 
-func (n *Node) strayPieces() (what string) {
+func (s *Store) strayPieces() (what string) {
 	lo, hi := engine.AllSpools()
-	n.first(lo, hi, func(k []byte) { what = fmt.Sprintf("a piece of a snapshot (%x)", k) })
+	s.firstKey(lo, hi, func(k []byte) { what = fmt.Sprintf("a piece of a snapshot (%x)", k) })
 	return what
 }
 
 // strayViews counts open views of the data that neither a snapshot nor a hash reads from. An open view keeps the disk
 // from dropping overwritten data.
-func (n *Node) strayViews() string {
+func (s *Store) strayViews() string {
 	used := map[*engine.View]bool{}
-	for _, s := range n.shards {
-		s.hashes.addViews(used)
-		s.snapshots.addViews(used)
-	}
-	if open := n.shards[0].eng.OpenViews(); open > len(used) {
+	s.hashes.addViews(used)
+	s.snapshots.addViews(used)
+	if open := s.eng.OpenViews(); open > len(used) {
 		return fmt.Sprintf("a view of its data that nobody reads (%d are open, %d are read)", open, len(used))
 	}
 	return ""
 }
 
-// first calls fn with the first key of [lo, hi) that is there.
-func (n *Node) first(lo, hi []byte, fn func(k []byte)) {
-	_ = n.shards[0].eng.ReadRange(lo, hi, func(k, _ []byte) bool {
+// firstKey calls fn with the first key of [lo, hi) that is there.
+func (s *Store) firstKey(lo, hi []byte, fn func(k []byte)) {
+	_ = s.eng.ReadRange(lo, hi, func(k, _ []byte) bool {
 		fn(k)
 		return false
 	})

@@ -16,7 +16,7 @@ func (z *sizeState) isSmall(c *Config) bool {
 }
 
 // check merges a leader's region into a neighbour if it has been small for some checks, does not grow, and was not
-// split recently. The neighbours may be on other shards, so they are checked in an exclusive turn.
+// split recently.
 func (s *merges) check(p *peer) {
 	z := &p.size
 	switch {
@@ -33,11 +33,9 @@ func (s *merges) check(p *peer) {
 		return
 	}
 	z.small, z.mergeChecked = 0, true
-	s.turn.exclusively(seekMerges, func() {
-		if !p.destroyed && p.member() && p.group.IsLeader() {
-			s.seek(p)
-		}
-	})
+	if !p.destroyed && p.member() && p.group.IsLeader() {
+		s.seek(p)
+	}
 }
 
 // seek looks for a neighbour that can absorb p's region, and starts the merge. Of two neighbours only the one with
@@ -50,7 +48,7 @@ func (s *merges) seek(p *peer) {
 		if r == nil || r.GetId() > p.region.GetId() {
 			continue
 		}
-		t := s.shardFor(r.GetId()).peers[r.GetId()]
+		t := s.peers[r.GetId()]
 		if refuseMerge(p, t) != "" {
 			continue
 		}
@@ -66,7 +64,7 @@ func (s *merges) seek(p *peer) {
 			best = t
 		}
 	}
-	if best != nil && s.start(p, best.region) != nil {
+	if best != nil && s.prepareMerge(p, best.region, nil) != nil {
 		p.size.mergeChecked = false // it tries again some checks later, so the region must not hibernate
 	}
 }

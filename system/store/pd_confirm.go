@@ -11,7 +11,7 @@ import (
 // merge were lost, PD has no region for its keys, can't ask for a report, and clients don't find them for that long. So a
 // leader that hibernates with a new version asks PD for its region, and reports again until PD has it.
 
-// confirmationsMax bounds the regions that a shard asks for at a time, so that splits find room among MaxPDCalls.
+// confirmationsMax bounds the regions that a store asks for at a time, so that splits find room among MaxPDCalls.
 const confirmationsMax = MaxPDCalls / 4
 
 // confirmLater notes a leader that has begun to hibernate.

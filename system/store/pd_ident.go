@@ -24,9 +24,8 @@ func (s *pdClient) loadIdent() error {
 	v, ok := s.eng.Get(engine.StoreIdentKey())
 	id := &ordealpb.StoreIdent{ClusterId: s.cfg.ClusterID, StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn}
 	if !ok {
+		// The registration waits until this write is durable: a crash would take the number back.
 		s.keepIdent(id)
-		// Nobody may hear of the number before it is durable: a crash would take it back.
-		s.node.shards[s.cfg.shardOf(FirstRegion)].turn.markUnsynced()
 		return nil
 	}
 	if err := proto.Unmarshal(v, id); err != nil {
@@ -40,42 +39,36 @@ func (s *pdClient) loadIdent() error {
 		return fmt.Errorf("store %d: the data are of a cluster with -api=%s, and the store was started with -api=%s",
 			s.cfg.StoreID, apiName(id.GetTxn()), apiName(s.cfg.Txn))
 	}
-	s.node.setIdent(id)
-	s.node.admitted.Store(id.GetRegistered() || id.GetDiskId() == 0)
+	s.ident = id
 	return nil
 }
 
 func (s *pdClient) keepIdent(id *ordealpb.StoreIdent) {
-	s.node.setIdent(id)
+	s.ident = id
 	s.batch.Put(engine.StoreIdentKey(), wire.Marshal(id))
 	s.commit()
 }
 
 // ClusterID is the id of the cluster that the store belongs to, or 0 as long as it belongs to none.
-func (n *Node) ClusterID() uint64 { return n.clusterID.Load() }
-
-func (n *Node) setIdent(id *ordealpb.StoreIdent) {
-	n.ident = id
-	n.clusterID.Store(id.GetClusterId())
-}
+func (s *Store) ClusterID() uint64 { return s.pd.ident.GetClusterId() }
 
 // isOtherCluster says whether a packet is from another cluster. Ids of regions and peers repeat there, so its messages
 // could make this store destroy a replica.
-func (n *Node) isOtherCluster(pkt *ordealpb.StorePacket) bool {
-	mine, theirs := n.ClusterID(), pkt.GetClusterId()
+func (s *Store) isOtherCluster(pkt *ordealpb.StorePacket) bool {
+	mine, theirs := s.ClusterID(), pkt.GetClusterId()
 	return mine != 0 && theirs != 0 && mine != theirs
 }
 
 // header tells PD which cluster the store belongs to, unless that is part of the configuration and so not in doubt.
 func (s *pdClient) header() *pdpb.RequestHeader {
-	if s.cfg.ClusterID != 0 || s.node.ClusterID() == 0 {
+	if s.cfg.ClusterID != 0 || s.ClusterID() == 0 {
 		return nil
 	}
-	return &pdpb.RequestHeader{ClusterId: s.node.ClusterID()}
+	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}
 }
 
 // admitted says whether the store may take part in what regions do.
-func (s *Store) admitted() bool { return s.node.admitted.Load() }
+func (s *Store) admitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
 
 // onRegistered handles PD's answer to the registration of the store.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
@@ -90,11 +83,10 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	s.registered, s.refused = true, false
 	s.moved = true // PD places nothing on a store before its first heartbeat
 	if !s.admitted() {
-		id := proto.Clone(s.node.ident).(*ordealpb.StoreIdent)
+		id := proto.Clone(s.ident).(*ordealpb.StoreIdent)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
 		s.keepIdent(id)
-		s.node.admitted.Store(true)
 	}
 	s.register()
 }

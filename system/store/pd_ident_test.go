@@ -15,7 +15,7 @@ import (
 	"ordeal/world"
 )
 
-// newcomer is a store of one shard. The test plays its PD.
+// newcomer is a new store. The test plays its PD.
 type newcomer struct {
 	t       *testing.T
 	disk    *engine.SimDisk
@@ -167,10 +167,10 @@ func TestStoreLearnsItsCluster(t *testing.T) {
 	_, durable := n.step()
 	require.Len(t, durable, 1)
 	require.Zero(t, durable[0].GetPutStore().GetHeader().GetClusterId())
-	require.Zero(t, n.s.node.ClusterID())
+	require.Zero(t, n.s.ClusterID())
 	n.step(&ordealpb.StorePacket{Pd: &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{
 		PutStore: &pdpb.PutStoreResponse{Header: &pdpb.ResponseHeader{ClusterId: 7}}}}})
-	require.Equal(t, uint64(7), n.s.node.ClusterID())
+	require.Equal(t, uint64(7), n.s.ClusterID())
 
 	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
 	n.boot()

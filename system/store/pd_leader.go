@@ -6,11 +6,9 @@ import (
 
 // One member of PD leads, and it alone accepts reports and answers questions. A store talks to the member that the
 // others name as the leader. If none answers, since the leader is down or has lost its quorum, it tries one member
-// after the other. The registrar notices that, as PD answers each of its heartbeats, and tells the other shards with
-// every heartbeat.
+// after the other. The store notices that, as PD answers each of its heartbeats.
 
-// findLeader tries the next member if the last heartbeat was not answered, and tells the other shards which member to
-// talk to.
+// findLeader tries the next member if the last heartbeat was not answered.
 func (s *pdClient) findLeader() {
 	s.moved = false
 	if len(s.finder.Members()) == 1 && s.finder.Changed() == nil {
@@ -19,13 +17,6 @@ func (s *pdClient) findLeader() {
 	if s.ticks-s.lastResponse > uint64(s.cfg.StoreHeartbeatTicks) {
 		s.finder.Next(s.finder.Leader())
 		s.lastResponse = s.ticks
-	}
-	for shard := range s.cfg.Shards {
-		if shard != s.shard {
-			s.node.mailboxes.put(shard, shardMessage{packet: &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
-				NotLeader: &ordealpb.NotPDLeader{Leader: s.finder.Leader().String()}, PdMembers: s.finder.Changed(),
-			}}})
-		}
 	}
 }
 

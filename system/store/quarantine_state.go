@@ -6,9 +6,9 @@ import "ordeal/internal/proto/metapb"
 //
 //	trusted       -> suspected     a read found damaged data
 //	suspected     -> quarantined   the turn ends
-//	quarantined   -> purging       the region goes on without the peer
-//	purging       -> destroyed     the data were cut out
-//	purging      <-> purgeBlocked  the data could not be cut out; it is tried again
+//	quarantined   -> destroyed     the region goes on without the peer, and its data were cut out
+//	quarantined   -> purgeBlocked  the data could not be cut out; it is tried again
+//	purgeBlocked  -> destroyed     a later attempt succeeded
 type quarantinePhase uint8
 
 const (
@@ -19,14 +19,12 @@ const (
 	suspected
 	// quarantined: the peer is out of service, and asks to be removed from its region.
 	quarantined
-	// purging: the region goes on without the peer. Its data are removed in the next exclusive turn.
-	purging
 	// purgeBlocked: the data could not be removed, since they share a damaged block with those of another region.
 	purgeBlocked
 )
 
 // released says whether the peer's region goes on without it.
-func (q quarantinePhase) released() bool { return q >= purging }
+func (q quarantinePhase) released() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
 type quarantinedPeer struct {

@@ -107,7 +107,7 @@ func (z *randomScript) begin() {
 		z.least = 3 // without the quarantined peer there must be a majority
 	}
 	options := ""
-	for _, o := range []string{"shards=3", "hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
+	for _, o := range []string{"hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
 		if z.one(3) {
 			options += " " + o
 		}

@@ -2,7 +2,6 @@ package store
 
 import (
 	"fmt"
-	"sync" //tidy:sync the shards of a store share this table, and run at the same time in the real world
 
 	"github.com/tidwall/btree"
 
@@ -10,10 +9,9 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// ranges says which region has which keys on this store, over all shards. It keeps two regions from having the same key
+// ranges says which region has which keys on this store. It keeps two regions from having the same key
 // here: a split, a snapshot or a merge takes the range in this table first. Uninitialised regions are not in it.
 type ranges struct {
-	mu       sync.Mutex
 	byStart  *btree.BTreeG[*metapb.Region]
 	byRegion map[uint64]*metapb.Region
 }
@@ -29,13 +27,11 @@ func newRanges() *ranges {
 
 // set replaces the ranges of regions, all at once. It panics if two regions overlap afterwards.
 func (t *ranges) set(rs ...*metapb.Region) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	for _, r := range rs {
-		t.remove(r.GetId())
+		t.drop(r.GetId())
 	}
 	for _, r := range rs {
-		if o := t.find(r.GetId(), r.GetStartKey(), r.GetEndKey()); o != nil {
+		if o := t.overlapping(r.GetId(), r.GetStartKey(), r.GetEndKey()); o != nil {
 			panic(fmt.Sprintf("store: %s overlaps %s", region.Format(r), region.Format(o)))
 		}
 		t.byStart.Set(r)
@@ -43,26 +39,8 @@ func (t *ranges) set(rs ...*metapb.Region) {
 	}
 }
 
-// drop forgets regions.
-func (t *ranges) drop(ids ...uint64) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	for _, id := range ids {
-		t.remove(id)
-	}
-}
-
-// overlapping returns a region other than id whose range overlaps [start, end), or nil.
-func (t *ranges) overlapping(id uint64, start, end []byte) *metapb.Region {
-	t.mu.Lock()
-	defer t.mu.Unlock()
-	return t.find(id, start, end)
-}
-
 // overlap returns all regions other than id whose ranges overlap [start, end), in the order of keys.
 func (t *ranges) overlap(id uint64, start, end []byte) []*metapb.Region {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	var out []*metapb.Region
 	see := func(r *metapb.Region) bool {
 		if r.GetId() != id && region.Overlaps(r.GetStartKey(), r.GetEndKey(), start, end) {
@@ -84,15 +62,11 @@ func (t *ranges) overlap(id uint64, start, end []byte) []*metapb.Region {
 
 // len is the number of regions.
 func (t *ranges) len() int {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	return len(t.byRegion)
 }
 
 // neighbours returns the regions directly before and behind r on this store, nil where there is none.
 func (t *ranges) neighbours(r *metapb.Region) (before, behind *metapb.Region) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	t.byStart.Descend(r, func(o *metapb.Region) bool {
 		if o.GetId() == r.GetId() {
 			return true
@@ -113,8 +87,6 @@ func (t *ranges) neighbours(r *metapb.Region) (before, behind *metapb.Region) {
 // around returns the regions that have the next keys on this store before start and from end on, nil where there is
 // none. Every region that overlaps [start, end) must lie within it.
 func (t *ranges) around(start, end []byte) (before, behind *metapb.Region) {
-	t.mu.Lock()
-	defer t.mu.Unlock()
 	t.byStart.Descend(&metapb.Region{StartKey: start}, func(r *metapb.Region) bool {
 		if string(r.GetStartKey()) < string(start) {
 			before = r
@@ -130,16 +102,16 @@ func (t *ranges) around(start, end []byte) (before, behind *metapb.Region) {
 	return before, behind
 }
 
-// remove takes a region out; the caller holds the lock.
-func (t *ranges) remove(id uint64) {
+// drop forgets a region.
+func (t *ranges) drop(id uint64) {
 	if r, ok := t.byRegion[id]; ok {
 		t.byStart.Delete(r)
 		delete(t.byRegion, id)
 	}
 }
 
-// find is overlapping; the caller holds the lock.
-func (t *ranges) find(id uint64, start, end []byte) (found *metapb.Region) {
+// overlapping returns a region other than id whose range overlaps [start, end), or nil.
+func (t *ranges) overlapping(id uint64, start, end []byte) (found *metapb.Region) {
 	see := func(r *metapb.Region) bool {
 		if r.GetId() != id && region.Overlaps(r.GetStartKey(), r.GetEndKey(), start, end) {
 			found = r

@@ -1,8 +1,6 @@
 package store
 
 import (
-	"cmp"
-	"slices"
 	"strings"
 
 	"ordeal/internal/engine"
@@ -25,19 +23,10 @@ func (s *script) look(m *machine, what string) {
 		m.eng.Scan(lo, hi, func(_, _ []byte) bool { pieces++; return true })
 		s.say("s%d: %d pieces of snapshots", m.id, pieces)
 	case "streams":
-		s.say("s%d sends %d snapshots", m.id, m.sending())
+		s.say("s%d sends %d snapshots", m.id, len(m.node.snapshots.sending))
 	default:
 		s.regions(m)
 	}
-}
-
-// sending is how many snapshots a store sends.
-func (m *machine) sending() int {
-	n := 0
-	for _, s := range m.node.shards {
-		n += len(s.snapshots.sending)
-	}
-	return n
 }
 
 // data prints all the data on a store's disk, whatever region it belongs to.
@@ -51,16 +40,6 @@ func (s *script) data(m *machine) {
 	s.say("s%d: %s", m.id, strings.Join(pairs, " "))
 }
 
-// peers are those of all shards, by region.
-func (m *machine) peers() []*peer {
-	var all []*peer
-	for _, shard := range m.node.shards {
-		all = append(all, shard.sortedPeers...)
-	}
-	slices.SortFunc(all, func(a, b *peer) int { return cmp.Compare(a.region.GetId(), b.region.GetId()) })
-	return all
-}
-
 // region is the store's description of a region, or nil.
 func (m *machine) region(id uint64) *metapb.Region {
 	for _, v := range m.node.Peers() {
@@ -71,18 +50,9 @@ func (m *machine) region(id uint64) *metapb.Region {
 	return nil
 }
 
-// calls is how many client calls the store counts as waiting.
-func (m *machine) calls() int {
-	n := 0
-	for _, shard := range m.node.shards {
-		n += shard.ops.load.requests
-	}
-	return n
-}
-
 // log prints the bounds of the logs of a store's peers.
 func (s *script) log(m *machine) {
-	for _, p := range m.peers() {
+	for _, p := range m.node.sortedPeers {
 		g := p.group
 		memory := "some in memory"
 		switch g.CachedBytes() {
@@ -97,7 +67,7 @@ func (s *script) log(m *machine) {
 
 // sizes prints the sizes that a store assumes for its regions.
 func (s *script) sizes(m *machine) {
-	for _, p := range m.peers() {
+	for _, p := range m.node.sortedPeers {
 		what := "about"
 		switch {
 		case p.size.scan != nil:

@@ -38,10 +38,9 @@ func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	s.calls = append(s.calls, c)
 	payload, err := proto.Marshal(req)
 	s.must(err)
-	// The client does not know the shards: the first one gets every request.
-	m.inbox = append(m.inbox, arrival{0, world.Event{
+	m.inbox = append(m.inbox, world.Event{
 		Kind: world.EventRequest, From: world.Addr{Node: 1001}, Call: s.nextCall, Payload: payload,
-	}})
+	})
 	s.nextCall++
 }
 

@@ -28,12 +28,12 @@ func TestLooksTakeTurns(t *testing.T) {
 	for i := range 100 {
 		do("put s1 m%02d %s", i, value)
 	}
-	start := s.machine(1).node.shards[0].ranges.len()
+	start := s.machine(1).node.ranges.len()
 	for tick := range 1000 {
 		do("put s1 a%02d %s", tick%18, value)
 		do("put s1 e%02d %s", tick%18, value)
 		do("tick")
-		if n := s.machine(1).node.shards[0].ranges.len(); n > start {
+		if n := s.machine(1).node.ranges.len(); n > start {
 			return
 		}
 	}

@@ -147,7 +147,7 @@ func (s *Store) tellEffect(p *peer, op *ordealpb.Op) {
 // tellStateHash tells the hash of a peer's data at its applied index, which must be committed.
 func (s *Store) tellStateHash(p *peer) {
 	if s.cfg.Events.StateHash.Heard() {
-		hash, pairs, err := s.node.HashRegion(p.region)
+		hash, pairs, err := s.HashRegion(p.region)
 		if err != nil {
 			s.quarantines.readFailed(p, err)
 			return

@@ -30,15 +30,13 @@ func (s *turn) isDurable(barrier uint64) bool { return barrier <= s.synced }
 func (s *turn) nextBarrier() uint64 { return s.nextToken + 1 }
 
 // BeforePowerLoss reports what a power loss meets that is about to come. Only simulations know that.
-func (n *Node) BeforePowerLoss() {
-	for _, s := range n.shards {
-		for _, p := range s.sortedPeers {
-			if p.removalUntold > s.turn.synced {
-				s.recordPeerState(p, stateRemovalForgotten)
-			}
-			if p.hasUnsyncedMerge() {
-				s.recordPeerState(p, stateMergeWithoutLeader)
-			}
+func (s *Store) BeforePowerLoss() {
+	for _, p := range s.sortedPeers {
+		if p.removalUntold > s.turn.synced {
+			s.recordPeerState(p, stateRemovalForgotten)
+		}
+		if p.hasUnsyncedMerge() {
+			s.recordPeerState(p, stateMergeWithoutLeader)
 		}
 	}
 }

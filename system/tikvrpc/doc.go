@@ -3,5 +3,5 @@
 //
 // At the client, CallStore makes TiKV's call of a request, and Calls packs calls into the messages of a stream, matches the
 // answers, and says what the end of the stream means for each call. At the store, Store executes a call by requests to the
-// shards, and Encoder packs the answers.
+// store's actor, and Encoder packs the answers.
 package tikvrpc

@@ -27,8 +27,8 @@ type Host interface {
 	Now() time.Time
 	ClusterID() uint64
 	IsOtherCluster(id uint64) bool
-	// AskShard is world.Proc.Call without waiting. then is called once, and must not block.
-	AskShard(to world.Addr, request []byte, timeout time.Duration, then func(reply []byte, err error))
+	// AskStore is world.Proc.Call without waiting. then is called once, and must not block.
+	AskStore(to world.Addr, request []byte, timeout time.Duration, then func(reply []byte, err error))
 	Go(func())
 	Sleep(time.Duration)
 	// Wait calls start, and returns when done was called n times.
@@ -39,11 +39,10 @@ type Host interface {
 	Scan(ctx context.Context, req Request, scan func() proto.Message) proto.Message
 }
 
-// Store executes TiKV's calls by requests to the shards of one store.
+// Store executes TiKV's calls by requests to the actor of one store.
 type Store struct {
-	Host   Host
-	Node   world.NodeID
-	Shards int
+	Host Host
+	Node world.NodeID
 	// Answered, if not nil, hears of each answer: the call, how long it took, and the reason of its error or "".
 	Answered func(call string, took time.Duration, reason string)
 }
@@ -94,7 +93,7 @@ func (s *Store) Start(ctx context.Context, req Request, then func(proto.Message)
 	}
 }
 
-// ask sends one request to the actor that has the region. then gets an answer of the request's kind, once, and must not
+// ask sends one request to the store's actor. then gets an answer of the request's kind, once, and must not
 // block.
 func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordealpb.Response)) {
 	about := wire.Context(req)
@@ -113,8 +112,7 @@ func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordea
 		limit = min(limit, end.Sub(s.Host.Now()))
 	}
 	plain(about)
-	to := world.Addr{Node: s.Node, Actor: uint16(about.GetRegionId() % uint64(s.Shards))}
-	s.Host.AskShard(to, wire.Marshal(req), limit, func(reply []byte, err error) {
+	s.Host.AskStore(world.Addr{Node: s.Node}, wire.Marshal(req), limit, func(reply []byte, err error) {
 		if err != nil {
 			then(wire.Failure(req, withoutAnswer(err), ""))
 			return

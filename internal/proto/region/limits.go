@@ -1,9 +1,5 @@
 package region
 
-// ShardsLabel is the label of a store that says how many shards it has, in decimal. Region r is served by the actor
-// that comes r modulo that many places after the one at the store's address.
-const ShardsLabel = "shards"
-
 // DiskLabel is the label of a store that tells its disk from others, in hexadecimal: a store that starts with another
 // disk than before has lost its votes and acknowledged entries.
 const DiskLabel = "disk"

@@ -13,9 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// TestRealShards is for the race detector: the shards of a store work at the same time, on regions that split, merge
-// and move, so that what one of them has becomes another one's.
-func TestRealShards(t *testing.T) {
+// TestRealChurn runs a real cluster whose regions split, merge and move, for the race detector.
+func TestRealChurn(t *testing.T) {
 	t.Parallel()
 	const (
 		clients = 4
@@ -23,7 +22,7 @@ func TestRealShards(t *testing.T) {
 	)
 	cfg := cluster.DefaultRealConfig()
 	cfg.Clients, cfg.Stores = clients, 4
-	cfg.Store.Shards, cfg.Store.LeaseReads = 3, true
+	cfg.Store.LeaseReads = true
 	cfg.Store.RegionSplitKeys, cfg.Store.RegionMergeKeys, cfg.Store.MergeRestTicks = 40, 10, 20
 	cfg.Store.ConsistencyCheckTicks, cfg.Store.LogEntriesMax = 20, 16
 	cfg.SplitKeys = workloads.SplitKeys(4)

@@ -1,0 +1,82 @@
+package store
+
+import (
+	"fmt"
+	"slices"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/engine"
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/world"
+)
+
+// New loads a store from its disk. An empty disk becomes a new store of that id; the disk of
+// another store or cluster is refused. If damage makes the store's logs, hard states or other
+// promises to peers unreadable, the disk is refused: the store must not come back without them.
+func New(cfg Config, env world.Env, eng *engine.Engine) (s *Store, err error) {
+	defer func() {
+		if bad := corruption(recover()); bad != nil {
+			s, err = nil, fmt.Errorf("store %d: its own state can't be trusted, so its replicas are lost; "+
+				"give it an empty disk and a new id: %w", cfg.StoreID, bad)
+		}
+	}()
+	if cfg.Events == nil {
+		cfg.Events = &event.Bus{}
+	}
+	if err := cfg.validate(); err != nil {
+		return nil, err
+	}
+	s = newStore(cfg, env, eng)
+	if err := s.pd.loadIdent(); err != nil {
+		return nil, err
+	}
+	if err := s.loadPeers(); err != nil {
+		return nil, err
+	}
+	s.snapshots.dropSpools()
+	return s, nil
+}
+
+// loadPeers opens every peer that is alive, and loads the tombstones.
+func (s *Store) loadPeers() error {
+	states, err := s.loadStates()
+	if err != nil {
+		return err
+	}
+	for _, st := range states {
+		if err := s.loadPeer(st); err != nil {
+			return err
+		}
+	}
+	s.cfg.Events.Loaded.Tell(event.Loaded{Store: s.id(), Regions: livingIn(states)})
+	return nil
+}
+
+// livingIn returns the regions that have more than a tombstone.
+func livingIn(states []*ordealpb.RegionLocalState) (ids []uint64) {
+	for _, st := range states {
+		if st.GetState() != ordealpb.PeerState_TOMBSTONE {
+			ids = append(ids, st.GetRegion().GetId())
+		}
+	}
+	slices.Sort(ids)
+	return ids
+}
+
+func (s *Store) loadStates() (states []*ordealpb.RegionLocalState, bad error) {
+	lo, hi := engine.RegionStateRange()
+	s.eng.Scan(lo, hi, func(_, v []byte) bool {
+		st := &ordealpb.RegionLocalState{}
+		if bad = proto.Unmarshal(v, st); bad != nil {
+			return false
+		}
+		states = append(states, st)
+		return true
+	})
+	if bad != nil {
+		return nil, fmt.Errorf("store %d: region state on disk: %w", s.cfg.StoreID, bad)
+	}
+	return states, nil
+}
