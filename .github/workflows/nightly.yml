@@ -29,13 +29,13 @@ jobs:
           path: out/nightly
   long-tests:
     runs-on: ubuntu-latest
-    timeout-minutes: 120
+    timeout-minutes: 180
     steps:
       - uses: actions/checkout@v4
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go test -tags=long -timeout=90m ./...
+      - run: bash .ci/run long
   bugs:
     runs-on: ubuntu-latest
     timeout-minutes: 350

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 	"ordeal/workloads"
 )
 
@@ -19,15 +20,15 @@ const memoryMax = 4 << 30
 // TestThousandRegions: regions beyond the hundreds start, sleep, wake, and go through a run with all faults.
 func TestThousandRegions(t *testing.T) {
 	t.Parallel()
-	for _, load := range workloads.Usual() {
+	for _, load := range testutil.Size([]string{"register", "churn"}, workloads.Usual()) {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 1000, 2*time.Second) })
 	}
 }
 
 // TestTenThousandRegions does the same with ten times as many, in about a minute.
 func TestTenThousandRegions(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes about a minute")
+	if !testutil.Long {
+		t.Skip("needs -tags=long; TestThousandRegions is the short form")
 	}
 	t.Parallel()
 	for _, load := range []string{"register", "churn"} {

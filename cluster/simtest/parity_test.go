@@ -10,12 +10,13 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/event"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
 
 // paritySeeds is how many seeds each row of the table is run with.
-var paritySeeds = flag.Int("parity.seeds", 1, "`how many` seeds each scenario of TestParity is run with")
+var paritySeeds = flag.Int("parity.seeds", testutil.Size(1, 20), "`how many` seeds each scenario of TestParity is run with")
 
 // parity is a scenario of TinyKV's GenericTest, by the parameters of that function; docs/TESTING.md says what is the
 // same here and what is harder.

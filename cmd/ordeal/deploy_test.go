@@ -117,7 +117,7 @@ func TestKubernetesManifest(t *testing.T) {
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	w := readWorkflow(t, workflows, "nightly.yml")
-	script := regexp.MustCompile(`\bbash (tools/\S+)`)
+	script := regexp.MustCompile(`\bbash (\S+)`)
 	commands, scripts := 0, 0
 	for name, job := range w.Jobs {
 		for _, step := range job.Steps {
@@ -146,8 +146,8 @@ func TestWorkflows(t *testing.T) {
 		}
 	}
 	require.Equal(t, 1, commands)
-	require.Equal(t, 1, scripts)
-	require.Contains(t, w.commands("long-tests"), "go test -tags=long")
+	require.Equal(t, 2, scripts)
+	require.Equal(t, "bash .ci/run long", w.commands("long-tests"))
 	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
 }
 

@@ -12,11 +12,12 @@ import (
 	"ordeal/internal/event"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
 var (
-	randomScripts = flag.Int("stories", 40, "how many random stories TestStories tells")
+	randomScripts = flag.Int("stories", testutil.Size(40, 2000), "how many random stories TestStories tells")
 	firstSeed     = flag.Int("story", 1, "the seed of the first one")
 )
 
