@@ -1,4 +1,4 @@
-package real_test
+package cluster_test
 
 import (
 	"errors"
@@ -30,7 +30,7 @@ const (
 // The actors that the simulation tests, three stores and a PD, live through a day in the real world: they
 // serve, a region splits, the leader of both halves is killed while clients write, writes go on, the store comes back,
 // catches up and leads again. Nothing that was acknowledged is lost. TestMain sees to it that no goroutine is left.
-func TestSmoke(t *testing.T) {
+func TestRealSmoke(t *testing.T) {
 	t.Parallel()
 	c := start(t)
 	do(t, c, "basics", func(p world.Proc) error { return basics(c.Client(p)) })
