@@ -12,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 )
 
 // expected finds in porcupine's own tests what they expect of a history.
@@ -40,7 +41,11 @@ func TestPublicHistories(t *testing.T) {
 		want := map[string]checker.Verdict{"true": checker.OK, "false": checker.FAIL}[m[4]]
 		text, err := os.ReadFile(filepath.Join(root, "test_data", name))
 		require.NoError(t, err)
-		for _, engine := range []checker.Engine{checker.Auto, checker.Porcupine, checker.Frontier} {
+		engines := []checker.Engine{checker.Auto}
+		if len(judged)%testutil.Size(5, 1) == 0 { // the short form tries the others on a sample
+			engines = append(engines, checker.Porcupine, checker.Frontier)
+		}
+		for _, engine := range engines {
 			f := read(t, string(text))
 			require.Nil(t, f.Broken, name)
 			r, err := Check(f, ModelFor(f), checker.Options{Engine: engine})

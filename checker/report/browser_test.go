@@ -25,6 +25,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/browsertest"
+	"ordeal/internal/testutil"
 )
 
 // tab is a page in a browser.
@@ -340,11 +341,11 @@ func TestBrowserCopies(t *testing.T) {
 // A hundred thousand operations are drawn, none as an element of its own.
 func TestBrowserShowsALargeRun(t *testing.T) {
 	t.Parallel()
-	d := large(100_000)
-	page := render(t, d)
+	thousands := testutil.Size(20, 100)
+	page := render(t, large(thousands*1000))
 	b := open(t, page)
 	b.drawn()
-	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
+	require.Equal(t, fmt.Sprintf("%d\u202f000 of %[1]d\u202f000 operations", thousands), b.text("#shown"))
 	require.Less(t, ask[int](b, "document.querySelectorAll('*').length"), 2000)
 	t.Logf("%d KiB; drawn %.0f ms after the page was asked for", len(page)>>10, ask[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
 	b.shot("report-large", "")

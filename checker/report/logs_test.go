@@ -9,6 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/internal/testutil"
 	"ordeal/world"
 )
 
@@ -47,15 +48,16 @@ func TestLogsAroundAViolation(t *testing.T) {
 // However much was logged, the page has room for the lines around what went wrong.
 func TestLogsAreBounded(t *testing.T) {
 	t.Parallel()
-	d := large(100_000)
+	d := large(testutil.Size(10_000, 100_000))
 	d.Verdict, d.Violations = checker.FAIL, []checker.Violation{{Check: "x", Message: "x", At: 3 * second}}
-	for i := range 400_000 {
+	lines := testutil.Size(80_000, 400_000)
+	for i := range lines {
 		long := fmt.Sprint(i, strings.Repeat(" word", 200))
 		d.Logs = append(d.Logs, LogLine{Node: "s1", At: world.Time(i) * second / 20_000, Region: 1, Text: long})
 	}
 	html := render(t, d)
 	require.Less(t, len(html), 8<<20)
-	require.Contains(t, html, "400\u202f000 lines are here")
+	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines are here"))
 	p := unpacked(t, d, opsDrawnMax)
 	require.NotEmpty(t, p.Logs.At)
 	require.LessOrEqual(t, len(p.Logs.Text), logBytesMax+2*logBytesMax/logLineMax*len("…"))

@@ -40,7 +40,7 @@ func fuzzed(workload byte, seed uint16, faults []byte) Config {
 // Crash points need the failpoint overlay, so crash-at and lag are not among the faults.
 func FuzzSchedule(f *testing.F) {
 	// A seed for each family (in the short form, for a sample), alone and with a loss of power in it; those in testdata were found.
-	for i := 0; i < len(nemesis.Families()); i += testutil.Size(4, 1) {
+	for i := 0; i < len(nemesis.Families()); i += testutil.Size(8, 1) {
 		family := byte((i*256 + 128) / len(nemesis.Families()))
 		f.Add(byte(i), uint16(i), []byte{90, 200, family, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})
 	}

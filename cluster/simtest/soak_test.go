@@ -8,17 +8,16 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/internal/testutil"
 )
 
 // TestStoresComeAndGo: stores leave and join all the time, so that more join than there are ids below those of PD,
-// though there are never many at a time. The run is OK.
+// though there are never many at a time. The run is OK. The short form only replaces every
+// store twice.
 func TestStoresComeAndGo(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it takes some seconds")
-	}
 	t.Parallel()
 	cfg := Config{
-		Workload: "register", Seed: 3, Duration: 3 * time.Minute, Stores: 5, Replicas: 3, Regions: 4, Clients: 2,
+		Workload: "register", Seed: 3, Duration: testutil.Size(30*time.Second, 3*time.Minute), Stores: 5, Replicas: 3, Regions: 4, Clients: 2,
 		Nemesis: []string{"decommission"},
 	}
 	most := 0
@@ -30,7 +29,7 @@ func TestStoresComeAndGo(t *testing.T) {
 	s, err := r.finish()
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-	require.Greater(t, len(r.cluster.Decommissioning()), cluster.StoresMax)
+	require.Greater(t, len(r.cluster.Decommissioning()), testutil.Size(2*cfg.Stores, cluster.StoresMax))
 	require.LessOrEqual(t, most, 2*cfg.Stores+4)
 	t.Logf("%d stores left, there were %d at most, %.1f s", len(r.cluster.Decommissioning()), most, s.WallS)
 }

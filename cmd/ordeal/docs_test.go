@@ -128,7 +128,7 @@ func (p *page) print(t *testing.T, s sample) string {
 	}
 	if folder, ok := strings.CutPrefix(s.command, "cd "); ok {
 		p.example = filepath.Join(p.dir, "example")
-		build := exec.Command("go", "build", "-buildvcs=false", "-o", p.example, ".")
+		build := exec.Command("go", "build", "-buildvcs=false", "-ldflags=-w", "-o", p.example, ".")
 		build.Dir = filepath.Join(root, folder)
 		out, err := build.CombinedOutput()
 		require.NoError(t, err, "%s", out)
