@@ -241,7 +241,7 @@ func TestPowerLossesTell(t *testing.T) {
 	for mode, want := range map[string]int{"careful": harness.ExitOK, "hasty": harness.ExitFail} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			code, text, out := trial(t, mode, "-duration=7s", "-schedule="+faults)
+			code, text, out := trial(t, mode, "-duration=7s", "-rate=500", "-schedule="+faults)
 			if strings.Contains(text, "not disks") {
 				t.Skip("this machine lets nobody see what processes write: " + text)
 			}

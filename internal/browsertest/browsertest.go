@@ -15,6 +15,8 @@ import (
 	"github.com/chromedp/cdproto/emulation"
 	"github.com/chromedp/chromedp"
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 // browsers are the names under which a browser is looked for.
@@ -34,7 +36,7 @@ type Screen struct {
 var Desktop = Screen{"1400", 1400, 900, false, false}
 
 // screens are those that every page is looked at on.
-var screens = []Screen{{"phone", 390, 844, false, true}, {"800-dark", 800, 900, true, false}, {"800", 800, 900, false, false},
+var screens = []Screen{{"phone", 390, 844, false, true}, {"800", 800, 900, false, false}, {"800-dark", 800, 900, true, false},
 	{"1400-dark", 1400, 900, true, false}, Desktop}
 
 // shared is the browser of the test process. Starting one costs more than most tests do.
@@ -102,10 +104,11 @@ func show(t *testing.T, ctx context.Context, s Screen) {
 
 // OnScreens shows the open page on a phone, and at 800 and 1,400 pixels in light and dark; it ends on Desktop. On each
 // screen the page must fit, follow the colour scheme, and pass check, which may be nil. Screenshots go to the folder that
-// ORDEAL_SCREENSHOTS names.
+// ORDEAL_SCREENSHOTS names. The short form uses each width once.
 func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen)) {
 	t.Helper()
-	for _, s := range screens {
+	for i := 0; i < len(screens); i += testutil.Size(2, 1) {
+		s := screens[i]
 		show(t, ctx, s)
 		Ask[bool](t, ctx, "new Promise((f) => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
 		if dir := os.Getenv("ORDEAL_SCREENSHOTS"); dir != "" {

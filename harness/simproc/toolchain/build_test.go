@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
 )
 
 func TestProgramLivesInSimulatedTime(t *testing.T) {
@@ -35,7 +37,7 @@ func TestProgramLivesInSimulatedTime(t *testing.T) {
 func TestEqualSeedsTakeEqualMemoryAndChance(t *testing.T) {
 	t.Parallel()
 	program := build(t, "busy")
-	for seed := range 4 {
+	for seed := range testutil.Size(2, 4) {
 		var notes []string
 		for range 2 {
 			p := start(t, program, seed)
