@@ -11,8 +11,10 @@ import (
 )
 
 // An orphan in a session of its own ends with its family, and a process of another family lives on.
+//
+// The test is not parallel: StartFamily marks the whole process for a moment, so the children of
+// other tests would join the family and be killed with it.
 func TestFamilyEndsOrphans(t *testing.T) {
-	t.Parallel()
 	if _, err := exec.LookPath("setsid"); err != nil || foreign() {
 		t.Skip("it takes setsid, and a /proc of this PID namespace")
 	}
