@@ -197,6 +197,7 @@ func TestBrowserShowsAFailure(t *testing.T) {
 }
 
 func TestBrowserShowsPorcupinesPicture(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
 	require.NotEmpty(t, d.Violations[0].Picture)
@@ -210,6 +211,7 @@ func TestBrowserShowsPorcupinesPicture(t *testing.T) {
 }
 
 func TestBrowserZooms(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	b := open(t, render(t, sample(checker.FAIL)))
 	b.drawn()
@@ -253,6 +255,7 @@ func TestBrowserZooms(t *testing.T) {
 }
 
 func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
 	b := open(t, render(t, d))
@@ -271,6 +274,7 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 }
 
 func TestBrowserFilters(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
 	b := open(t, render(t, d))
@@ -304,6 +308,7 @@ func TestBrowserFilters(t *testing.T) {
 }
 
 func TestBrowserTellsWhatIsUnderThePointer(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
 	b := open(t, render(t, d))
@@ -322,6 +327,7 @@ func TestBrowserTellsWhatIsUnderThePointer(t *testing.T) {
 }
 
 func TestBrowserCopies(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
 	b := open(t, render(t, d))
@@ -340,12 +346,12 @@ func TestBrowserCopies(t *testing.T) {
 
 // A hundred thousand operations are drawn, none as an element of its own.
 func TestBrowserShowsALargeRun(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
-	thousands := testutil.Size(20, 100)
-	page := render(t, large(thousands*1000))
+	page := render(t, large(100_000))
 	b := open(t, page)
 	b.drawn()
-	require.Equal(t, fmt.Sprintf("%d\u202f000 of %[1]d\u202f000 operations", thousands), b.text("#shown"))
+	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
 	require.Less(t, ask[int](b, "document.querySelectorAll('*').length"), 2000)
 	t.Logf("%d KiB; drawn %.0f ms after the page was asked for", len(page)>>10, ask[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
 	b.shot("report-large", "")
@@ -365,6 +371,7 @@ func TestBrowserTellsOfMistakes(t *testing.T) {
 
 // A timeline that can't be read takes nothing else with it, and says so.
 func TestBrowserSaysThatATimelineIsDamaged(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	page := strings.Replace(render(t, sample(checker.FAIL)), `id="packed">"`, `id="packed">"AAAA`, 1)
 	b := open(t, page)

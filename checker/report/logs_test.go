@@ -66,6 +66,7 @@ func TestLogsAreBounded(t *testing.T) {
 }
 
 func TestBrowserShowsLogs(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	b := open(t, render(t, chatty(checker.FAIL)))
 	b.drawn()

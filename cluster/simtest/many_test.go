@@ -27,9 +27,7 @@ func TestThousandRegions(t *testing.T) {
 
 // TestTenThousandRegions does the same with ten times as many, in about a minute.
 func TestTenThousandRegions(t *testing.T) {
-	if !testutil.Long {
-		t.Skip("needs -tags=long; TestThousandRegions is the short form")
-	}
+	testutil.OnlyLong(t)
 	t.Parallel()
 	for _, load := range []string{"register", "churn"} {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 10_000, 2*time.Second) })

@@ -15,6 +15,7 @@ import (
 
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/internal/testutil"
 )
 
 // root is the module's folder, where the README is.
@@ -251,10 +252,12 @@ func TestReadmeCommands(t *testing.T) {
 
 	const tests = "go test ./workloads -nemesis=all "
 	require.Contains(t, text, "\n"+tests)
-	cmd := exec.Command("go", append(strings.Fields(tests)[1:], append(short, "-workload=register", "-vet=off")...)...)
-	cmd.Dir = root
-	printed, err := cmd.CombinedOutput()
-	require.NoError(t, err, "%s", printed)
+	if testutil.Long { // .ci/run runs this command too
+		cmd := exec.Command("go", append(strings.Fields(tests)[1:], append(short, "-workload=register", "-vet=off")...)...)
+		cmd.Dir = root
+		printed, err := cmd.CombinedOutput()
+		require.NoError(t, err, "%s", printed)
+	}
 
 	code, out, stderr = ordeal(t, t.TempDir(), "explain", "split")
 	require.Equal(t, harness.ExitOK, code, stderr)

@@ -16,6 +16,7 @@ import (
 
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
+	"ordeal/internal/testutil"
 	"ordeal/system/client"
 )
 
@@ -48,6 +49,7 @@ type rolling struct {
 // TestRollingRestarts restarts all nodes of a cluster, one after the other, as an operator does for an upgrade. Meanwhile
 // clients write and read: no acknowledged write may be lost, and every call must be answered within its deadline.
 func TestRollingRestarts(t *testing.T) {
+	testutil.OnlyLong(t)
 	t.Parallel()
 	o := daemon.LocalOptions{Dir: t.ArtifactDir(), Program: binary, Out: io.Discard}
 	c, err := daemon.StartLocal(o)

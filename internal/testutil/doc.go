@@ -3,6 +3,8 @@
 // stores or browsers have their own packages, so that other tests build quickly.
 package testutil
 
+import "testing"
+
 // Size returns short by default and long if the tests were built with -tags=long, as they are in
 // the nightly workflow. Random searches and tests at scale use it to choose their size.
 func Size[T any](short, long T) T {
@@ -10,4 +12,12 @@ func Size[T any](short, long T) T {
 		return long
 	}
 	return short
+}
+
+// OnlyLong skips a test unless the tests were built with -tags=long.
+func OnlyLong(t *testing.T) {
+	t.Helper()
+	if !Long {
+		t.Skip("needs -tags=long")
+	}
 }
