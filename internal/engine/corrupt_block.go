@@ -166,5 +166,5 @@ func (fs *crashFS) flip(name string, at int) { fs.flipBit(name, at, 0) }
 func (fs *crashFS) flipBit(name string, at int, bit uint) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
-	fs.names[name].data[at] ^= 1 << bit
+	fs.names[name].data[at/chunkBytes][at%chunkBytes] ^= 1 << bit
 }

@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"bytes"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -19,7 +20,7 @@ func TestRotLog(t *testing.T) {
 	for n := range uint64(500) {
 		before := map[string][]byte{}
 		for _, r := range theLog(t, d) {
-			before[r.File] = append([]byte{}, d.fs.names[r.File].data...)
+			before[r.File] = bytes.Join(d.fs.names[r.File].data, nil)
 		}
 		what, err := d.CorruptLog(n * 7919)
 		require.NoError(t, err)
@@ -28,7 +29,7 @@ func TestRotLog(t *testing.T) {
 		var damaged *LogDamagedError
 		require.ErrorAs(t, err, &damaged, what)
 		for name, content := range before {
-			copy(d.fs.names[name].data, content) // as good as new
+			d.fs.names[name].data.writeAt(content, 0) // as good as new
 		}
 	}
 	requireNumbered(t, open(t, d), 10)

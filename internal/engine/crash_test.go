@@ -299,7 +299,7 @@ func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
 		require.NoError(t, err)
 		out := ""
 		for _, name := range names {
-			out += name + "=" + string(fs.names[name].data) + " "
+			out += name + "=" + string(fs.names[name].data.read(0, fs.names[name].data.size())) + " "
 		}
 		return strings.TrimSpace(out)
 	}
@@ -336,7 +336,7 @@ func (fs *crashFS) durableContent(name string) ([]byte, bool) {
 	if !ok {
 		return nil, false
 	}
-	return n.data[:n.synced], true
+	return n.data.read(0, n.synced), true
 }
 
 // truncateDurable makes a crash leave only the first length bytes of a file.

@@ -33,10 +33,10 @@ func (f *file) ReadAt(p []byte, off int64) (int, error) {
 	if err := f.fs.readable(f.name); err != nil {
 		return 0, err
 	}
-	if off > int64(len(f.inode.data)) {
+	if off > int64(f.inode.data.size()) {
 		return 0, io.EOF
 	}
-	n := copy(p, f.inode.data[off:])
+	n := f.inode.data.readAt(p, int(off))
 	if n < len(p) {
 		return n, io.EOF
 	}
@@ -48,8 +48,8 @@ func (f *file) Write(p []byte) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if !f.fs.frozen {
-		f.inode.touch(len(f.inode.data), len(p), f.fs.syncsFail)
-		f.inode.data = append(f.inode.data, p...)
+		f.inode.touch(f.inode.data.size(), len(p), f.fs.syncsFail)
+		f.inode.data.writeAt(p, f.inode.data.size())
 	}
 	return len(p), nil
 }
@@ -59,10 +59,8 @@ func (f *file) WriteAt(p []byte, off int64) (int, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
 	if !f.fs.frozen {
-		n := f.inode
-		n.touch(int(off), len(p), f.fs.syncsFail)
-		n.data = append(n.data, make([]byte, max(0, int(off)+len(p)-len(n.data)))...)
-		copy(n.data[off:], p)
+		f.inode.touch(int(off), len(p), f.fs.syncsFail)
+		f.inode.data.writeAt(p, int(off))
 	}
 	return len(p), nil
 }
@@ -87,7 +85,7 @@ func (f *file) SyncTo(int64) (fullSync bool, err error) { return false, nil }
 func (f *file) Stat() (vfs.FileInfo, error) {
 	f.fs.mu.Lock()
 	defer f.fs.mu.Unlock()
-	return info{name: f.name, size: int64(len(f.inode.data))}, nil
+	return info{name: f.name, size: int64(f.inode.data.size())}, nil
 }
 
 // Close implements vfs.File.

@@ -32,7 +32,7 @@ type crashFS struct {
 
 // inode is the content of a file. It is guarded by the mutex of its file system.
 type inode struct {
-	data   []byte
+	data   chunks
 	synced int
 	// lostPages are the parts that reads show, and that the disk does not have.
 	lostPages []page
@@ -59,7 +59,7 @@ func (fs *crashFS) thaw() {
 	fs.names = make(map[string]*inode, len(fs.durable))
 	//tidy:maporder it fills a map
 	for name, n := range fs.durable {
-		n.data = n.data[:n.synced]
+		n.data.truncate(n.synced)
 		n.remember()
 		fs.names[name] = n
 	}
@@ -251,7 +251,7 @@ func (fs *crashFS) Stat(p string) (vfs.FileInfo, error) {
 	if err != nil {
 		return nil, err
 	}
-	return info{name: name, size: int64(len(n.data))}, nil
+	return info{name: name, size: int64(n.data.size())}, nil
 }
 
 // PathBase implements vfs.FS.

@@ -98,7 +98,7 @@ func TestRestingRegionsInTheSimulation(t *testing.T) {
 	size := 0
 	for name, n := range d.fs.names {
 		if matched, _ := filepath.Match("turns-*", name); matched {
-			size += len(n.data)
+			size += n.data.size()
 		}
 	}
 	require.Less(t, size, 2<<20)

@@ -1,7 +1,6 @@
 package engine
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -33,8 +32,7 @@ func (n *inode) touch(off, length int, syncsFail bool) {
 		case i >= 0:
 			n.lostPages[i].dirty = true
 		case syncsFail:
-			from, to := min(at*pageBytes, len(n.data)), min((at+1)*pageBytes, len(n.data))
-			n.lostPages = append(n.lostPages, page{number: at, onDisk: bytes.Clone(n.data[from:to]), dirty: true})
+			n.lostPages = append(n.lostPages, page{number: at, onDisk: n.data.read(at*pageBytes, pageBytes), dirty: true})
 		}
 	}
 }
@@ -47,7 +45,7 @@ func (n *inode) sync(fails bool) error {
 		}
 		return syscall.EIO
 	}
-	n.synced = len(n.data)
+	n.synced = n.data.size()
 	n.lostPages = slices.DeleteFunc(n.lostPages, func(p page) bool { return p.dirty })
 	return nil
 }
@@ -55,9 +53,10 @@ func (n *inode) sync(fails bool) error {
 // remember is what a power loss does: reads show what the disk has.
 func (n *inode) remember() {
 	for _, p := range n.lostPages {
-		from := min(p.number*pageBytes, len(n.data))
-		rest := n.data[from:min(from+pageBytes, len(n.data))]
-		clear(rest[copy(rest, p.onDisk):])
+		from := min(p.number*pageBytes, n.data.size())
+		onDisk := make([]byte, min(pageBytes, n.data.size()-from))
+		copy(onDisk, p.onDisk)
+		n.data.writeAt(onDisk, from)
 	}
 	n.lostPages = nil
 }

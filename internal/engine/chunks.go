@@ -1,0 +1,56 @@
+package engine
+
+import "slices"
+
+// chunkBytes is the size of a full chunk.
+const chunkBytes = 32 << 10
+
+// chunks is the content of a file in memory. All chunks but the last are full, so a growing file
+// never copies what it already holds. The zero value is an empty file.
+type chunks [][]byte
+
+// size returns the length of the file in bytes.
+func (c chunks) size() int {
+	if len(c) == 0 {
+		return 0
+	}
+	return (len(c)-1)*chunkBytes + len(c[len(c)-1])
+}
+
+// readAt copies the content at off into p, and returns the number of bytes copied.
+func (c chunks) readAt(p []byte, off int) (n int) {
+	for end := min(off+len(p), c.size()); off+n < end; {
+		n += copy(p[n:], c[(off+n)/chunkBytes][(off+n)%chunkBytes:])
+	}
+	return n
+}
+
+// read returns a copy of at most n bytes at off.
+func (c chunks) read(off, n int) []byte {
+	p := make([]byte, n)
+	return p[:c.readAt(p, off)]
+}
+
+// writeAt writes p at off. A gap between the end of the file and off is filled with zeros.
+func (c *chunks) writeAt(p []byte, off int) {
+	if gap := off - c.size(); gap > 0 {
+		c.writeAt(make([]byte, gap), c.size())
+	}
+	for len(p) > 0 {
+		i, at := off/chunkBytes, off%chunkBytes
+		if i == len(*c) {
+			// The first chunk grows on demand, because most files are small.
+			*c = append(*c, slices.Grow([]byte(nil), min(i, 1)*chunkBytes))
+		}
+		n, chunk := min(len(p), chunkBytes-at), (*c)[i]
+		(*c)[i] = append(chunk, p[copy(chunk[at:], p[:n]):n]...)
+		p, off = p[n:], off+n
+	}
+}
+
+// truncate shortens the file to n bytes, which must not exceed its size.
+func (c *chunks) truncate(n int) {
+	if *c = (*c)[:(n+chunkBytes-1)/chunkBytes]; n%chunkBytes > 0 {
+		(*c)[n/chunkBytes] = (*c)[n/chunkBytes][:n%chunkBytes]
+	}
+}
