@@ -21,7 +21,7 @@ var failpointFaults = Family{
 			about: "the operation fails there; the names of such failpoints begin with error"},
 	},
 	in:    func(o Options) bool { return len(o.CrashPoints) > 0 },
-	lacks: "crash points: build with the failpoint overlay",
+	lacks: "crash points",
 }
 
 // Act is what happens to a store at a failpoint.
@@ -90,7 +90,7 @@ func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 func cannotArm(t Target, point string) string {
 	points := failpointsOf(t)
 	if len(points) == 0 {
-		return "no failpoints are compiled in: build with the failpoint overlay"
+		return "this system has no failpoints"
 	}
 	if !slices.Contains(points, point) {
 		return fmt.Sprintf("no failpoint %s is compiled in, only %s", point, strings.Join(points, ", "))

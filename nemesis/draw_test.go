@@ -131,7 +131,7 @@ func TestDrawForShortRuns(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, Draw(rng, crashes, time.Minute, 3, Options{}), "crash-at without crash points")
 	for _, f := range append(lags, crashes...) {
-		require.Contains(t, f.Unavailable(3, Options{}), "build with the failpoint overlay")
+		require.Contains(t, f.Unavailable(3, Options{}), "needs crash points")
 	}
 }
 

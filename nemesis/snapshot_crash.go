@@ -14,7 +14,7 @@ var snapshotCrashes = Family{
 	forms: []form{{text: "snapshot-crash {Nodes} {Point}", is: SnapshotCrash{},
 		about: "the store is cut off from the others. When the fault ends it hears them again, and the first store at the failpoint loses power"}},
 	in:    func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
-	lacks: "crash points of snapshots: build with the failpoint overlay",
+	lacks: "crash points of snapshots",
 }
 
 // SnapshotCrash leaves a store behind: it hears nothing from other stores until it needs snapshots instead of their

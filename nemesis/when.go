@@ -119,7 +119,7 @@ func (c Condition) Unknown(t Target) string {
 	case slices.Contains(names, c.State):
 		return ""
 	case len(names) == 0 && c.At:
-		return "no failpoints are compiled in: build with the failpoint overlay"
+		return "this system has no failpoints"
 	case len(names) == 0:
 		return "states are seen in the simulated world only"
 	}

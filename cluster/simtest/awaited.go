@@ -53,7 +53,7 @@ var awaited = append(slices.Repeat([]nemesis.Awaited{{State: "pd-promised"}}, 8)
 func (r *run) checkConditions() error {
 	for _, e := range r.Schedule {
 		w, ok := e.Fault.(nemesis.When)
-		if !ok || w.Cond.At && len(r.cluster.Failpoints()) == 0 {
+		if !ok {
 			continue
 		}
 		if why := w.Cond.Unknown(r.cluster); why != "" {

@@ -73,7 +73,7 @@ func (r *run) enableBug() error {
 	}
 	points := failpoint.OfBug(r.cfg.Bug, gofail.List())
 	if len(points) == 0 {
-		return Usagef("bug %s is not compiled in: build with the failpoint overlay", r.cfg.Bug)
+		return Usagef("bug %s is not compiled into this binary", r.cfg.Bug)
 	}
 	for _, point := range points {
 		if err := gofail.Enable(point, "return"); err != nil {

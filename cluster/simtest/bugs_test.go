@@ -24,13 +24,9 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	require.NoError(t, err)
 	_, points, err := failpoint.Build(root, t.TempDir())
 	require.NoError(t, err)
-	var names []string
-	for _, p := range points {
-		names = append(names, p.Name)
-	}
 	require.GreaterOrEqual(t, len(Bugs()), 40)
 	for _, b := range Bugs() {
-		require.NotEmpty(t, failpoint.OfBug(b.Name, names), b.Name)
+		require.NotEmpty(t, failpoint.OfBug(b.Name, points), b.Name)
 		require.True(t, b.Wrong != "" && b.Symptom != "" && len(b.Files) > 0,
 			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugFolder, b.Name)
 		_, _, err := ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-workload=" + b.Workload, "-nemesis=" + b.Nemesis})

@@ -37,7 +37,7 @@ func fuzzed(workload byte, seed uint16, faults []byte) Config {
 // FuzzSchedule: bytes decide when which faults strike which nodes, and each run must be OK. The fuzzer keeps inputs
 // that made stores, PD or clients run new code.
 //
-// Crash points need the failpoint overlay, so crash-at and lag are not among the faults.
+// The options name no failpoints, so crash-at and snapshot-crash are not among the faults.
 func FuzzSchedule(f *testing.F) {
 	// A seed for each family (in the short form, for a sample), alone and with a loss of power in it; those in testdata were found.
 	for i := 0; i < len(nemesis.Families()); i += testutil.Size(8, 1) {

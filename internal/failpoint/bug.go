@@ -1,12 +1,9 @@
 package failpoint
 
 import (
-	"errors"
 	"fmt"
 	"go/parser"
 	"go/token"
-	"io/fs"
-	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -55,33 +52,23 @@ func (c *change) errorf(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", c.bug, line, fmt.Sprintf(format, args...))
 }
 
-// readBugs reads the planted bugs, by their paths from the module's root. A module without the folder has none.
-func readBugs(root string) (map[string]string, error) {
+// readBugs returns the changes of all planted bugs, by the files that they change.
+func readBugs(root string) (map[string][]*change, error) {
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugFolder)))
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, err
 	}
-	texts := map[string]string{}
+	bySource := map[string][]*change{}
 	for _, e := range entries {
-		file := path.Join(BugFolder, e.Name())
+		file, name := path.Join(BugFolder, e.Name()), bugFile.FindStringSubmatch(e.Name())
+		if name == nil {
+			return nil, fmt.Errorf("%s: a planted bug is a file NAME.txt, of lower-case letters, digits and hyphens", file)
+		}
 		text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
 		if err != nil {
 			return nil, err
 		}
-		texts[file] = string(text)
-	}
-	return texts, nil
-}
-
-// parseBugs returns the changes of all bugs, by the files that they change.
-func parseBugs(texts map[string]string) (map[string][]*change, error) {
-	bySource := map[string][]*change{}
-	for _, file := range slices.Sorted(maps.Keys(texts)) {
-		name := bugFile.FindStringSubmatch(path.Base(file))
-		if name == nil {
-			return nil, fmt.Errorf("%s: a planted bug is a file NAME.txt, of lower-case letters, digits and hyphens", file)
-		}
-		changes, err := parseBug(name[1], file, texts[file])
+		changes, err := parseBug(name[1], file, string(text))
 		if err != nil {
 			return nil, err
 		}

@@ -24,8 +24,8 @@ func line() string {
 }
 
 func sum(n int) (sum int) {
-	// gofail: var crashX struct{}
-	// sum = 1000
+	// Comments are ignored when the place
+	// of a bug is searched.
 	for i := range n {
 		// What is added.
 		sum += i
@@ -76,21 +76,16 @@ main.go
 `,
 	}
 	root := module(t, files)
+	before := tree(t, root)
 	overlay, points, err := Build(root, filepath.Join(root, ".cache"))
 	require.NoError(t, err)
-	require.ElementsMatch(t, []Point{
-		{Name: "crashX", Type: "struct{}", Package: "sample", File: "main.go", Line: 17},
-		{Name: "bug_puts_in_1", Type: "struct{}", Package: "sample", File: BugFolder + "/puts-in.txt", Line: 2},
-		{Name: "bug_puts_in_2", Type: "struct{}", Package: "sample", File: BugFolder + "/puts-in.txt", Line: 7},
-		{Name: "bug_takes_out_1", Type: "struct{}", Package: "sample", File: BugFolder + "/takes-out.txt", Line: 4},
-		{Name: "bug_takes_out_2", Type: "struct{}", Package: "sample", File: BugFolder + "/takes-out.txt", Line: 9},
-	}, points)
+	require.Equal(t, []string{"bug_puts_in_1", "bug_puts_in_2", "bug_takes_out_1", "bug_takes_out_2"}, points)
+	require.Equal(t, before, tree(t, root), "the source tree must not change")
 	bin := filepath.Join(root, "bugged")
 	out, err := command(root, goBin, "build", "-o", bin, "-overlay="+overlay, ".")
 	require.NoError(t, err, out)
 	for want, on := range map[string][]string{
-		"6 /main.go:34\n":    nil,
-		"1006 /main.go:34\n": {"crashX"},
+		"6 /main.go:34\n": nil,
 		"/" + BugFolder + "/puts-in.txt:5\n106 /main.go:34\n": {"bug_puts_in_1"},
 		"36 /main.go:34\n": {"bug_puts_in_2"},
 		"0 /main.go:34\n":  {"bug_takes_out_1"},
@@ -129,6 +124,7 @@ func TestBuildRefusesMistakesInBugs(t *testing.T) {
 		"main.go\n+	return\n 	return total\n":         `:1: main.go has no such lines: write here what stands there now`,
 		"main.go\n	}\n+	return\n":                     `:1: main.go has such lines at 14 and at 24: add more of those`,
 		"\nmain_test.go\n+	return\n }\n":              `:2: no program has a file main_test.go: write the path of a Go file`,
+		"main.go\n+	return\n func main() {\n":         `:1: expected declaration`,
 		"main.go\n 	return sum\n+	sum = = 1\n":        `wrong.txt:3: expected operand`,
 	} {
 		root := module(t, map[string]string{"main.go": buggedMain, "main_test.go": "package main\n", BugFolder + "/wrong.txt": text})

@@ -46,136 +46,6 @@ func withGofail(dir string) string {
 	return "module sample\n\ngo 1.26\n\nrequire go.etcd.io/gofail v0.2.0\n\nreplace go.etcd.io/gofail => " + dir + "\n"
 }
 
-const sampleMain = `// Package main is a program with failpoints.
-package main
-
-import (
-	"fmt"
-	"os"
-	"strings"
-
-	"go.etcd.io/gofail/runtime"
-
-	"sample/shard"
-)
-
-func main() {
-	for _, e := range os.Args[1:] {
-		name, terms, _ := strings.Cut(e, "=")
-		if err := runtime.Enable(name, terms); err != nil {
-			fmt.Println(err)
-			return
-		}
-	}
-	defer func() {
-		if v := recover(); v != nil {
-			fmt.Printf("%T %v\n", v, v)
-		}
-	}()
-	confirmed := false
-	// gofail: var errorFly struct{}
-	// confirmed = true
-
-	fmt.Println("confirmed", confirmed, len(runtime.List()))
-	shard.Serve(3)
-}
-`
-
-const sampleShard = `package shard
-
-type Crash struct{ Node int }
-
-func Serve(id uint64) {
-	// gofail: var crashX int
-	// if crashX == int(id) {
-	//	panic(Crash{
-	//		Node: crashX,
-	//	})
-	// }
-
-	func() {
-		// gofail: var emptyP bool
-
-		// gofail: outer:
-		for {
-			// gofail: var breakP string
-			// if breakP != "" {
-			//	break outer
-			// }
-
-			break
-		}
-	}()
-}
-
-func Line() int {
-	var m map[string]int
-	m["line 30"] = 1
-	return 0
-}
-`
-
-// TestOverlayBuildsAndRuns builds a program twice, plainly and with the overlay, and runs it with crash points armed.
-func TestOverlayBuildsAndRuns(t *testing.T) {
-	t.Parallel()
-	goBin, gofail := gofailDir(t)
-	root := module(t, map[string]string{
-		"go.mod":         withGofail(gofail),
-		"main.go":        sampleMain,
-		"shard/shard.go": sampleShard,
-		"shard/shard_test.go": `package shard
-
-import (
-	"runtime/debug"
-	"strings"
-	"testing"
-)
-
-func TestPlace(t *testing.T) {
-	defer func() {
-		recover()
-		if stack := string(debug.Stack()); !strings.Contains(stack, "/shard/shard.go:30") {
-			t.Fatal(stack)
-		}
-	}()
-	Line()
-}
-`,
-	})
-	before := tree(t, root)
-	file, points, err := Build(root, filepath.Join(root, ".cache"))
-	require.NoError(t, err)
-	require.Equal(t, []Point{
-		{Name: "errorFly", Type: "struct{}", Package: "sample", File: "main.go", Line: 28},
-		{Name: "crashX", Type: "int", Package: "sample/shard", File: "shard/shard.go", Line: 6},
-		{Name: "emptyP", Type: "bool", Package: "sample/shard", File: "shard/shard.go", Line: 14},
-		{Name: "breakP", Type: "string", Package: "sample/shard", File: "shard/shard.go", Line: 18},
-	}, points)
-	require.Equal(t, "shard/shard.go:6: crashX int", points[1].String())
-
-	run := func(args ...string) string {
-		out, err := command(root, args...)
-		require.NoError(t, err, out)
-		return out
-	}
-	plain, hurt := filepath.Join(t.TempDir(), "plain"), filepath.Join(t.TempDir(), "hurt")
-	run(goBin, "build", "-o", plain, ".")
-	run(goBin, "build", "-overlay="+file, "-o", hurt, ".")
-	require.Equal(t, before, tree(t, root), "the tree must stay as it was")
-	require.Equal(t, "confirmed false 0\n", run(plain))
-	require.Equal(t, "failpoint: failpoint does not exist\n", run(plain, "crashX=return(3)"))
-	require.Equal(t, "confirmed false 4\n", run(hurt))
-	require.Equal(t, "confirmed true 4\n", run(hurt, "errorFly=return"))
-	require.Equal(t, "confirmed true 4\n", run(hurt, "errorFly=return()->off"))
-	require.Equal(t, "confirmed false 4\n", run(hurt, "errorFly=return->off"), "a trap of gofail's")
-	require.Equal(t, "confirmed false 4\nshard.Crash {3}\n", run(hurt, "crashX=return(3)"))
-	require.Equal(t, "confirmed false 4\nshard.Crash {3}\n", run(hurt, "crashX=1*return(3)"))
-	require.Equal(t, "confirmed false 4\n", run(hurt, "crashX=return(4)"))
-	require.Equal(t, "confirmed false 4\n", run(hurt, "crashX=1*off->1*return(3)"))
-	require.Contains(t, run(hurt, "crashX=return"), `got value {} of type "struct {}" but expected type "int"`)
-	run(goBin, "test", "-overlay="+file, "./shard")
-}
-
 // command runs a command in a module that needs nothing from elsewhere.
 func command(root string, args ...string) (output string, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
@@ -210,7 +80,9 @@ func tree(t *testing.T, root string) map[string]string {
 func TestBuildIsStableAndCached(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
-	root := module(t, map[string]string{"shard/shard.go": sampleShard, "a.go": "package sample\n"})
+	root := module(t, map[string]string{
+		"main.go": buggedMain, "a.go": "package main\n", BugFolder + "/a.txt": "main.go\n-	sum++\n",
+	})
 	file, _, err := Build(root, cache)
 	require.NoError(t, err)
 	first := tree(t, cache)
@@ -219,7 +91,7 @@ func TestBuildIsStableAndCached(t *testing.T) {
 	require.Equal(t, file, again)
 	require.Equal(t, first, tree(t, cache))
 
-	require.NoError(t, os.WriteFile(filepath.Join(root, "shard/shard.go"), []byte(sampleShard+"\n"), 0o644))
+	require.NoError(t, os.WriteFile(filepath.Join(root, "main.go"), []byte(buggedMain+"\n"), 0o644))
 	changed, _, err := Build(root, cache)
 	require.NoError(t, err)
 	require.NotEqual(t, file, changed)
@@ -228,63 +100,12 @@ func TestBuildIsStableAndCached(t *testing.T) {
 	text, err := os.ReadFile(changed)
 	require.NoError(t, err)
 	require.NoError(t, json.Unmarshal(text, &o))
-	require.Len(t, o.Replace, 2)
-	rewritten, err := os.ReadFile(o.Replace[filepath.Join(root, "shard/shard.go")])
-	require.NoError(t, err)
-	require.Equal(t, strings.Count(sampleShard, "\n")+2, strings.Count(string(rewritten), "\n"), "lines keep their numbers")
-	require.True(t, strings.HasPrefix(string(rewritten), "//line "+filepath.Join(root, "shard/shard.go")+":1\n"))
+	require.Len(t, o.Replace, 1)
+	require.FileExists(t, o.Replace[filepath.Join(root, "main.go")])
 }
 
-func TestBuildLooksOnlyAtTheModulesOwnCode(t *testing.T) {
+func TestBuildOutsideASourceTree(t *testing.T) {
 	t.Parallel()
-	point := "package p\n\nfunc f() {\n\t// gofail: var twice int\n\n}\n"
-	root := module(t, map[string]string{
-		"p/p_test.go": point, "p/testdata/p.go": point, "p/.hidden/p.go": point, "p/_p/p.go": point, "p/_p.go": point,
-		"vendor/p/p.go": point, "tools/p.go": point, "tools/go.mod": "module tools\n", "out/p.go": point, "p/p.txt": point,
-		"p/doc.go": "// Package p shows how:\n//\n//\t// gofail: var twice int\npackage p\n",
-		"p/s.go":   "package p\n\nconst s = \"// gofail: var twice int\"\n",
-	})
-	file, points, err := Build(root, filepath.Join(root, "out"))
-	require.NoError(t, err)
-	require.Empty(t, points)
-	text, err := os.ReadFile(file)
-	require.NoError(t, err)
-	require.JSONEq(t, `{"Replace":{}}`, string(text))
-}
-
-func TestBuildRefusesMistakes(t *testing.T) {
-	t.Parallel()
-	in := func(body string) string { return "package p\n\nfunc f() {\n" + body + "\n}\n" }
-	for want, files := range map[string]map[string]string{
-		`q/q.go:4: failpoint bugA has the name of the one at p/p.go:4, names are unique in a module`: {
-			"p/p.go": in("\t// gofail: var bugA int\n"), "q/q.go": in("\t// gofail: var bugA int\n")},
-		`p/p.go:4: write "// gofail:", with a blank`:                                         {"p/p.go": in("\t//gofail: var bugA int\n")},
-		`p/p.go:4: malformed failpoint "// gofail: var bugA": want // gofail: var NAME TYPE`: {"p/p.go": in("\t// gofail: var bugA\n")},
-		`malformed failpoint "// gofail: var bugA int // see: there"`:                        {"p/p.go": in("\t// gofail: var bugA int // see: there\n")},
-		`malformed failpoint "// gofail: var bug-a int"`:                                     {"p/p.go": in("\t// gofail: var bug-a int\n")},
-		`p/p.go:4: failpoint bugA has type error, no term gives that: want int, string, bool, struct{}`: {
-			"p/p.go": in("\t// gofail: var bugA error\n")},
-		`p/p.go:3: failpoint bugA stands outside of any function`: {"p/p.go": "package p\n\n// gofail: var bugA int\n"},
-		`the failpoints of p/p.go do not compile; is there an empty line after each body`: {
-			"p/p.go": in("\t// gofail: var bugA int\n\t// f()\n\t// This is prose, not code.\n\tf()")},
-		`p/p.go:6:`: {"p/p.go": in("\t// gofail: var bugA int\n\t// f()\n\t// This is prose, not code.\n\tf()")},
-		`and no comment at the end of its last line?`: {
-			"p/p.go": in("\t// gofail: var bugA int\n\t// f() // or not\n\n\tf()")},
-		`but gofail sees [bugA]: a header begins its line`: {
-			"p/p.go": in("\t// gofail: var bugA int\n\t// gofail: var bugB int\n\n\tf()")},
-		`but gofail sees []: a header begins its line`: {"p/p.go": in("\tf() // gofail: var bugA int\n")},
-		`gofail_bindings.go is in the way`: {
-			"p/p.go": in("\t// gofail: var bugA int\n"), "p/gofail_bindings.go": "package p\n"},
-		`p/p.go is of package p, but p/q.go of package main`: {
-			"p/p.go": in("\t// gofail: var bugA int\n"),
-			"p/q.go": "//go:build ignore\n\npackage main\n\nfunc main() {\n\t// gofail: var bugB int\n\n}\n"},
-		`find failpoints: `:         {"p/p.go": "package p // gofail: var\n\nfunc {"},
-		`go.mod declares no module`: {"go.mod": "go 1.26\n"},
-	} {
-		_, points, err := Build(module(t, files), t.TempDir())
-		require.ErrorContains(t, err, want)
-		require.Nil(t, points)
-	}
 	_, _, err := Build(t.TempDir(), t.TempDir())
 	require.ErrorIs(t, err, fs.ErrNotExist)
 }

@@ -2,35 +2,43 @@ package failpoint
 
 import (
 	"fmt"
+	"go/parser"
+	"go/token"
 	"path/filepath"
 	"slices"
 	"strings"
 )
 
-// plant puts the changes of planted bugs into the text of a file, each behind a failpoint. Directives keep the numbers
-// of lines: those of the file are counted in the file, and those of a bug in the bug's.
-func plant(root, rel string, text []byte, changes []*change) ([]byte, error) {
+// plant inserts the changes of planted bugs into the text of a file, each guarded by a failpoint.
+// Line directives attribute the original lines to the file, and a bug's lines to the bug's file.
+func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
-	front, ends := make([]string, len(lines)+1), make([]string, len(lines)+1) // by the line that they come in front of
+	// Both are indexed by the line that the insertion precedes.
+	front, ends := make([]string, len(lines)+1), make([]string, len(lines)+1)
+	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
+	front[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"
+	var declarations string
 	for _, c := range changes {
 		from, to, err := c.find(lines)
 		if err != nil {
 			return nil, err
 		}
-		front[from] += c.failpoint(root)
+		front[from] += c.guarded(root)
 		if len(c.out) > 0 {
 			ends[to] += c.label() + ":;\n"
 		}
+		declarations += fmt.Sprintf("\nvar %s = bug_gofail.NewFailpoint(%[1]q)\n", c.point)
 	}
-	var planted strings.Builder
+	var planted []byte
 	for i, line := range lines {
 		if added := ends[i] + front[i]; added != "" {
-			// The empty line ends the body of a failpoint in front.
-			fmt.Fprintf(&planted, "\n%s//line %s:%d\n", added, filepath.Join(root, filepath.FromSlash(rel)), i+1)
+			planted = fmt.Appendf(planted, "%s//line %s:%d\n", added, file, i+1)
 		}
-		planted.WriteString(line)
+		planted = append(planted, line...)
 	}
-	return []byte(planted.String()), nil
+	planted = append(planted, declarations...)
+	_, err := parser.ParseFile(token.NewFileSet(), file, planted, parser.SkipObjectResolution)
+	return planted, err
 }
 
 // find returns in front of which line of the source the change is made and, if it takes lines out, which one comes
@@ -67,14 +75,14 @@ func (c *change) find(lines []string) (from, to int, err error) {
 	return numbers[at], to, nil
 }
 
-// failpoint is the code of the change, as a comment in gofail's form. The braces let it declare variables.
-func (c *change) failpoint(root string) string {
-	end := "}"
+// guarded returns the statement that executes the change while its failpoint is enabled.
+func (c *change) guarded(root string) string {
+	var skip string
 	if len(c.out) > 0 {
-		end += "; goto " + c.label()
+		skip = "goto " + c.label()
 	}
-	return fmt.Sprintf("//line %s:%d\n%s var %s struct{}\n// {%s\n// %s\n\n",
-		filepath.Join(root, filepath.FromSlash(c.bug)), c.first-1, marker, c.point, strings.Join(c.in, "\n// "), end)
+	return fmt.Sprintf("//line %s:%d\nif _, bug_off := %s.Acquire(); bug_off == nil {\n%s\n%s}\n",
+		filepath.Join(root, filepath.FromSlash(c.bug)), c.first-1, c.point, strings.Join(c.in, "\n"), skip)
 }
 
 // label stands behind what the change takes out.

@@ -42,8 +42,8 @@ var foreign = []struct {
 		"the engine is the only door to the disk, so that there is one place that decides what is durable"},
 	{"google.golang.org/grpc", []string{"system/server", "system/client"},
 		"our own nodes talk in frames; gRPC is for clients"},
-	{"go.etcd.io/gofail", []string{"internal/failpoint", "cluster", "cluster/simtest/..."},
-		"the product holds failpoints as comments; only what builds and drives the overlay knows the library"},
+	{"go.etcd.io/gofail", []string{"system/store", "cluster", "cluster/simtest/..."},
+		"the store declares failpoints, and only the simulation enables them"},
 }
 
 // requiredDirectories are the top-level directories that the project's specification fixes.

@@ -142,8 +142,7 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
 	s.destroyPeer(p, r.GetRegionEpoch(), nil)
 	// The overlay does not know of deleted data: later reads of this turn must not see them.
 	s.commit()
-	// gofail: var crashAfterDestroy struct{}
-	// s.at("crashAfterDestroy", p.region.GetId())
+	s.at(crashAfterDestroy, p.region.GetId())
 }
 
 // createByMessage creates an uninitialised peer that a message is addressed to, or returns nil.

@@ -29,10 +29,9 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	if why := s.delayChanges(p, c); why != "" {
 		return regionError{region.ServerIsBusy(why)}
 	}
-	// gofail: var errorConfChange struct{}
-	// if s.at("errorConfChange", p.region.GetId()) {
-	//	return regionError{region.ServerIsBusy("a failpoint refuses changes of members")}
-	// }
+	if s.at(errorConfChange, p.region.GetId()) {
+		return regionError{region.ServerIsBusy("a failpoint refuses changes of members")}
+	}
 
 	cmd := &ordealpb.Command{
 		Epoch: p.region.GetRegionEpoch(),

@@ -66,7 +66,7 @@ func Prepare(ctx context.Context, console *harness.Console, dir, self string) (*
 	if self == "" {
 		return nil, err
 	}
-	console.Line("%v; running without failpoints: faults of the family crash-at and -bug are not available", err)
+	console.Line("%v; -bug is not available", err)
 	return &Binary{Path: self, Args: []string{WorkerCommand}}, nil
 }
 

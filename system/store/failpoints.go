@@ -1,0 +1,51 @@
+package store
+
+import gofail "go.etcd.io/gofail/runtime"
+
+// The store's failpoints. The nemesis finds them in gofail's registry by their prefixes, so a new
+// one becomes a fault without further registration. Adding one changes the generated schedules.
+var (
+	// At these points a store can lose power or stall.
+	crashAfterApply         = newFailpoint("crashAfterApply")
+	crashAfterCommit        = newFailpoint("crashAfterCommit")
+	crashAfterCommitMerge   = newFailpoint("crashAfterCommitMerge")
+	crashAfterDestroy       = newFailpoint("crashAfterDestroy")
+	crashAfterPrepareMerge  = newFailpoint("crashAfterPrepareMerge")
+	crashAfterRollbackMerge = newFailpoint("crashAfterRollbackMerge")
+	crashAfterSnapshot      = newFailpoint("crashAfterSnapshot")
+	crashAfterSplit         = newFailpoint("crashAfterSplit")
+	crashBeforeCommitMerge  = newFailpoint("crashBeforeCommitMerge")
+	crashBeforeSnapshot     = newFailpoint("crashBeforeSnapshot")
+	crashBeforeSplitChild   = newFailpoint("crashBeforeSplitChild")
+	crashInSnapshot         = newFailpoint("crashInSnapshot")
+
+	// At these points the operation can also fail.
+	errorAskPD         = newFailpoint("errorAskPD")
+	errorBuildSnapshot = newFailpoint("errorBuildSnapshot")
+	errorConfChange    = newFailpoint("errorConfChange")
+	errorPropose       = newFailpoint("errorPropose")
+	errorRead          = newFailpoint("errorRead")
+	errorSnapshotChunk = newFailpoint("errorSnapshotChunk")
+)
+
+// failpoint is a named place in the store's code at which a test can inject a fault.
+type failpoint struct {
+	name string
+	gate *gofail.Failpoint
+}
+
+func newFailpoint(name string) failpoint { return failpoint{name, gofail.NewFailpoint(name)} }
+
+// at passes a failpoint while working on a region (0 for none), and reports whether the operation
+// must fail. It panics if the hook crashes the store, so the caller must hold no lock and must not
+// be inside a call from a library.
+//
+// A store without Config.Failpoint never evaluates gofail's terms. Neither GOFAIL_FAILPOINTS nor
+// GOFAIL_HTTP can therefore make a production store panic or sleep.
+func (s *Store) at(point failpoint, region uint64) (fail bool) {
+	if s.cfg.Failpoint == nil {
+		return false
+	}
+	_, disabled := point.gate.Acquire()
+	return disabled == nil && s.cfg.Failpoint(point.name, region)
+}
