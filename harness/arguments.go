@@ -106,7 +106,7 @@ func IsSet(fs *flag.FlagSet, name string) (is bool) {
 func RejectFlags(fs *flag.FlagSet, condition bool, context string, names ...string) (err error) {
 	fs.Visit(func(f *flag.Flag) {
 		if condition && err == nil && slices.Contains(names, f.Name) {
-			err = fmt.Errorf("-%s does not apply %s; remove it", f.Name, context)
+			err = Usagef("-%s does not apply %s; remove it", f.Name, context)
 		}
 	})
 	return err
@@ -121,4 +121,15 @@ func FlagsExcept(fs *flag.FlagSet, names ...string) (others []string) {
 		}
 	})
 	return others
+}
+
+// plainWord matches text that a shell takes literally.
+var plainWord = regexp.MustCompile(`^[\w/.+:@%,=-]+$`)
+
+// ShellQuote quotes text for a POSIX shell, if necessary.
+func ShellQuote(text string) string {
+	if plainWord.MatchString(text) {
+		return text
+	}
+	return "'" + strings.ReplaceAll(text, "'", `'\''`) + "'"
 }

@@ -20,10 +20,10 @@ func (halfMember) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
 // A power that is nearly there would be passed over, and its faults with it.
 func TestPowersOfAnotherForm(t *testing.T) {
 	t.Parallel()
-	_, err := harness.Run(harness.Trial{System: numbersLeader{}})
+	_, err := harness.Run(harness.Config{System: numbersLeader{}})
 	require.EqualError(t, err, "harness_test.numbersLeader has Leader, a func() uint64, but nemesis.Leaders wants a "+
 		"func() world.NodeID: rename it, or give it that form")
-	_, err = harness.Run(harness.Trial{System: halfMember{}})
+	_, err = harness.Run(harness.Config{System: halfMember{}})
 	require.EqualError(t, err,
 		"harness_test.halfMember has AddPeer, but not all of nemesis.Members: see go doc ordeal/nemesis Members")
 }

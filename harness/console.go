@@ -14,6 +14,8 @@ import (
 const (
 	// statusWidth keeps a status on one line of any terminal, where it can be overwritten.
 	statusWidth = 78
+	// lineWidth is the width to which results and help are wrapped.
+	lineWidth = 100
 	// statusEvery is how often a status is printed where lines stay.
 	statusEvery = 10 * time.Second
 )
@@ -61,6 +63,9 @@ func (c *Console) Line(format string, args ...any) {
 
 // Status shows where things are now.
 func (c *Console) Status(text string) {
+	if c == nil {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if !c.terminal {
@@ -70,9 +75,7 @@ func (c *Console) Status(text string) {
 		}
 		return
 	}
-	if r := []rune(text); len(r) > statusWidth {
-		text = string(r[:statusWidth])
-	}
+	text = Clip(text, statusWidth)
 	c.clear()
 	fmt.Fprint(c.w, text)
 	c.shown = len([]rune(text))
@@ -80,6 +83,9 @@ func (c *Console) Status(text string) {
 
 // Done removes the status line.
 func (c *Console) Done() {
+	if c == nil {
+		return
+	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.clear()
@@ -90,4 +96,26 @@ func (c *Console) clear() {
 		fmt.Fprintf(c.w, "\r%s\r", strings.Repeat(" ", c.shown))
 		c.shown = 0
 	}
+}
+
+// Clip shortens text to at most width characters, and marks the cut with an ellipsis.
+func Clip(text string, width int) string {
+	if r := []rune(text); len(r) > width {
+		return string(r[:width-1]) + "…"
+	}
+	return text
+}
+
+// Wrap breaks text between words into lines of at most width characters, and indents all lines
+// but the first.
+func Wrap(text string, width, indent int) string {
+	var lines []string
+	for word := range strings.FieldsSeq(text) {
+		if last := len(lines) - 1; last >= 0 && len([]rune(lines[last]+word)) < width {
+			lines[last] += " " + word
+		} else {
+			lines = append(lines, word)
+		}
+	}
+	return strings.Join(lines, "\n"+strings.Repeat(" ", indent))
 }

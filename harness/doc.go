@@ -1,20 +1,21 @@
-// Package harness makes one trial of any system, from start to report: clients work on it, faults strike, everything is
-// healed, what clients saw is judged, and a folder holds all that a person needs to understand it.
+// Package harness tests a system: clients run a workload, faults are injected and healed, the
+// history is checked, and a directory holds the report and everything needed to repeat the run.
 //
-//	result, err := harness.Run(harness.Trial{System: mine, Nemesis: "partition,kill", Seed: 7, Out: "out"})
+//	summary, err := harness.Run(harness.Config{System: mine, Nemesis: "partition,kill", Seed: 7})
 //
-// # What a system has to bring
+// # Systems
 //
-// A System adds its nodes to a Room and makes clients, which are a workloads.KV. That is all. Nodes are world.Nodes,
-// whose actors run in the simulated world (one seed is one run, repeated bit for bit). A system
-// whose nodes are something else, such as processes, is a nemesis.Target itself, and may run in
-// wall time (Trial.Wall).
+// A [System] adds its nodes to a [Testbed] and creates clients. The nodes are actors in a simulated
+// world, where a seed determines the run exactly. A system that brings other nodes, such as
+// processes, is a nemesis.Target itself, and may run in real time ([Config.Wall]).
 //
-// What it can do beside that are powers of package nemesis, methods that the System has as well: Leader names who
-// leads, so that faults go for him; TransferLeader, AddPeer and so on let faults use the system's own commands.
+// Everything else is optional. A System may implement capabilities of package nemesis: Leader lets
+// faults target the leader, and TransferLeader, AddPeer and others let them use the system's own
+// commands. A [Verifier] adds load and checks to the phases of a run.
 //
-// # Step by step
+// # Many runs
 //
-// A Session is a trial under way. Run takes its steps in order. Who has more to do between them, as the trials of our
-// own store have, takes them himself.
+// A [Driver] turns command-line flags into runs. It searches seeds, shrinks and replays failures,
+// and prints the results, in the same way for every system. [Main] and [Test] wrap it for programs
+// and for Go tests, and package nightly runs it for hours on many machines.
 package harness

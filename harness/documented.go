@@ -15,6 +15,9 @@ type Documenter interface {
 	Documented(name, message string) string
 }
 
+// documentedPrefix begins a reason that quotes the system's documentation.
+const documentedPrefix = "documented ("
+
 // noteDocumented adds a reason for each note that the system has on the trial's failures. The verdict stays.
 func (s *Session) noteDocumented(system System) {
 	d, ok := system.(Documenter)
@@ -34,7 +37,7 @@ func (s *Session) noteDocumented(system System) {
 		}
 	}
 	for _, note := range notes {
-		s.documented = append(s.documented, fmt.Sprintf("documented (%s): %s", strings.Join(names[note], ", "), note))
+		s.documented = append(s.documented, fmt.Sprintf(documentedPrefix+"%s): %s", strings.Join(names[note], ", "), note))
 	}
 }
 

@@ -2,128 +2,246 @@ package harness
 
 import (
 	"cmp"
+	"context"
+	"errors"
 	"flag"
 	"fmt"
-	"maps"
-	"path/filepath"
+	"math"
+	"os"
 	"slices"
 	"strings"
 	"time"
 
 	"ordeal/checker/txn"
+	"ordeal/harness/shrink"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 )
 
-// options are what the flags of Main say, which Test finds in its environment.
-type options struct {
-	// Trial is the first one, once the flags are read.
-	Trial
-	common Flags
-	// program is what stands in front of the flags.
-	program string
-	// again is how often each trial is made.
-	again int
-	// shrunk says that a failure was shrunk.
-	shrunk bool
-	flags  *flag.FlagSet
+// Bounds and defaults of the flags.
+const (
+	SeedsMax    = 1_000_000
+	DurationMax = 24 * time.Hour
+	// searchMax bounds -for and -shrink, and againMax bounds -again.
+	searchMax, againMax = 1000 * time.Hour, 1000
+	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
+	defaultKeep = 100
+	// defaultShrink is the time to shrink a simulated run; a run in real time gets twice as much.
+	defaultShrink = 30 * time.Second
+)
+
+// ListValue is the value of a flag that requests a list of the valid values.
+const ListValue = "list"
+
+// Flags holds the common flags that concern a series of runs. Config holds the others.
+type Flags struct {
+	// Seeds is the number of consecutive seeds, and Again the number of runs of each.
+	Seeds, Again int
+	// UntilFail stops at the first failure. For, if not 0, is the time after which no run starts.
+	UntilFail bool
+	For       time.Duration
+	// ShrinkFor is the time to spend on shrinking the first failure.
+	ShrinkFor time.Duration
+	// ReplayOf is the directory of the run to repeat, "" for a search.
+	ReplayOf string
+	// Keep is the number of seeds, the first ones, whose passing runs keep their directories.
+	Keep int
+	// JUnit names the file for a JUnit report, "" for none.
+	JUnit         string
+	JSON, Verbose bool
 }
 
-// newOptions defines the flags. Their defaults are those of the trial, and those given.
-func newOptions(fs *flag.FlagSet, t Trial, seeds int, shrink time.Duration) *options {
-	if t.Wall {
-		shrink = shrinkWall
+// flagGroup is a section of the help.
+type flagGroup struct {
+	title string
+	names []string
+}
+
+// commonFlags lists the flags of every Driver.
+var commonFlags = []flagGroup{
+	{"Runs", []string{"workload", "nemesis", "seed", "seeds", "duration", "clients"}},
+	{"Search, shrinking and replay", []string{"until-fail", "for", "shrink", "replay", "again"}},
+	{"Output", []string{"out", "keep", "v", "json", "junit"}},
+	{"Details of a run", []string{"schedule", "second-seed", "no-heal", "rate", "readers", "reads", "consistency"}},
+}
+
+// NewDriver returns a Driver for the command with the given name, and adds the common flags to fs,
+// with defaults from c. The flags that fs already has are the system's options, which are recorded
+// with each run. Flags that are added later belong to the command, and are not recorded.
+func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
+	d := &Driver{
+		Config: c.withDefaults(), Name: name, Usage: "Usage:\n  " + name + " [flags]\n", FlagSet: fs, options: FlagsExcept(fs),
+		Stdout: os.Stdout, Console: NewConsole(os.Stderr),
+		ReplayCommand: func(dir string) string { return name + " -replay=" + ShellQuote(dir) },
 	}
-	o := &options{Trial: t, flags: fs, common: Flags{
-		Workload: t.Workload, Nemesis: t.Nemesis, Seed: t.Seed, SecondSeed: t.SecondSeed, Seeds: seeds, Duration: t.Duration,
-		Clients: t.Clients, Unhealed: t.Unhealed, Schedule: t.Schedule, Out: cmp.Or(t.Out, DefaultOut), Shrink: shrink,
-	}}
-	o.common.Define(fs, workloads.Names())
-	o.common.DefineSearch(fs)
-	fs.StringVar((*string)(&o.Reads), "reads", string(o.Reads),
-		"what the system promises of reads of registers: linearizable, own-writes, monotonic or stale")
-	fs.StringVar(&o.Consistency, "consistency", o.Consistency,
-		"what the system promises of transactions: "+txn.LevelNames()+"; \"\" for what it says itself")
-	fs.IntVar(&o.again, "again", 1,
-		"how often to make each run in wall time, with the same faults: it is said in how many it failed")
-	fs.IntVar(&o.Knobs.Rate, "rate", o.Knobs.Rate, fmt.Sprintf(
-		"how many operations a second all clients do together, %d to %d; 0 for as many as they can",
+	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated `names` of "+strings.Join(workloads.Names(), ", ")+"; or all that the system supports")
+	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, all or none; list prints them", d.setNemesis)
+	DefineFlag(fs, "seed", d.Seed, "first `seed`", Number(&d.Seed, 0, math.MaxUint64))
+	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds", Number(&d.Seeds, 1, SeedsMax))
+	DefineFlag(fs, "duration", d.Duration, "`time` under faults in each run", timeFlag(&d.Duration, shrink.DurationMin, DurationMax))
+	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, clientsMax))
+
+	fs.BoolVar(&d.UntilFail, "until-fail", false, "try seeds until a run fails; -seeds is then an upper bound")
+	DefineFlag(fs, "for", time.Duration(0), "try seeds for this `time`; -seeds is then an upper bound", timeFlag(&d.For, 0, searchMax))
+	DefineFlag(fs, "shrink", defaultShrink, "`time` to spend on shrinking a failure; 0 disables it", timeFlag(&d.ShrinkFor, 0, searchMax))
+	fs.StringVar(&d.ReplayOf, "replay", "", "`directory` of a run to repeat")
+	DefineFlag(fs, "again", 1, "`number` of runs of each seed, with the same faults; real time only", Number(&d.Again, 1, againMax))
+
+	fs.StringVar(&d.Out, "out", cmp.Or(d.Out, DefaultOut), "`directory` for the results")
+	DefineFlag(fs, "keep", defaultKeep, "`number` of seeds whose passing runs keep their directories", Number(&d.Keep, 0, SeedsMax))
+	fs.BoolVar(&d.Verbose, "v", false, "print each run, and tables of faults and states")
+	fs.BoolVar(&d.JSON, "json", false, "print each run's summary as a line of JSON, and nothing else")
+	fs.StringVar(&d.JUnit, "junit", "", "`file` for a JUnit report")
+
+	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule", "`file` with the faults to inject, such as schedule.txt of an earlier run")
+	DefineFlag(fs, "second-seed", d.SecondSeed, "`seed` that changes all random choices except settings and faults",
+		Number(&d.SecondSeed, 0, math.MaxUint64))
+	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed, "end each run with its faults, without checking that the system recovers")
+	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate, fmt.Sprintf("`operations` per second of all clients, %d to %d; 0 for the system's default",
 		workloads.RateMin, workloads.RateMax))
-	fs.IntVar(&o.Knobs.Readers, "readers", o.Knobs.Readers,
-		"how many of the clients only read; 0 for a third of those of a real system, -1 for none")
-	return o
+	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers, "`number` of clients that only read; 0 for the system's default, -1 for none")
+	fs.StringVar((*string)(&d.Reads), "reads", string(d.Reads), "`guarantee` of register reads: linearizable, own-writes, monotonic or stale")
+	fs.StringVar(&d.Consistency, "consistency", d.Consistency, "isolation `level` to check instead of the system's own: "+txn.LevelNames())
+	if d.Wall {
+		d.SetDefault("shrink", 2*defaultShrink)
+	}
+	return d
 }
 
-// read parses what was given.
-func (o *options) read(arguments []string) error {
-	rest, err := ParseArgs(o.flags, arguments)
-	if err != nil {
-		return err
+// SetDefault changes the default of a flag. It has no effect on a flag that the user has set.
+func (d *Driver) SetDefault(name string, value any) {
+	f := d.FlagSet.Lookup(name)
+	if IsSet(d.FlagSet, name) {
+		return
 	}
-	if len(rest) > 0 {
-		return fmt.Errorf("unexpected argument %q: see -help", rest[0])
+	// An invalid default is reported where it is used.
+	if f.DefValue = fmt.Sprint(value); slices.Contains(d.options, name) {
+		_ = d.FlagSet.Set(name, f.DefValue) // so that it is recorded, for a replay by another command
+	} else {
+		_ = f.Value.Set(f.DefValue)
 	}
-	f := &o.common
-	o.Workload, o.Nemesis, o.Seed, o.SecondSeed, o.Schedule = f.Workload, f.Nemesis, f.Seed, f.SecondSeed, f.Schedule
-	o.Duration, o.Clients, o.Unhealed = f.Duration, f.Clients, f.Unhealed
-	o.Trial = o.withDefaults()                           // a 0 that was given stands for them, too
-	transactions, keyValue := o.Workload == "all", false // "all" has txn if the system supports it
-	for _, name := range workloads.Select(o.Workload) {
-		load, err := workloads.ByName(name)
-		if err != nil {
+}
+
+// Workloads returns the names that -workload selects.
+func (d *Driver) Workloads() []string { return workloads.Select(d.Workload) }
+
+// Open checks the parsed flags and calls Prepare. Close must be called unless Open fails.
+func (d *Driver) Open(ctx context.Context) error {
+	if err := d.checkFlags(); err != nil {
+		return Usagef("%w", err)
+	}
+	if d.ReplayOf != "" {
+		if err := d.loadRecorded(); err != nil {
 			return err
+		}
+	}
+	d.Options = map[string]string{}
+	d.FlagSet.Visit(func(f *flag.Flag) {
+		if slices.Contains(d.options, f.Name) {
+			d.Options[f.Name] = f.Value.String()
+		}
+	})
+	if d.Prepare != nil {
+		if err := d.Prepare(ctx); err != nil {
+			return err
+		}
+	}
+	if d.Again > 1 && !d.Wall {
+		return errors.Join(Usagef("-again does not apply to simulated runs, which repeat exactly; use -seeds=%d", d.Again), d.Close())
+	}
+	return nil
+}
+
+// commonExcept returns the names of the common flags, except for the given ones.
+func commonExcept(except ...string) (names []string) {
+	for _, g := range commonFlags {
+		names = append(names, g.names...)
+	}
+	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
+}
+
+// checkFlags checks the combination of the flags. A search without -seeds gets SeedsMax of them.
+func (d *Driver) checkFlags() error {
+	fs := d.FlagSet
+	if (d.UntilFail || d.For > 0) && !IsSet(fs, "seeds") {
+		d.Seeds = int(min(SeedsMax-1, math.MaxUint64-d.Seed)) + 1
+	}
+	if d.Seed+uint64(d.Seeds-1) < d.Seed {
+		return fmt.Errorf("-seed=%d -seeds=%d: the last seed would be larger than %d", d.Seed, d.Seeds, uint64(math.MaxUint64))
+	}
+	if d.Workload = strings.ReplaceAll(d.Workload, " ", ""); d.JSON || d.ReplayOf != "" || d.Out == "" {
+		d.SetDefault("shrink", time.Duration(0))
+	}
+	transactions, keyValue := d.Workload == "all", false // "all" includes txn if the system supports it
+	for i, name := range d.Workloads() {
+		load, err := workloads.ByName(name)
+		if err == nil && slices.Contains(d.Workloads()[:i], name) {
+			err = fmt.Errorf("%s is listed twice", name)
+		}
+		if err != nil {
+			return fmt.Errorf("-workload=%s: %w", d.Workload, err)
 		}
 		transactions, keyValue = transactions || load.Transactions, keyValue || load.Final == nil
 	}
-	return cmp.Or(f.Check(o.flags, SeedsMax), o.checkAgain(),
-		RejectFlags(o.flags, !transactions, "without -workload=txn", "consistency"),
-		RejectFlags(o.flags, !keyValue, "to -workload="+o.Workload, "readers"))
+	return cmp.Or(
+		RejectFlags(fs, d.ReplayOf != "", "to a replay, which uses the recorded settings", commonExcept("replay", "shrink", "again", "json", "v")...),
+		RejectFlags(fs, d.Nemesis == ListValue, "with -nemesis=list", commonExcept("nemesis")...),
+		RejectFlags(fs, d.Schedule != "", "with -schedule, which lists the faults", "nemesis"),
+		RejectFlags(fs, d.JSON, "with -json", "v"),
+		RejectFlags(fs, d.JSON && d.ShrinkFor > 0, "with -json", "shrink"),
+		RejectFlags(fs, d.Out == "", "with an empty -out", "keep"),
+		RejectFlags(fs, d.Out == "" && d.ShrinkFor > 0, "with an empty -out", "shrink"),
+		RejectFlags(fs, !transactions, "without -workload=txn", "consistency"),
+		RejectFlags(fs, !keyValue, "to -workload="+d.Workload, "readers"))
 }
 
-// folder is that of a trial.
-func (o *options) folder(name string) string {
-	if o.common.Out == "" {
-		return ""
+func (d *Driver) setNemesis(list string) (err error) {
+	if d.Nemesis = list; list != ListValue {
+		_, err = nemesis.ParseFamilies(list)
 	}
-	return filepath.Join(o.common.Out, name)
+	return err
 }
 
-// given are the flags that were given, with others in their place. Those that say what is so anyway are left out.
-func (o *options) given(instead map[string]string) string {
-	all := map[string]string{}
-	o.flags.Visit(func(f *flag.Flag) { all[f.Name] = f.Value.String() })
-	maps.Copy(all, instead)
-	if all["schedule"] != "" {
-		delete(all, "nemesis")
+func (d *Driver) readSchedule(file string) error {
+	if d.Schedule = ""; file == "" {
+		return nil
 	}
-	var words []string
-	for _, name := range slices.Sorted(maps.Keys(all)) {
-		if name == "seed" || all[name] != o.flags.Lookup(name).DefValue {
-			words = append(words, "-"+name+"="+shellWord(all[name]))
+	text, err := os.ReadFile(file)
+	if d.Schedule = string(text); err == nil {
+		_, err = nemesis.ParseSchedule(d.Schedule)
+	}
+	if err == nil && d.Schedule == "" {
+		return errors.New("the file is empty; use -nemesis=none for a run without faults")
+	}
+	return err
+}
+
+func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
+	return func(text string) (err error) {
+		if *to, err = time.ParseDuration(text); err != nil || *to < lo || *to > hi {
+			return fmt.Errorf("want a time from %v to %v, such as 30s or 2m", lo, hi)
+		}
+		return nil
+	}
+}
+
+// printHelp prints the usage and the flags in groups, the common ones first.
+func (d *Driver) printHelp() {
+	fmt.Fprint(d.Stdout, d.Usage)
+	own := FlagsExcept(d.FlagSet, slices.Concat(commonExcept(), d.options)...)
+	for _, g := range append(slices.Clone(commonFlags), flagGroup{"This command", own}, flagGroup{"This system", d.options}) {
+		for i, name := range g.names {
+			if i == 0 {
+				fmt.Fprintf(d.Stdout, "\n%s:\n", g.title)
+			}
+			f := d.FlagSet.Lookup(name)
+			kind, usage := flag.UnquoteUsage(f)
+			if !slices.Contains([]string{"", "0", "0s", "false"}, f.DefValue) {
+				usage += " (default " + f.DefValue + ")"
+			}
+			const column = 24
+			fmt.Fprintf(d.Stdout, "%-*s %s\n", column, "  -"+name+" "+kind, Wrap(usage, lineWidth-column-1, column+1))
 		}
 	}
-	return strings.Join(words, " ")
+	fmt.Fprint(d.Stdout, "\n"+ExitCodesHelp)
 }
-
-// shellWord quotes a value that a shell would split or expand.
-func shellWord(value string) string {
-	if !strings.ContainsAny(value, " \t\n\"'`$&|;<>()*?[]{}\\#~!") {
-		return value
-	}
-	return "'" + strings.ReplaceAll(value, "'", `'\''`) + "'"
-}
-
-// flagsOf are the flags that make a trial again which has been made smaller. What it leaves goes into its own folder,
-// so that the files of the large one stay, and it is not made smaller once more.
-func flagsOf(t Trial) map[string]string {
-	schedule := filepath.Join(t.Out, ScheduleFile)
-	if t.Schedule == "" {
-		schedule = ""
-	}
-	return map[string]string{
-		"duration": t.Duration.String(), "clients": fmt.Sprint(t.Clients), "second-seed": fmt.Sprint(t.SecondSeed),
-		"no-heal": fmt.Sprint(t.Unhealed), "nemesis": t.Nemesis, "schedule": schedule, "out": t.Out, "shrink": "0s",
-	}
-}
-
-// BuiltVariable tells a trial in simulated time that an earlier one has just built what it needs.
-const BuiltVariable = "ORDEAL_BUILT"

@@ -1,9 +1,6 @@
 package harness_test
 
 import (
-	"bytes"
-	"flag"
-	"io"
 	"testing"
 	"time"
 
@@ -29,14 +26,14 @@ func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
 // A mistake of the call is an error, and no verdict on the system.
 func TestMistakesAreNoVerdicts(t *testing.T) {
 	t.Parallel()
-	for want, trial := range map[string]harness.Trial{
-		"a trial needs a System":                       {},
+	for want, trial := range map[string]harness.Config{
+		"a run needs a System":                         {},
 		`unknown workload "nonsense", want one of`:     {System: toy{}, Workload: "nonsense"},
 		`unknown nemesis "nonsense": want all, none`:   {System: toy{}, Nemesis: "nonsense"},
 		"schedule, line 1, column 1: want a time":      {System: toy{}, Schedule: "nonsense"},
-		"a trial can't take -1s: want a time above 0":  {System: toy{}, Duration: -time.Second},
-		"a trial can't have -1 clients: want 1 to":     {System: toy{}, Clients: -1},
-		"a trial can't have 1001 clients: want 1 to":   {System: toy{}, Clients: 1001},
+		"invalid duration -1s: want 0 to":              {System: toy{}, Duration: -time.Second},
+		"invalid number of clients -1: want 1 to":      {System: toy{}, Clients: -1},
+		"invalid number of clients 1001: want 1 to":    {System: toy{}, Clients: 1001},
 		"this system has no placement driver":          {System: toy{}, Nemesis: "pd-kill"},
 		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
 		"workload batch needs a client that reads and": {System: rangesOnly{newInstant()}, Workload: "batch", Wall: true},
@@ -44,6 +41,7 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 	} {
 		_, err := harness.Run(trial)
 		require.ErrorContains(t, err, want)
+		require.True(t, harness.IsUsage(err), want)
 	}
 }
 
@@ -54,28 +52,22 @@ func TestExitCodesOfMistakes(t *testing.T) {
 		"-workload=scan":  "workload scan needs a client that scans",
 		"-schedule=/none": "open /none",
 		"-duration=soon":  "-duration=soon: want a time",
-		"-again=2":        "ask for -seeds=2",
+		"-again=2":        "use -seeds=2",
 		"more":            `unexpected argument "more"`,
 	} {
-		var b bytes.Buffer
-		fs := flag.NewFlagSet("toy", flag.ContinueOnError)
-		fs.SetOutput(io.Discard)
-		code := harness.Program{Name: "toy", Flags: fs, Out: io.Discard, Status: &b}.Run(harness.Trial{System: toy{}}, []string{"-out=", argument})
+		code, text := runMain(harness.Config{System: toy{}}, "-out=", argument)
 		require.Equal(t, harness.ExitUsage, code, "%s", argument)
-		require.Contains(t, b.String(), want)
+		require.Contains(t, text, want)
 	}
 }
 
 func TestSeveralWorkloads(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
-		var b bytes.Buffer
-		fs := flag.NewFlagSet("toy", flag.ContinueOnError)
-		trial := harness.Trial{System: toy{}, Duration: 100 * time.Millisecond}
-		harness.Program{Name: "toy", Flags: fs, Out: &b, Status: &b}.Run(trial, arguments)
-		return b.String()
+		_, text := runMain(harness.Config{System: toy{}, Duration: 100 * time.Millisecond}, arguments...)
+		return text
 	}
-	out := run("-workload=all", "-nemesis=none", "-seeds=2", "-out=")
+	out := run("-workload=all", "-nemesis=none", "-seeds=2", "-out=", "-v")
 	for _, name := range []string{"register", "churn", "append", "set", "counter"} {
 		require.Contains(t, out, name+" seed 1: OK")
 		require.Contains(t, out, name+" seed 2: OK")
@@ -86,13 +78,10 @@ func TestSeveralWorkloads(t *testing.T) {
 	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
 }
 
-// A flag of 0 stands for the default, as in a Trial: these are two seeds and not one of them twice.
+// -seed=0 is a seed like any other: these are two seeds, and not one of them twice.
 func TestSeedsFromZero(t *testing.T) {
 	t.Parallel()
-	var b bytes.Buffer
-	fs := flag.NewFlagSet("toy", flag.ContinueOnError)
-	arguments := []string{"-out=", "-seed=0", "-seeds=2", "-duration=100ms", "-nemesis=none"}
-	harness.Program{Name: "toy", Flags: fs, Out: &b, Status: &b}.Run(harness.Trial{System: toy{}}, arguments)
-	require.Contains(t, b.String(), "register seed 1: OK")
-	require.Contains(t, b.String(), "register seed 2: OK")
+	_, text := runMain(harness.Config{System: toy{}}, "-out=", "-seed=0", "-seeds=2", "-duration=100ms", "-nemesis=none", "-v")
+	require.Contains(t, text, "register seed 0: OK")
+	require.Contains(t, text, "register seed 1: OK")
 }

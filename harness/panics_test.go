@@ -1,6 +1,7 @@
 package harness
 
 import (
+	"io"
 	"strings"
 	"testing"
 
@@ -42,5 +43,5 @@ func TestRecoverInternal(t *testing.T) {
 	}()
 	require.ErrorContains(t, err, "boom")
 	require.ErrorContains(t, err, "panics_test.go")
-	require.Equal(t, ExitUnknown, ErrorCode(err))
+	require.Equal(t, ExitUnknown, NewConsole(io.Discard).Report(err))
 }

@@ -12,7 +12,7 @@ import (
 type Isolated interface{ Isolation() txn.Level }
 
 // promised completes what is demanded of reads, and returns the isolation that is demanded of transactions.
-func (t *Trial) promised(load workloads.Workload) (level txn.Level, err error) {
+func (t *Config) promised(load workloads.Workload) (level txn.Level, err error) {
 	if t.Reads, err = checker.ParseReads(string(t.Reads)); err != nil {
 		return level, fmt.Errorf("reads: %w", err)
 	}

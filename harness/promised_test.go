@@ -70,12 +70,12 @@ func TestConsistency(t *testing.T) {
 	for level, want := range map[string]checker.Verdict{
 		"": checker.FAIL, "serializable": checker.FAIL, "strong-snapshot-isolation": checker.OK, "read-committed": checker.OK,
 	} {
-		r, err := harness.Run(harness.Trial{System: &snapshots{}, Workload: "txn", Nemesis: "none", Duration: time.Second, Consistency: level})
+		r, err := harness.Run(harness.Config{System: &snapshots{}, Workload: "txn", Nemesis: "none", Duration: time.Second, Consistency: level})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %q", level, r.Reasons)
 	}
-	_, err := harness.Run(harness.Trial{System: &snapshots{}, Workload: "txn", Consistency: "perfect"})
+	_, err := harness.Run(harness.Config{System: &snapshots{}, Workload: "txn", Consistency: "perfect"})
 	require.ErrorContains(t, err, "want strict-serializable")
-	_, err = harness.Run(harness.Trial{System: toy{}, Workload: "txn", Nemesis: "none"})
+	_, err = harness.Run(harness.Config{System: toy{}, Workload: "txn", Nemesis: "none"})
 	require.ErrorContains(t, err, "needs a client with transactions")
 }

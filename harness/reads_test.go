@@ -17,14 +17,14 @@ func TestLessIsDemandedOfReads(t *testing.T) {
 	for reads, want := range map[checker.Reads]checker.Verdict{
 		"linearizable": checker.FAIL, checker.OwnWrites: checker.FAIL, checker.MonotonicReads: checker.FAIL, checker.StaleReads: checker.OK,
 	} {
-		r, err := harness.Run(harness.Trial{System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second, Reads: reads})
+		r, err := harness.Run(harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second, Reads: reads})
 		require.NoError(t, err)
 		require.Equal(t, want, r.Verdict, "%s: %q", reads, r.Reasons)
 	}
-	_, err := harness.Run(harness.Trial{System: toy{}, Reads: "fresh"})
+	_, err := harness.Run(harness.Config{System: toy{}, Reads: "fresh"})
 	require.ErrorContains(t, err, "own-writes, monotonic, stale or eventual")
-	_, err = harness.Run(harness.Trial{System: toy{}, Reads: checker.EventualReads})
+	_, err = harness.Run(harness.Config{System: toy{}, Reads: checker.EventualReads})
 	require.ErrorContains(t, err, "recorded histories")
-	_, err = harness.Run(harness.Trial{System: toy{}, Workload: "append", Reads: checker.StaleReads})
+	_, err = harness.Run(harness.Config{System: toy{}, Workload: "append", Reads: checker.StaleReads})
 	require.ErrorContains(t, err, "workload append has none")
 }

@@ -10,7 +10,7 @@ import (
 // notStarted begins the reason of a trial whose system never served. No fault had struck, so the system isn't blamed.
 const notStarted = "the system did not start: "
 
-func (r *trial) awaitReady() error {
+func (r *Session) awaitReady() error {
 	s, ok := r.System.(Ready)
 	if !ok {
 		return nil

@@ -26,7 +26,7 @@ func (looping) Documented(_, message string) string {
 
 func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Trial{System: looping{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
+	r, err := harness.Run(harness.Config{System: looping{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.Contains(t, r.Reasons[0], "n2 has ended 10 times in a row")
@@ -35,7 +35,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Trial{System: wild{start: func(*harness.Testbed) error { return errors.New("no program") }}})
+	r, err := harness.Run(harness.Config{System: wild{start: func(*harness.Testbed) error { return errors.New("no program") }}})
 	require.NoError(t, err)
 	require.Equal(t, harness.ExitUnknown, harness.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)

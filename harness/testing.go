@@ -1,11 +1,15 @@
 package harness
 
 import (
+	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
+	"time"
 
 	"ordeal/checker"
 )
@@ -15,58 +19,56 @@ import (
 //	ORDEAL_FLAGS='-seeds=1000 -duration=1m' go test -run '^TestStore$'
 const FlagsVariable = "ORDEAL_FLAGS"
 
-// Test makes a trial for each of so many seeds, as a subtest of its own: `go test -run 'TestStore/seed=7$'` makes one
-// again. Trials that are not OK fail, and leave their files in the folder out/NAME of the test's package. The first
-// that fails is made smaller, for a few seconds.
-func Test(t *testing.T, trial Trial, seeds int) {
+// shrinkInTests is the default of -shrink in Test.
+const shrinkInTests = 5 * time.Second
+
+// Test performs one run per seed, each as a subtest: `go test -run 'TestStore/seed=7$'` repeats
+// one. A run that is not OK fails its subtest and leaves its files below out/TESTNAME in the
+// package's directory. The first failure is shrunk for a few seconds.
+func Test(t *testing.T, c Config, seeds int) {
 	t.Helper()
-	o := newOptions(flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), trial.withDefaults(), seeds, shrinkTest)
-	if err := o.read(strings.Fields(os.Getenv(FlagsVariable))); err != nil {
-		t.Fatalf("%s: %v", FlagsVariable, err)
+	if seeds < 1 {
+		t.Fatalf("invalid number of seeds %d: want 1 or more", seeds)
 	}
-	if o.common.Seeds == 0 {
-		t.Fatal("0 seeds try nothing: want 1 or more")
-	}
-	for one := range o.trials {
-		name := fmt.Sprintf("seed=%d", one.Seed)
-		if one.Workload != o.Workload { // there are several
-			name += "," + one.Workload
+	command := fmt.Sprintf("go test -run '^%s$'", t.Name())
+	d := NewDriver(command, flag.NewFlagSet(FlagsVariable, flag.ContinueOnError), c)
+	d.Stdout, d.Console = t.Output(), NewConsole(t.Output())
+	d.ReplayCommand = func(dir string) string { return FlagsVariable + "=" + ShellQuote("-replay="+dir) + " " + command }
+	d.SetDefault("seeds", seeds)
+	d.SetDefault("keep", 0)
+	d.SetDefault("shrink", shrinkInTests)
+	d.SetDefault("out", filepath.Join(cmp.Or(c.Out, DefaultOut), t.Name()))
+	d.Job = func(ctx context.Context) (checker.Verdict, error) {
+		for c := range d.Configs {
+			name := fmt.Sprintf("seed=%d", c.Seed)
+			if c.Workload != d.Workload { // there are several
+				name += "," + c.Workload
+			}
+			if !t.Run(name, func(t *testing.T) { d.test(t, c) }) && d.UntilFail {
+				break
+			}
 		}
-		t.Run(name, func(t *testing.T) { o.test(t, one) })
+		return checker.OK, nil
+	}
+	d.Prepare = func(context.Context) error {
+		return RejectFlags(d.FlagSet, true, "to a Go test; use the flags of go test", "json", "junit")
+	}
+	if code := d.Main(strings.Fields(os.Getenv(FlagsVariable))); code != ExitOK {
+		t.Errorf("%s=%q: exit code %d", FlagsVariable, os.Getenv(FlagsVariable), code)
 	}
 }
 
-// test makes one trial.
-func (o *options) test(t *testing.T, one Trial) {
-	again := func(instead map[string]string) string {
-		command := fmt.Sprintf("go test -run '^%s$'", t.Name())
-		if flags := o.given(instead); flags != "" {
-			command = fmt.Sprintf("%s='%s' %s", FlagsVariable, flags, command)
-		}
-		return command
-	}
-	one.Again = again(nil)
-	one.Out, one.FailedOnly = o.folder(t.Name()), true
-	r, err := Run(one)
+// test performs one run of Test.
+func (d *Driver) test(t *testing.T, c Config) {
+	s, err := d.Run(t.Context(), c)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Log(r)
-	if err := r.Err(); err != nil {
-		t.Error(err)
+	if t.Log(s); s.Err() != nil {
+		t.Error(s.Err())
 	}
-	var more strings.Builder
-	one, r, verdict, err := o.repeat(one, r, &more)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if more.Len() > 0 {
-		t.Log(more.String())
-	}
-	if verdict != checker.OK {
-		t.Fail()
-	}
-	if o.mayShrink(r) {
-		t.Log(o.makeSmaller(one, r, again, nil))
+	if s.Verdict == checker.FAIL {
+		d.ShrinkAndPrint(t.Context(), s)
+		d.ShrinkFor = 0
 	}
 }

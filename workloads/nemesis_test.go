@@ -6,93 +6,83 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 )
 
-// flags are those of `ordeal run`, parsed by `go test ./workloads -nemesis=all -seeds=20`.
-var flags = simtest.RegisterFlags(flag.CommandLine)
+// driver has the flags of `ordeal run`, for `go test ./workloads -nemesis=all -seeds=20`. Tests only
+// read it.
+var driver = runner.NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
 
-// What TestNemesis does when no flag asks for more: enough to see that everything works, in seconds.
+// short are the flags of TestNemesis if none is given: enough to see in seconds that it works.
 var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Join(harness.DefaultOut, "test")}
 
+// notInTests are the flags of `ordeal run` that go test has itself, or that concern a search.
+var notInTests = []string{"until-fail", "for", "shrink", "replay", "again", "v", "json", "junit"}
+
 func TestMain(m *testing.M) {
-	flag.Parse()
+	runner.Child()
 	asked := false
-	flag.Visit(func(f *flag.Flag) { asked = asked || ours(f.Name) })
+	for _, name := range harness.FlagsExcept(driver.FlagSet, notInTests...) {
+		set := func(value string) error { asked = true; return driver.FlagSet.Set(name, value) }
+		if f := driver.FlagSet.Lookup(name); f.DefValue == "false" {
+			flag.BoolFunc(name, f.Usage, set)
+		} else {
+			flag.Func(name, f.Usage, set)
+		}
+	}
+	flag.Parse()
 	if !asked {
 		for name, value := range short {
-			if err := flag.Set(name, value); err != nil {
-				panic(err)
-			}
+			driver.SetDefault(name, value)
 		}
+	} else if driver.Nemesis == harness.ListValue {
+		os.Exit(driver.Main(nil))
+	} else if run := flag.Lookup("test.run").Value; run.String() == "" {
+		_ = run.Set("^TestNemesis$") // flags select runs, not the other tests of the package
 	}
-	if asked && flag.Lookup("test.run").Value.String() == "" {
-		// Who asks for runs gets these, and not all tests of the package as well, with faults on top.
-		if err := flag.Set("test.run", "^TestNemesis$"); err != nil {
-			panic(err)
-		}
+	// Directories are relative to the module's root, as for `go run ./cmd/ordeal`.
+	if !filepath.IsAbs(driver.Out) && driver.Out != "" {
+		driver.Out = filepath.Join("..", driver.Out)
 	}
-	opts, err := flags.Options()
-	if err != nil {
-		fmt.Fprintln(os.Stderr, err)
-		os.Exit(harness.ExitUsage)
+	driver.ReplayCommand = func(dir string) string {
+		return "go run ./cmd/ordeal replay " + harness.ShellQuote(strings.TrimPrefix(dir, "../"))
 	}
-	if runner.PrintLists(os.Stdout, opts) {
-		os.Exit(harness.ExitOK)
+	if err := driver.Open(context.Background()); err != nil {
+		os.Exit(driver.Console.Report(err))
 	}
-	os.Exit(m.Run())
+	defer driver.Close()
+	m.Run()
 }
 
-// ours says whether a flag is one of package workloads, not of package testing.
-func ours(name string) bool {
-	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	simtest.RegisterFlags(fs)
-	return fs.Lookup(name) != nil
-}
-
-// TestNemesis runs workloads under faults in simulated clusters, one subtest a run. It does what `ordeal run` does:
-// the same flags, the same workers with failpoints, the same folders below the module's root.
+// TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It has
+// the flags, the workers and the directories of `ordeal run`.
 func TestNemesis(t *testing.T) {
-	opts, err := flags.Options()
-	require.NoError(t, err)
-	pool, root := newPool(t, &opts, "")
-	cfgs, err := runner.Runs(opts)
-	require.NoError(t, err)
-	for _, w := range opts.Workloads {
+	for _, w := range driver.Workloads() {
 		t.Run(w, func(t *testing.T) {
 			t.Parallel()
-			for _, cfg := range cfgs {
-				if cfg.Workload == w {
-					t.Run(fmt.Sprintf("seed=%d", cfg.Seed), func(t *testing.T) {
-						t.Parallel()
-						runOne(t, pool, root, cfg)
-					})
-				}
+			for i := range uint64(driver.Seeds) {
+				t.Run(fmt.Sprintf("seed=%d", driver.Seed+i), func(t *testing.T) {
+					t.Parallel()
+					runOne(t, driver.ConfigFor(w, driver.Seed+i))
+				})
 			}
 		})
 	}
 }
 
-// runOne makes a run. It must be judged and must have tried something: UNKNOWN and INCONCLUSIVE fail the test too.
-func runOne(t *testing.T, pool *runner.Pool, root string, cfg simtest.Config) *simtest.Summary {
-	s, err := pool.Run(context.WithoutCancel(t.Context()), cfg, func(simtest.Progress) {})
+// runOne performs a run that must be OK: UNKNOWN and INCONCLUSIVE fail the test too.
+func runOne(t *testing.T, c harness.Config) *harness.Summary {
+	s, err := driver.Run(context.WithoutCancel(t.Context()), c)
 	require.NoError(t, err)
-	t.Logf("%s: %d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, trace %s",
-		s.Verdict, s.Ops.OK, s.Ops.Failed, s.Ops.Unknown, len(s.Faults), s.VirtualS, s.WallS, s.TraceHash)
-	if s.Verdict != checker.OK {
-		shown := cfg
-		if rel, err := filepath.Rel(root, cfg.Out); err == nil && filepath.IsLocal(rel) {
-			shown.Out = rel
-		}
-		t.Errorf("%s: %s\nreport: %s\nreplay: %s", s.Verdict, runner.Reasons(s),
-			filepath.Join(shown.Out, harness.ReportFile), runner.ReplayLine(shown))
+	if t.Log(s); s.Verdict != checker.OK {
+		t.Errorf("%s: %s\nreport: %s\nreplay: %s", s.Verdict, s.Reason(), strings.TrimPrefix(filepath.Join(s.RunDir, harness.ReportFile), "../"), s.Replay)
 	}
 	return s
 }

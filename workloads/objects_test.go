@@ -3,7 +3,6 @@ package workloads_test
 import (
 	"os"
 	"path/filepath"
-	"runtime"
 	"slices"
 	"testing"
 	"time"
@@ -15,34 +14,28 @@ import (
 	"ordeal/cluster/simtest"
 	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
-	"ordeal/internal/failpoint"
 )
 
 // TestObjects: runs of the workloads on lists, sets and counters are fine, and find a planted bug.
 // What a run that fails leaves is judged alike by `ordeal check`.
 func TestObjects(t *testing.T) {
-	root, err := failpoint.ModuleRoot(".")
+	pool, err := runner.NewPool(t.Context(), harness.NewConsole(os.Stderr), true)
 	require.NoError(t, err)
-	binary, err := runner.Prepare(t.Context(), harness.NewConsole(os.Stderr), root, "")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, binary.Close()) })
-	pool := runner.NewPool(binary, runtime.NumCPU())
-	t.Cleanup(pool.Close)
-	opts, err := flags.Options()
-	require.NoError(t, err)
+	buggy := &harness.Driver{Executor: pool}
+	t.Cleanup(func() { require.NoError(t, buggy.Close()) })
 	for _, load := range []string{"append", "set", "counter"} {
 		cfg := simtest.Config{Workload: load, Stores: 5, Replicas: 3, Regions: 4, Clients: 8, Duration: 5 * time.Second}
 		t.Run(load, func(t *testing.T) {
 			t.Parallel()
-			cfg := cfg
-			cfg.Nemesis, cfg.Seed, cfg.Out = opts.Base.Nemesis, opts.Seed, t.TempDir()
-			require.NotZero(t, runOne(t, pool, root, cfg).Ops.OK)
+			c := cfg.Encode()
+			c.Nemesis, c.Seed, c.Out = driver.Nemesis, driver.Seed, t.TempDir()
+			require.NotZero(t, runOne(t, c).Ops.OK)
 		})
 		t.Run(load+" with a bug", func(t *testing.T) {
 			t.Parallel()
 			cfg := cfg
 			cfg.Bug, cfg.Nemesis = "stale-read", []string{"partition", "kill", "transfer-leader"}
-			findStaleRead(t, pool, cfg)
+			findStaleRead(t, buggy, cfg.Encode())
 		})
 	}
 }
@@ -53,15 +46,15 @@ const linearizability = "linearizability"
 // staleSeedsMax is how many runs may go by until one finds stale reads, of which about every second does.
 const staleSeedsMax = 40
 
-func findStaleRead(t *testing.T, pool *runner.Pool, cfg simtest.Config) {
+func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
 	for cfg.Seed = 1; cfg.Seed <= staleSeedsMax; cfg.Seed++ {
 		cfg.Out = t.TempDir()
-		s, err := pool.Run(t.Context(), cfg, func(simtest.Progress) {})
+		s, err := d.Run(t.Context(), cfg)
 		require.NoError(t, err)
 		if s.Verdict != checker.FAIL || s.Kind != linearizability {
 			continue // a run may be stopped by another check before the model sees anything
 		}
-		t.Logf("seed %d: %s", cfg.Seed, runner.Reasons(s))
+		t.Logf("seed %d: %s", cfg.Seed, s.Reason())
 		require.FileExists(t, filepath.Join(cfg.Out, harness.ReportFile))
 		file, err := os.Open(filepath.Join(cfg.Out, harness.HistoryFile))
 		require.NoError(t, err)

@@ -223,7 +223,7 @@ func TestServices(t *testing.T) {
 		t.Run(c.workload+" "+c.bug, func(t *testing.T) {
 			t.Parallel()
 			for seed := uint64(1); seed <= 3; seed++ {
-				r, err := harness.Run(harness.Trial{System: &service{bug: c.bug}, Workload: c.workload, Nemesis: "none",
+				r, err := harness.Run(harness.Config{System: &service{bug: c.bug}, Workload: c.workload, Nemesis: "none",
 					Seed: seed, Duration: 40 * time.Second})
 				require.NoError(t, err)
 				require.Equal(t, c.verdict, r.Verdict, "seed %d: %v", seed, r.Reasons)
@@ -260,7 +260,7 @@ func TestFinalDrainEmptiesALongQueue(t *testing.T) {
 	t.Parallel()
 	const duration = 8 * time.Second
 	system := &backlogged{until: world.Time(0).Add(duration)}
-	r, err := harness.Run(harness.Trial{System: system, Workload: "queue", Nemesis: "none", Duration: duration, Clients: 3})
+	r, err := harness.Run(harness.Config{System: system, Workload: "queue", Nemesis: "none", Duration: duration, Clients: 3})
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, r.Verdict, r.Reasons)
 	for name, left := range system.queues {

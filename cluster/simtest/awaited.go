@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"fmt"
 	"slices"
 
 	"ordeal/nemesis"
@@ -57,7 +58,7 @@ func (r *run) checkConditions() error {
 			continue
 		}
 		if why := w.Cond.Unknown(r.cluster); why != "" {
-			return Usagef("schedule: %v: %s", e, why)
+			return fmt.Errorf("schedule: %v: %s", e, why)
 		}
 	}
 	return nil

@@ -27,12 +27,12 @@ func benchConfig(seed uint64) Config {
 func BenchmarkLoad(b *testing.B) {
 	ops, virtual := 0, 0.0
 	for i := range b.N {
-		r := newRun(benchConfig(uint64(i+1)), nil)
+		r := newRun(benchConfig(uint64(i + 1)))
 		r.tune = func(k *knobs) { k.turn, k.traffic.ThinkMax = 400*time.Microsecond, 0 }
-		require.NoError(b, r.prepare())
-		r.play()
-		s, err := r.finish()
-		r.close()
+		require.NoError(b, r.Prepare())
+		r.Play()
+		s, err := r.Finish()
+		r.Close()
 		require.NoError(b, err)
 		require.Equal(b, checker.OK, s.Verdict, "%v", s.Reasons)
 		ops += s.Ops.All()
@@ -47,12 +47,12 @@ func BenchmarkIdle(b *testing.B) {
 	for i := range b.N {
 		cfg := benchConfig(uint64(i + 1))
 		cfg.Nemesis, cfg.Clients, cfg.Duration = nil, 8, 500*time.Second
-		r := newRun(cfg, nil)
+		r := newRun(cfg)
 		r.tune = func(k *knobs) { k.traffic.Idle, k.tick = true, cluster.DefaultConfig().Store.TickInterval }
-		require.NoError(b, r.prepare())
-		r.play()
+		require.NoError(b, r.Prepare())
+		r.Play()
 		virtual += r.w.Now().Seconds()
-		r.close()
+		r.Close()
 	}
 	b.ReportMetric(virtual/b.Elapsed().Seconds(), "virtual-s/s")
 }

@@ -68,12 +68,9 @@ func (r *run) enableBug() error {
 	if r.cfg.Bug == "" {
 		return nil
 	}
-	if !slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == r.cfg.Bug }) {
-		return Usagef("unknown bug %q: want one of %s", r.cfg.Bug, bugNames())
-	}
 	points := failpoint.OfBug(r.cfg.Bug, gofail.List())
 	if len(points) == 0 {
-		return Usagef("bug %s is not compiled into this binary", r.cfg.Bug)
+		return fmt.Errorf("bug %s is not compiled into this binary", r.cfg.Bug)
 	}
 	for _, point := range points {
 		if err := gofail.Enable(point, "return"); err != nil {
@@ -88,12 +85,4 @@ func (r *run) disableBug() {
 	for _, point := range failpoint.OfBug(r.cfg.Bug, gofail.List()) {
 		_ = gofail.Disable(point) // it says only that the point was off
 	}
-}
-
-func bugNames() string {
-	var names []string
-	for _, b := range Bugs() {
-		names = append(names, b.Name)
-	}
-	return strings.Join(names, ", ")
 }

@@ -11,6 +11,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness"
 	"ordeal/internal/failpoint"
 )
 
@@ -29,7 +30,7 @@ func TestEveryBugIsDescribed(t *testing.T) {
 		require.NotEmpty(t, failpoint.OfBug(b.Name, points), b.Name)
 		require.True(t, b.Wrong != "" && b.Symptom != "" && len(b.Files) > 0,
 			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugFolder, b.Name)
-		_, _, err := ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-workload=" + b.Workload, "-nemesis=" + b.Nemesis})
+		_, err := Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
 		require.NoError(t, err, b.Name)
 	}
 }

@@ -11,10 +11,10 @@ import (
 
 func shortRun(t *testing.T, stores int) *run {
 	r := newRun(Config{Workload: "register", Seed: 2, Duration: 200 * time.Millisecond, Stores: stores, Replicas: 3, Regions: 3,
-		Clients: 2}, nil)
+		Clients: 2})
 	r.tune = func(k *knobs) { k.tick = tickMin }
-	t.Cleanup(r.close)
-	require.NoError(t, r.prepare())
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
 	return r
 }
 
@@ -36,11 +36,11 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 
 func TestRegionsOfSeveralMiB(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
-		Clients: 2, Nemesis: []string{"split"}}, nil)
+		Clients: 2, Nemesis: []string{"split"}})
 	r.bulk, r.tune = true, func(k *knobs) { k.useProduction(production{all: true}) }
-	t.Cleanup(r.close)
-	require.NoError(t, r.prepare())
-	r.play()
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
+	r.Play()
 	require.Empty(t, r.Failures())
 	require.Positive(t, r.checkCounts[checkBulk])
 	require.Contains(t, r.costs, costDiskBulk.Name)
@@ -50,8 +50,8 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	r := shortRun(t, 3)
 	r.cfg.Duration, r.Duration = time.Minute, time.Minute
 	r.w.After(time.Second, func() { r.violate(checkServes, "it does not") })
-	r.play()
-	require.True(t, r.cut)
+	r.Play()
+	require.True(t, r.failedLongAgo())
 	require.Less(t, r.w.Now().Sub(r.seen), 2*consequencesWithin)
 }
 
@@ -60,8 +60,8 @@ func TestShortages(t *testing.T) {
 	for _, s := range shortages {
 		r := shortRun(t, 3)
 		r.shortage = &s
-		r.play()
-		sum, err := r.finish()
+		r.Play()
+		sum, err := r.Finish()
 		require.NoError(t, err)
 		require.Equal(t, checker.OK, sum.Verdict, "%s: %v", s.what, sum.Reasons)
 		require.Positive(t, r.checkCounts[checkShortage], s.what)

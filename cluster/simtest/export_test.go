@@ -1,3 +1,19 @@
 package simtest
 
+import "ordeal/nemesis"
+
 func (c Config) Draws() uint64 { return c.draws() }
+
+// For returns the configuration of a run, with its shape generated from the seed.
+func (c Config) For(workload string, seed uint64) Config {
+	c.Workload, c.Seed = workload, seed
+	c.drawShape()
+	return c
+}
+
+func nemesisNames() (names []string) {
+	for _, f := range nemesis.Families() {
+		names = append(names, f.Name)
+	}
+	return names
+}

@@ -46,7 +46,7 @@ func FuzzSchedule(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, workload byte, seed uint16, faults []byte) {
 		cfg := fuzzed(workload, seed, faults)
-		s, err := Run(cfg, nil)
+		s, err := Execute(cfg.Encode())
 		require.NoError(t, err)
 		switch s.Verdict {
 		case checker.OK:
@@ -65,10 +65,9 @@ func keepFuzzed(t *testing.T, cfg Config) string {
 	if f := flag.Lookup("test.fuzz"); f == nil || f.Value.String() != "" {
 		return "run this test once more with the input that the fuzzer has written, and it leaves a folder to replay and shrink"
 	}
-	cfg.Out = filepath.Join("../..", harness.DefaultOut, t.Name())
-	require.NoError(t, os.RemoveAll(cfg.Out))
-	require.NoError(t, os.MkdirAll(cfg.Out, 0o755))
-	_, err := Run(cfg, nil)
+	h := cfg.Encode()
+	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{&run{cfg: cfg}}
+	_, err := (&harness.Driver{Name: "ordeal run"}).Run(t.Context(), h)
 	require.NoError(t, err)
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }
@@ -76,30 +75,31 @@ func keepFuzzed(t *testing.T, cfg Config) string {
 // FuzzSummary: a summary may come from anywhere. Reading it ends in a UsageError, or in a run that flags can ask for
 // and whose summary reads the same again.
 func FuzzSummary(f *testing.F) {
-	good := Summary{Summary: harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK}, Flags: fuzzed(0, 7, nil).Flags()}
+	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzed(0, 7, nil).Encode()}
 	b, err := json.Marshal(&good)
 	require.NoError(f, err)
 	f.Add(b, "+1s for 1s kill all\n")
-	f.Add([]byte(strings.Replace(string(b), "register", "all", 1)), "")
+	f.Add([]byte(strings.Replace(string(b), "register", "all", -1)), "")
 	f.Add(b[:len(b)/2], "dance")
 	f.Fuzz(func(t *testing.T, summary []byte, schedule string) {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), summary, 0o644))
 		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(schedule), 0o644))
-		cfg, s, err := ReadConfig(dir)
+		s, err := harness.ReadSummary(dir)
 		if err != nil {
-			require.True(t, IsUsage(err), "%v", err)
+			require.True(t, harness.IsUsage(err), "%v", err)
 			return
 		}
 		require.NoError(t, harness.WriteSummary(dir, s))
-		again, twice, err := ReadConfig(dir)
+		twice, err := harness.ReadSummary(dir)
 		require.NoError(t, err)
-		require.Equal(t, cfg, again)
 		want, err := json.Marshal(s)
 		require.NoError(t, err)
 		got, err := json.Marshal(twice)
 		require.NoError(t, err)
 		require.JSONEq(t, string(want), string(got))
-		require.NotEmpty(t, cfg.Args())
+		if _, err := Decode(s.Config); err != nil {
+			require.True(t, harness.IsUsage(err), "%v", err)
+		}
 	})
 }

@@ -13,12 +13,12 @@ import (
 // TestHibernatingRegionReachesPD splits a region and lets both parts hibernate while PD is cut off. PD must have the new region
 // soon after it is back, not only with the next report of a hibernating leader, which comes once a minute.
 func TestHibernatingRegionReachesPD(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: KnobGroups()}, nil)
+	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: KnobGroups()})
 	r.tune = func(k *knobs) {
 		k.tick, k.hibernate = 100*time.Millisecond, hibernateKnobs{ticks: 2, reportTicks: 6000}
 	}
-	defer r.close()
-	require.NoError(t, r.prepare())
+	defer r.Close()
+	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	pdNode := r.cluster.PDs()[0]
 	r.watch.stores.Proposed.On(func(event.Proposed) { // the split has its ids

@@ -17,8 +17,8 @@ const journalMax = 50_000
 // keepJournal begins the journal of the run, and the file of its folder that gets all of it.
 func (r *run) keepJournal() error {
 	var told func(journal.Line)
-	if r.cfg.Out != "" {
-		f, err := os.Create(filepath.Join(r.cfg.Out, harness.EventsFile))
+	if r.Out != "" {
+		f, err := os.Create(filepath.Join(r.Out, harness.EventsFile))
 		if err != nil {
 			return err
 		}
@@ -29,17 +29,15 @@ func (r *run) keepJournal() error {
 	return nil
 }
 
-// RunLogged is Run for who wants to read what the nodes logged. No folder is written for it.
-func RunLogged(cfg Config) (*Summary, []journal.Line, error) {
-	cfg.Out = ""
-	r := newRun(cfg, nil)
-	defer r.close()
-	if err := r.prepare(); err != nil {
-		return nil, nil, err
+// RunLogged performs a run without a directory, and returns the lines that the nodes logged.
+func RunLogged(cfg Config) ([]journal.Line, error) {
+	r := newRun(cfg)
+	defer r.Close()
+	if err := r.Prepare(); err != nil {
+		return nil, err
 	}
-	r.play()
-	s, err := r.finish()
-	return s, r.journal.Lines(), err
+	r.Play()
+	return r.journal.Lines(), nil
 }
 
 // closeLog ends the file with the journal.

@@ -30,14 +30,14 @@ func TestStreamsBreak(t *testing.T) {
 	for _, workload := range []string{"batch", "txn"} {
 		var hashes []string
 		for range 2 {
-			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4}, nil)
-			defer r.close()
+			r := newRun(Config{Workload: workload, Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 4})
+			defer r.Close()
 			r.tune = func(k *knobs) {
 				k.front = frontKnobs{4, simrpc.Faults{BreakEvery: breakEveryMin, SlowEvery: slowEveryMin, SlowMax: slowMin}}
 			}
-			require.NoError(t, r.prepare())
-			r.play()
-			s, err := r.finish()
+			require.NoError(t, r.Prepare())
+			r.Play()
+			s, err := r.Finish()
 			require.NoError(t, err)
 			require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 			hashes = append(hashes, s.TraceHash)

@@ -43,18 +43,18 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	cfg := Config{
 		Workload: load, Seed: 1, Nemesis: nemesisNames(), Duration: d, Stores: 3, Replicas: 3, Regions: regions, Clients: 8,
 	}
-	r := newRun(cfg, nil)
-	require.NoError(t, r.prepare())
-	defer r.close()
-	r.play()
-	s, err := r.finish()
+	r := newRun(cfg)
+	require.NoError(t, r.Prepare())
+	defer r.Close()
+	r.Play()
+	s, err := r.Finish()
 	require.NoError(t, err)
 	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, asleep: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
-		len(s.Faults), s.VirtualS, s.WallS, s.Rests)
+		len(s.Faults), s.VirtualS, s.WallS, r.rests)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
-	require.Len(t, s.Rests, 3)
-	for _, rest := range s.Rests {
+	require.Len(t, r.rests, 3)
+	for _, rest := range r.rests {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some", rest.When)
 		if rest.When != RestChaos {
 			require.Greater(t, rest.Asleep*100, rest.Peers*restPct, rest.When)
@@ -62,7 +62,7 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	}
 	// The probe wrote to every region, so each leader must have woken up, and those that sleep at the end fell asleep
 	// again.
-	require.Greater(t, r.watch.hibernations, s.Rests[0].Asleep+regions)
+	require.Greater(t, r.watch.hibernations, r.rests[0].Asleep+regions)
 }
 
 // peakMemory is how much of this process was resident at most, where the system tells.

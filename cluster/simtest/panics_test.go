@@ -27,8 +27,8 @@ func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
 	} {
 		r := shortRun(t, 3)
 		plant(r)
-		r.play()
-		s, err := r.finish()
+		r.Play()
+		s, err := r.Finish()
 		require.NoError(t, err, name)
 		require.Equal(t, harness.ExitUnknown, harness.ExitCode(s.Verdict), name)
 		require.Contains(t, strings.Join(s.Reasons, "\n"), harness.ErrInternal.Error(), name)
@@ -37,10 +37,10 @@ func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
 }
 
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
-	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1}, nil)
+	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1})
 	r.tune = func(k *knobs) { k.pdGroup.members = 1 }
-	t.Cleanup(r.close)
-	require.NoError(t, r.prepare())
+	t.Cleanup(func() { require.NoError(t, r.Close()) })
+	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
 	require.NotPanics(t, r.pdLeaderRotation)

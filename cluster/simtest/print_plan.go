@@ -9,16 +9,22 @@ import (
 	"time"
 	"unicode"
 
+	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
-// Explain prints what the run of cfg would do, without running it: the fault families that its seed draws and how
+// Explain prints what a run would do, without running it: the fault families that its seed draws and how
 // often they strike, all knobs, and the schedule as text.
-func Explain(cfg Config, w io.Writer) error {
-	cfg.Out, cfg.Trace = "", ""
-	r := newRun(cfg, nil)
-	defer r.close()
-	if err := r.prepare(); err != nil {
+func Explain(h harness.Config, w io.Writer) error {
+	cfg, err := Decode(h)
+	if err != nil {
+		return err
+	}
+	cfg.Bug = "" // it changes nothing that is printed, and may not be compiled in
+	r := newRun(cfg)
+	r.Knobs = h.Knobs
+	defer r.Close()
+	if err := r.Prepare(); err != nil {
 		return err
 	}
 	fmt.Fprintf(w, "%s seed %d: %d stores, %d replicas, %d regions, %d clients, %v under faults\n", cfg.Workload,
@@ -36,15 +42,15 @@ func Explain(cfg Config, w io.Writer) error {
 
 // explainFaults prints the fault families of the run, and those that are left out.
 func (r *run) explainFaults(w io.Writer) {
-	if len(r.plan.Shares) == 0 {
+	if len(r.Plan.Shares) == 0 {
 		fmt.Fprintln(w, "\nno faults are drawn")
 		return
 	}
-	fmt.Fprintf(w, "\nfaults, one in %v on average:\n", r.plan.Gap)
+	fmt.Fprintf(w, "\nfaults, one in %v on average:\n", r.Plan.Gap)
 	in := map[string]bool{}
-	for _, s := range r.plan.Shares {
+	for _, s := range r.Plan.Shares {
 		in[s.Family] = true
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, mean(r.plan.Gap, s.Of))
+		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, mean(r.Plan.Gap, s.Of))
 	}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // some come beside those that have a share
@@ -58,7 +64,7 @@ func (r *run) explainFaults(w io.Writer) {
 	if len(out) > 0 {
 		fmt.Fprintf(w, "not in this run: %s\n", strings.Join(out, ", "))
 	}
-	for _, why := range r.unavailable {
+	for _, why := range r.Unavailable {
 		fmt.Fprintf(w, "  %s\n", why)
 	}
 }

@@ -1,7 +1,6 @@
 package simtest_test
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -9,24 +8,14 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
-	"ordeal/cluster/simtest/runner"
-	"ordeal/harness"
-	"ordeal/internal/failpoint"
 )
 
-// requireOK makes a run in a worker with failpoints. The tests below repeat shrunk failures.
+// requireOK performs a run that must be OK. The tests below repeat shrunk failures.
 func requireOK(t *testing.T, cfg simtest.Config) {
 	t.Helper()
-	root, err := failpoint.ModuleRoot(".")
+	s, err := simtest.Execute(cfg.Encode())
 	require.NoError(t, err)
-	binary, err := runner.Prepare(t.Context(), harness.NewConsole(os.Stderr), root, "")
-	require.NoError(t, err)
-	t.Cleanup(func() { require.NoError(t, binary.Close()) })
-	pool := runner.NewPool(binary, 1)
-	t.Cleanup(pool.Close)
-	s, err := pool.Run(t.Context(), cfg, func(simtest.Progress) {})
-	require.NoError(t, err)
-	require.Equal(t, checker.OK, s.Verdict, runner.Reasons(s))
+	require.Equal(t, checker.OK, s.Verdict, s.Reason())
 }
 
 // sharedSeed converts a seed that was recorded when all workloads of a seed shared their knobs.

@@ -3,24 +3,15 @@ package simtest
 import (
 	"cmp"
 	"fmt"
-	"os"
 	"slices"
-	"strings"
-	"time"
 
 	"ordeal/checker/report"
 	"ordeal/world"
 )
 
-// CommandVariable is the environment variable that says how the user has called this program.
-const CommandVariable = "ORDEAL_COMMAND"
-
-// page returns the data of the run's report.
-func (r *run) page(s *Summary) report.Data {
-	d := r.Page()
-	d.Seed, d.Flags, d.Events, d.TraceHash = s.Seed, strings.Join(r.cfg.Args(), " "), s.Events, s.TraceHash
-	d.Replay = cmp.Or(os.Getenv(CommandVariable), "go run ./cmd/ordeal") + " replay " + r.cfg.Out
-	d.Wall = time.Duration(s.WallS * float64(time.Second))
+// AddToReport implements harness.Reporter.
+func (y system) AddToReport(d *report.Data) {
+	r := y.r
 	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,
 		r.watch.timeline.dropped
 	d.Logs = r.logs()
@@ -38,7 +29,6 @@ func (r *run) page(s *Summary) report.Data {
 		}
 		d.Regions = append(d.Regions, v)
 	}
-	return d
 }
 
 // leaders says who led which region since when, sorted by region and time.

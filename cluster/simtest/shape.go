@@ -24,13 +24,6 @@ func (c Config) draws() uint64 {
 	return c.Seed + uint64(max(0, slices.Index(workloads.Names(), c.Workload)))*workloadStride
 }
 
-// For returns the configuration of a run. Stores and replicas that are 0 in c are drawn from the seed.
-func (c Config) For(workload string, seed uint64) Config {
-	c.Workload, c.Seed = workload, seed
-	c.drawShape()
-	return c
-}
-
 // drawShape draws the number of stores and of replicas if they are 0. A given one bounds the other.
 func (c *Config) drawShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
@@ -62,12 +55,4 @@ func (c *Config) drawShape() {
 	if c.Stores == 0 {
 		c.Stores = max(stores, c.Replicas)
 	}
-}
-
-// orDrawn formats a flag that may be left to the seed.
-func orDrawn(n int) string {
-	if n == 0 {
-		return drawnValue
-	}
-	return decimal(n)
 }

@@ -2,7 +2,6 @@ package simtest
 
 import (
 	"bytes"
-	"flag"
 	"reflect"
 	"strings"
 	"testing"
@@ -11,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/cluster"
+	"ordeal/harness"
 )
 
 func TestShapeIsDrawn(t *testing.T) {
@@ -98,7 +98,7 @@ func TestExplain(t *testing.T) {
 	t.Parallel()
 	explain := func(cfg Config) string {
 		var out bytes.Buffer
-		require.NoError(t, Explain(cfg, &out))
+		require.NoError(t, Explain(cfg.Encode(), &out))
 		return out.String()
 	}
 	cfg := Config{Workload: "churn", Seed: 7, Nemesis: []string{"kill", "split", "snapshot-crash"}, Duration: 10 * time.Second,
@@ -115,7 +115,7 @@ func TestExplain(t *testing.T) {
 		Stores: 5, Replicas: 3, Regions: 4, Clients: 8}))
 	cfg.Nemesis = nil
 	require.Contains(t, explain(cfg), "no faults are drawn")
-	require.Error(t, Explain(Config{Workload: "nothing"}, &bytes.Buffer{}))
+	require.Error(t, Explain(Config{Workload: "nothing"}.Encode(), &bytes.Buffer{}))
 }
 
 // TestWrittenSchedulesNameStates: what nobody declares can't be waited for.
@@ -123,8 +123,8 @@ func TestWrittenSchedulesNameStates(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Workload: "register", Seed: 1, Nemesis: []string{"when"}, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1,
 		Schedule: "+0.1s when frozen within 1s: split region(0)\n"}
-	_, err := Run(cfg, nil)
-	require.True(t, IsUsage(err))
+	_, err := Execute(cfg.Encode())
+	require.True(t, harness.IsUsage(err))
 	require.ErrorContains(t, err, "there is no state frozen, only merging, ")
 }
 
@@ -158,13 +158,12 @@ func TestDefaultsAreDrawn(t *testing.T) {
 
 func TestFlagsRepeatDefaults(t *testing.T) {
 	t.Parallel()
-	for list, want := range map[string][]string{"drawn": {"drawn"}, "none": nil, "pd": {"pd"}, "pd,drawn": {"drawn", "pd"}} {
-		opts, _, err := ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), []string{"-defaults=" + list})
+	for list, want := range map[string][]string{"drawn": {"drawn"}, "none": nil, "pd": {"pd"}, "drawn,pd": {"drawn", "pd"}} {
+		cfg, err := Decode(harness.Config{Workload: "register", Nemesis: "all", Options: map[string]string{"defaults": list}})
 		require.NoError(t, err)
-		cfg := opts.Configs()[0]
 		require.Equal(t, want, cfg.Defaults, list)
-		opts, _, err = ParseFlags(flag.NewFlagSet("", flag.ContinueOnError), cfg.Args())
+		again, err := Decode(cfg.Encode())
 		require.NoError(t, err)
-		require.Equal(t, cfg, opts.Configs()[0], list)
+		require.Equal(t, cfg, again, list)
 	}
 }

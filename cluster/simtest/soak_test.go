@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster"
+	"ordeal/harness"
 	"ordeal/internal/testutil"
 )
 
@@ -21,12 +22,12 @@ func TestStoresComeAndGo(t *testing.T) {
 		Nemesis: []string{"decommission"},
 	}
 	most := 0
-	r := newRun(cfg, nil)
-	r.OnProgress = func(Progress) { most = max(most, len(r.cluster.Stores())) }
-	require.NoError(t, r.prepare())
-	defer r.close()
-	r.play()
-	s, err := r.finish()
+	r := newRun(cfg)
+	r.OnProgress = func(harness.Progress) { most = max(most, len(r.cluster.Stores())) }
+	require.NoError(t, r.Prepare())
+	defer r.Close()
+	r.Play()
+	s, err := r.Finish()
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Greater(t, len(r.cluster.Decommissioning()), testutil.Size(2*cfg.Stores, cluster.StoresMax))

@@ -10,15 +10,17 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/harness"
 )
 
 // traceOf makes a run that must be OK and returns a line for each of its events.
-func traceOf(t *testing.T, cfg Config) (*Summary, []byte) {
-	cfg.Trace = filepath.Join(t.TempDir(), "trace")
-	s, err := Run(cfg, nil)
+func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
+	h := cfg.Encode()
+	h.Trace = filepath.Join(t.TempDir(), "trace")
+	s, err := Execute(h)
 	require.NoError(t, err)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
-	b, err := os.ReadFile(cfg.Trace)
+	b, err := os.ReadFile(h.Trace)
 	require.NoError(t, err)
 	return s, b
 }

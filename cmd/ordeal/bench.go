@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"ordeal/cluster/daemon"
-	"ordeal/cluster/simtest"
+	"ordeal/harness"
 	"ordeal/internal/proto/region"
 	"ordeal/system/client"
 	"ordeal/world/secure"
@@ -41,15 +41,15 @@ func (o *benchOptions) register(fs *flag.FlagSet) {
 func (o benchOptions) validate() error {
 	switch {
 	case o.lasts <= 0:
-		return simtest.Usagef("-for=%v: want some time", o.lasts)
+		return harness.Usagef("-for=%v: want some time", o.lasts)
 	case o.clients < 1 || o.clients > client.CallsMaxDefault:
-		return simtest.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
+		return harness.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
 	case o.keys < 1:
-		return simtest.Usagef("-keys=%d: want 1 at least", o.keys)
+		return harness.Usagef("-keys=%d: want 1 at least", o.keys)
 	case o.bytes < 0 || o.bytes > region.MaxValueSize:
-		return simtest.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
+		return harness.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
 	case o.reads < 0 || o.reads > 1:
-		return simtest.Usagef("-reads=%v: want 0 to 1", o.reads)
+		return harness.Usagef("-reads=%v: want 0 to 1", o.reads)
 	}
 	return nil
 }

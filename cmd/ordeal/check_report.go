@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/checker/report"
-	"ordeal/cluster/simtest"
+	"ordeal/harness"
 )
 
 // orderShown is how many operations of an order that explains them a page shows.
@@ -38,7 +38,7 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 		return nil
 	}
 	if filepath.Ext(c.report) != ".html" {
-		return simtest.Usagef("-report=%s: want a name that ends in .html", c.report)
+		return harness.Usagef("-report=%s: want a name that ends in .html", c.report)
 	}
 	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(f.Says(), r.Reasons...),
 		Violations: r.Violations, History: h, Replay: c.again}
@@ -48,11 +48,11 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}
 	if err := os.MkdirAll(filepath.Dir(c.report), 0o755); err != nil {
-		return simtest.Usagef("-report=%s: %v", c.report, err)
+		return harness.Usagef("-report=%s: %v", c.report, err)
 	}
 	file, err := os.Create(c.report)
 	if err != nil {
-		return simtest.Usagef("-report=%s: %v", c.report, err)
+		return harness.Usagef("-report=%s: %v", c.report, err)
 	}
 	return failed(errors.Join(report.Write(file, d), file.Close()))
 }

@@ -9,7 +9,6 @@ import (
 	"ordeal/checker"
 	"ordeal/checker/formats"
 	"ordeal/checker/txn"
-	"ordeal/cluster/simtest"
 	"ordeal/harness"
 )
 
@@ -29,18 +28,18 @@ func (c *checking) levelOf(f *formats.File) txn.Level {
 
 func (c *checking) runTransactions(name string, f *formats.File) error {
 	if c.model != nil {
-		return simtest.Usagef("-model=%s: a model is of single operations: want it without -consistency", c.model.Name)
+		return harness.Usagef("-model=%s: a model is of single operations: want it without -consistency", c.model.Name)
 	}
 	if c.opts.Reads != "" {
-		return simtest.Usagef("-reads=%s is about single operations on registers; want -consistency= for transactions", c.opts.Reads)
+		return harness.Usagef("-reads=%s is about single operations on registers; want -consistency= for transactions", c.opts.Reads)
 	}
 	if c.out != "" {
 		h, err := f.Transactions()
 		if err != nil {
-			return simtest.Usagef("%s: %v", name, err)
+			return harness.Usagef("%s: %v", name, err)
 		}
 		if filepath.Ext(c.out) != ".edn" || h.Untimed {
-			return simtest.Usagef("-out=%s: transactions are written as edn, with their times: want a name that ends in .edn, and a history with times", c.out)
+			return harness.Usagef("-out=%s: transactions are written as edn, with their times: want a name that ends in .edn, and a history with times", c.out)
 		}
 		if err := toNewFile(c.out, func(w io.Writer) error { return formats.WriteTransactions(w, h) }); err != nil {
 			return err
@@ -49,12 +48,12 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 	level := c.levelOf(f)
 	r, err := formats.CheckTransactions(f, txn.Options{Level: level})
 	if err != nil {
-		return simtest.Usagef("%s: %v", name, err)
+		return harness.Usagef("%s: %v", name, err)
 	}
 	if c.report != "" {
 		h, err := f.Transactions()
 		if err != nil {
-			return simtest.Usagef("%s: %v", name, err)
+			return harness.Usagef("%s: %v", name, err)
 		}
 		if err := c.writeReport(level.String(), f, h.Operations(), &r.Result); err != nil {
 			return err
@@ -63,7 +62,7 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 	if c.asJSON {
 		line := newCheckJSON("transactions", f, &r.Result)
 		line.Consistency, line.Holds = level.String(), r.Holds
-		if err := newEncoder(os.Stdout).Encode(&line); err != nil {
+		if err := harness.WriteJSON(os.Stdout, &line); err != nil {
 			return failed(err)
 		}
 		return judged(r.Verdict)

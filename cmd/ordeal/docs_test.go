@@ -2,7 +2,7 @@ package main
 
 import (
 	"cmp"
-	"flag"
+	"context"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,7 +13,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/internal/testutil"
 )
@@ -201,8 +200,9 @@ func commandsOf(text string) (commands []string) {
 
 // valuesTaken looks at the values of a run's flags, which -h does not.
 func valuesTaken(args []string) error {
-	fs := flag.NewFlagSet("", flag.ContinueOnError)
-	flags := simtest.RegisterFlags(fs)
+	d := storeDriver()
+	fs := d.FlagSet
+	d.Prepare = nil // it would build a worker for -bug
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if fs.Lookup(name) == nil {
@@ -212,8 +212,7 @@ func valuesTaken(args []string) error {
 			return err
 		}
 	}
-	_, err := flags.Options()
-	return err
+	return d.Open(context.Background())
 }
 
 // TestCommandsAreTaken: each command of the texts exists, with all its flags.

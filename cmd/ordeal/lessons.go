@@ -11,6 +11,7 @@ import (
 
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
+	"ordeal/harness"
 )
 
 // lesson is something to watch in a small simulated run: what its nodes log is shown with an explanation of each step,
@@ -75,10 +76,10 @@ func (l *lesson) config() simtest.Config {
 func showLesson(name string, w io.Writer) error {
 	i := slices.IndexFunc(lessons, func(l lesson) bool { return l.Name == name })
 	if i < 0 {
-		return simtest.Usagef("explain %s: there is no such lesson: want one of %s", name, strings.Join(lessonNames(), ", "))
+		return harness.Usagef("explain %s: there is no such lesson: want one of %s", name, strings.Join(lessonNames(), ", "))
 	}
 	l := &lessons[i]
-	_, lines, err := simtest.RunLogged(l.config())
+	lines, err := simtest.RunLogged(l.config())
 	if err != nil {
 		return err
 	}

@@ -8,9 +8,9 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -78,7 +78,7 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 	write("txn.edn", "{:process 0 :type :invoke :f :txn :value [[:r 1 nil] [:append 1 2]]}\n")
 	write("cut/summary.json", `{"workload":"regi`)
 	write("empty/nothing", "")
-	write("bad/summary.json", `{"workload":"register","seed":1,"verdict":"OK","flags":{"nemesis":["kill"],"duration_ns":5000000000,"stores":5,"replicas":3,"regions":4,"clients":8}}`)
+	write("bad/summary.json", `{"verdict":"OK","program":"ordeal run","config":{"workload":"register","seed":1,"nemesis":"kill","duration_ns":5000000000,"clients":8}}`)
 	write("bad/schedule.txt", "+1.000s for 1.000s kill all\n+2.000s dance\n")
 	write("out/register-1/thesis.txt", "years of work")
 	for _, c := range []struct {
@@ -94,7 +94,9 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 		{"run -workload=register -seeds=1", []string{"out/register-1", "so it is not replaced"}},
 		{"run -trace=x -seeds=2 -out=traces", []string{"-trace=x", "takes one run"}},
 		{"run -out=cut.jsonl/deep -seeds=1", []string{"cut.jsonl/deep", "not a directory"}},
-		{"nightly -seeds=5", []string{"-seeds=5", "-for or -runs"}},
+		{"nightly -merge -out=empty", []string{"no nightly.json below empty"}},
+		{"nightly -system=fly", []string{`unknown system "fly"`, "etcd"}},
+		{"nightly -system etcd -stores=3", []string{"unknown flag -stores", "-nodes"}},
 		{"nightly -for=0s", []string{"-for=0s"}},
 		{"nightly -shard=3/3", []string{"-shard=3/3", "i/n"}},
 		{"nightly -shard=3", []string{"-shard=3", "i/n"}},
@@ -102,9 +104,9 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 		{"hashes -stores=0", []string{"-stores=0", "1 to"}},
 		{"replay", []string{"replay takes one argument"}},
 		{"replay a b", []string{"replay takes one argument"}},
-		{"replay gone", []string{"run folder gone does not exist", "out/register-1"}},
-		{"replay cut", []string{"cut/summary.json is cut off after 17 bytes"}},
-		{"replay empty", []string{"empty is no run folder", "summary.json"}},
+		{"replay gone", []string{"gone is not the directory of a run", "out/register-1"}},
+		{"replay cut", []string{"cut/summary.json is damaged: unexpected end"}},
+		{"replay empty", []string{"empty is not the directory of a run", "summary.json"}},
 		{"replay bad", []string{"bad/schedule.txt", "line 2, column 9"}},
 		{"serve gone", []string{"folder gone", "out"}},
 		{"serve a b", []string{"serve takes one argument"}},
@@ -164,9 +166,9 @@ func TestInapplicableFlags(t *testing.T) {
 		"test etcd -replay=x -seed=3", "test etcd -read=list -nodes=1", "test etcd -nemesis=list -seeds=3",
 		"test etcd -consistency=serializable", "test etcd -workload=lock -readers=1",
 		"test etcd -schedule=faults.txt -nemesis=kill", "test postgres -simulated -isolation=serializable",
-		"run -schedule=faults.txt -nemesis=kill", "run -explain -junit=x.xml", "run -json -states", "run -json -shrink=1m",
+		"run -schedule=faults.txt -nemesis=kill", "run -explain -junit=x.xml", "run -json -v", "run -json -shrink=1m",
 		"run -bug=list -seed=3", "run -bug=list -json", "run -nemesis=list -stores=3",
-		"hashes -out=x", "nightly -keep=3", "nightly -system=etcd -stores=3",
+		"hashes -out=x", "nightly -again=3", "nightly -merge -seed=3",
 		"up -gc-life-time=1m", "ctl get a -keys=3", "ctl bench -json", "ctl -at=127.0.0.1:1 stores -data=x", "ctl verify x -at=y",
 		"check txn.edn -checker=porcupine", "check set.log -checker=porcupine", "check h.jsonl -order=time",
 		"check h.jsonl -reads=stale -checker=fast",
@@ -314,25 +316,25 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	code, stdout, stderr := ordeal(t, dir, append([]string{"run"}, flags...)...)
 	require.Equal(t, harness.ExitOK, code, "%s%s", stdout, stderr)
 	require.Contains(t, stdout, "verdict: OK")
-	require.NotContains(t, stderr, "running without", "outside of a checkout it finds its sources")
+	require.NotContains(t, stderr, "building")
 	run := filepath.Join("out", "register-1")
-	recorded, err := simtest.ReadSummary(filepath.Join(dir, run))
+	recorded, err := harness.ReadSummary(filepath.Join(dir, run))
 	require.NoError(t, err)
 
 	code, stdout, stderr = ordeal(t, dir, "replay", run)
 	require.Equal(t, harness.ExitOK, code, "%s%s", stdout, stderr)
-	require.Contains(t, stdout, "they agree")
+	require.Contains(t, stdout, "the traces agree")
 
 	code, stdout, stderr = ordeal(t, dir, "replay", "-json", run)
 	require.Equal(t, harness.ExitOK, code, "%s%s", stdout, stderr)
-	var both replayJSON
+	var both harness.Comparison
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
 	require.True(t, both.Agree)
 	require.Equal(t, recorded.TraceHash, both.Replayed.TraceHash)
 
 	code, stdout, stderr = ordeal(t, dir, append([]string{"run", "-json"}, flags...)...)
 	require.Equal(t, harness.ExitOK, code, stderr)
-	var s simtest.Summary
+	var s harness.Summary
 	require.NoError(t, json.Unmarshal([]byte(stdout), &s))
 	require.Equal(t, recorded.TraceHash, s.TraceHash)
 
@@ -344,7 +346,7 @@ func TestRunAndReplayAndHashes(t *testing.T) {
 	require.NoError(t, harness.WriteSummary(filepath.Join(dir, run), recorded))
 	code, stdout, _ = ordeal(t, dir, "replay", run)
 	require.Equal(t, harness.ExitUnknown, code)
-	require.Contains(t, stdout, "THEY DIFFER")
+	require.Contains(t, stdout, "replay diverged")
 	code, stdout, _ = ordeal(t, dir, "replay", "-json", run)
 	require.Equal(t, harness.ExitUnknown, code)
 	require.NoError(t, json.Unmarshal([]byte(stdout), &both))
@@ -358,11 +360,28 @@ func TestNightly(t *testing.T) {
 	for runs := 3; runs <= 6; runs += 3 {
 		code, stdout, stderr := ordeal(t, dir, flags...)
 		require.Equal(t, harness.ExitOK, code, "%s%s", stdout, stderr)
-		require.Contains(t, stdout, fmt.Sprintf("│ all      │    %d │  %d │", runs, runs))
+		require.Contains(t, stdout, fmt.Sprintf(": %d OK\n", runs))
 		require.Contains(t, stdout, "verdict: OK")
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "night", "index.html"))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "</span> 6 runs, 1 earlier nights")
-	require.Equal(t, uint64(20261128_000000000), firstSeed(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC)))
+	require.Contains(t, string(page), "</span> Night 2: 3 runs")
+}
+
+// TestCommandsShareFlags verifies that the help of each command that performs runs begins with the
+// same groups of flags.
+func TestCommandsShareFlags(t *testing.T) {
+	t.Parallel()
+	common := func(args ...string) []string {
+		code, help, stderr := ordeal(t, t.TempDir(), append(args, "-h")...)
+		require.Equal(t, harness.ExitOK, code, stderr)
+		help, _, _ = strings.Cut(help, "\nThis ")
+		return regexp.MustCompile(`(?m)^  -\S+`).FindAllString(help, -1)
+	}
+	want := common("run")
+	require.Subset(t, want, []string{"  -until-fail", "  -keep", "  -junit", "  -json", "  -shrink"})
+	require.Equal(t, "  -workload", want[0])
+	require.Equal(t, want, common("test", "etcd"))
+	require.Equal(t, want, common("nightly"))
+	require.Equal(t, want, common("nightly", "-system=etcd"))
 }

@@ -10,8 +10,8 @@ import (
 	"os"
 	"time"
 
-	"ordeal/cluster/simtest"
 	"ordeal/cmd/internal/serve"
+	"ordeal/harness"
 )
 
 const (
@@ -46,12 +46,12 @@ func serveCommand() command {
 func serveRuns(ctx context.Context, dir, addr string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return simtest.Usagef("folder %s: %v; want a folder with runs, such as out", dir, err)
+		return harness.Usagef("folder %s: %v; want a folder with runs, such as out", dir, err)
 	}
 	defer root.Close()
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
-		return simtest.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
+		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
 	fmt.Printf("runs of %s: http://%s\n", dir, l.Addr())
 	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: serveHeader}

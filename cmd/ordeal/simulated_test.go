@@ -21,7 +21,7 @@ func TestSimulatedProcessesRepeat(t *testing.T) {
 	dir := t.TempDir()
 	first := run("test", "ordeal", "-simulated", "-duration=1s", "-out="+dir)
 	require.Contains(t, first, "verdict: OK")
-	again := run("replay", filepath.Join(dir, "register-1"))
+	again := run("replay", "-v", filepath.Join(dir, "register-1"))
 	require.Contains(t, again, "this is the same run, event by event")
 	require.Contains(t, again, "pd1 ", "nodes' own lines are shown")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))

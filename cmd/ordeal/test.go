@@ -1,8 +1,6 @@
 package main
 
 import (
-	"context"
-	"flag"
 	"fmt"
 	"maps"
 	"os"
@@ -15,6 +13,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"ordeal/cluster/ordealkv"
+	"ordeal/cluster/simtest/runner"
 	"ordeal/harness"
 	"ordeal/harness/adapters/etcd"
 	"ordeal/harness/adapters/nats"
@@ -30,12 +29,13 @@ var systems = map[string]func() process.Adapter{
 	"postgres": sqldb.NewPostgres, "sql": sqldb.New,
 }
 
-const testUsage = `Try a real system: its nodes as processes on this machine, under faults, and judge what its clients saw
+const testUsage = `Test a real system: run its nodes as processes on this machine under faults, and check the history
 
 Usage:
   ordeal test SYSTEM [flags]
 
-SYSTEM is %s; with @VERSION where versions can be fetched; or the folder of an adapter of your own, such as ./mine.
+SYSTEM is one of %s,
+with @VERSION where versions can be fetched; or the directory of your own adapter, such as ./mine.
 
 Examples:
   ordeal test etcd@v3.5.4 -nodes=1
@@ -44,43 +44,46 @@ Examples:
   ordeal test etcd -h
 `
 
-// testCommand is for the list of commands: main calls runTest itself.
-func testCommand() command {
-	return command{
-		name: "test", args: "SYSTEM", short: "Try a real system, such as etcd or Redis: its nodes as processes on this machine, under faults",
-		flags: func(*flag.FlagSet) func(context.Context, []string) error { return nil },
-	}
-}
+// testPrefix, followed by the system, is the name under which runs of `ordeal test` are recorded.
+const testPrefix = "ordeal test "
 
-// runTest is the command test. It has no part in the other commands' parsing, because a trial starts this program again
-// with the same arguments.
-func runTest(args []string) int {
-	usage := fmt.Sprintf(testUsage, strings.Join(slices.Sorted(maps.Keys(systems)), ", "))
-	if len(args) == 0 || strings.HasPrefix(args[0], "-") {
+func systemNames() string { return strings.Join(slices.Sorted(maps.Keys(systems)), ", ") }
+
+func testMain(args []string) int {
+	usage := fmt.Sprintf(testUsage, systemNames())
+	if len(args) == 1 && slices.Contains([]string{"-h", "-help", "--help"}, args[0]) {
+		fmt.Print(usage)
+		return harness.ExitOK
+	} else if len(args) == 0 || strings.HasPrefix(args[0], "-") {
 		fmt.Fprint(os.Stderr, usage)
 		return harness.ExitUsage
 	}
-	name, version, _ := strings.Cut(args[0], "@")
-	if strings.ContainsRune(args[0], os.PathSeparator) || args[0] == "." {
-		return runAdapter(args[0], args[1:])
+	d, err := systemDriver(args[0], args[1:])
+	if err != nil {
+		return exitCode(err)
 	}
-	adapter := systems[name]
-	if adapter == nil {
-		fmt.Fprintf(os.Stderr, "ordeal: there is no system %q\n\n%s", name, usage)
-		return harness.ExitUsage
-	}
-	return process.Test(adapter(), version, "ordeal test "+args[0], args[1:])
+	d.Usage = usage
+	return d.Main(args[1:])
 }
 
-// runAdapter builds somebody's own program in its module, and becomes it.
-func runAdapter(dir string, args []string) int {
-	bin, err := buildAdapter(dir)
-	if err == nil {
-		// It says how to make a trial again by its own name.
-		err = syscall.Exec(bin, append([]string{"ordeal test " + dir}, args...), os.Environ())
+// systemDriver returns the driver of a built-in system. If system is the directory of a user's
+// adapter, it builds that program and replaces this process by it, with the given arguments.
+func systemDriver(system string, args []string) (*harness.Driver, error) {
+	if strings.ContainsRune(system, os.PathSeparator) || system == "." {
+		bin, err := buildAdapter(system)
+		if err != nil {
+			return nil, err
+		}
+		// The program takes its name, which it records and prints, from the first argument.
+		return nil, syscall.Exec(bin, append([]string{testPrefix + system}, args...), os.Environ())
 	}
-	fmt.Fprintln(os.Stderr, "ordeal: "+err.Error())
-	return harness.ExitUsage
+	name, version, _ := strings.Cut(system, "@")
+	if systems[name] == nil {
+		return nil, harness.Usagef("unknown system %q: want %s, or the directory of an adapter, such as ./mine", name, systemNames())
+	}
+	d := process.NewDriver(systems[name](), version, testPrefix+system, []string{"test", system})
+	d.ReplayCommand = runner.ReplayCommand
+	return d, nil
 }
 
 func buildAdapter(dir string) (string, error) {

@@ -101,7 +101,7 @@ func (c *client) Has(a workloads.Ability) (ok bool) {
 
 // chooseWorkloads resolves -workload=all and refuses a workload that the adapter's client can't run, before anything is
 // built or started. If Dial needs a running node, the trial finds out.
-func (t *test) chooseWorkloads(trial *harness.Trial) error {
+func (t *test) chooseWorkloads(trial *harness.Config) error {
 	if _, native := t.Adapter.(Native); native || trial.Workload == harness.DefaultWorkload {
 		return nil
 	}

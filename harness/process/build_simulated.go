@@ -29,7 +29,7 @@ func buildSelf(status io.Writer) (string, error) {
 	hash := fnv.New64a()
 	hash.Write([]byte(dir))
 	path := filepath.Join(programs, fmt.Sprintf("%s-%x", filepath.Base(dir), hash.Sum64()))
-	if sandbox.Inside() || os.Getenv(harness.BuiltVariable) != "" {
+	if sandbox.Inside() {
 		return path, nil
 	}
 	fmt.Fprintln(status, "building this program for simulated time")
@@ -45,8 +45,8 @@ func mainFolder() (string, error) {
 		if frame.Function == "main.main" || frame.Function == "main.TestMain" {
 			dir := filepath.Dir(frame.File)
 			if _, err := os.Stat(frame.File); err != nil || !filepath.IsAbs(dir) {
-				return "", fmt.Errorf("a simulated trial builds this program again, and its source is not in %s: run it with "+
-					"`go run` in its source", dir)
+				return "", harness.Usagef("-simulated compiles this program again, which needs Go and its source tree, "+
+					"but %s is missing: use `go run` in the source tree, or test in real time", frame.File)
 			}
 			return dir, nil
 		}

@@ -2,6 +2,7 @@ package process
 
 import (
 	"cmp"
+	"context"
 	"flag"
 	"fmt"
 	"io"
@@ -14,13 +15,25 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/sandbox"
+	"ordeal/harness/nightly"
 )
 
-// Main is the main function of a program that tries the system of an adapter, as `ordeal test` does. See harness.Main
-// for flags and exit codes. It must be the first thing that main does.
+// Main is the main function of a program that tests the system of an adapter, as `ordeal test`
+// does. With "nightly" as its first argument, the program works like `ordeal nightly`. See
+// harness.Main for flags and exit codes. It must be the first call in main.
 func Main(a Adapter) {
 	Child()
-	os.Exit(Test(a, "", harness.ProgramName(), os.Args[1:]))
+	d, args := NewDriver(a, "", harness.ProgramName(), nil), os.Args[1:]
+	if len(args) > 0 && args[0] == "nightly" {
+		os.Exit(Nightly(d, args[1:]))
+	}
+	os.Exit(d.Main(args))
+}
+
+// Nightly is nightly.Main for a driver of NewDriver. It selects simulated time by default.
+func Nightly(d *harness.Driver, args []string) int {
+	d.SetDefault("simulated", true)
+	return nightly.Main(d, args, sandbox.Inside())
 }
 
 // Child must be the first call in main, and in TestMain, of a program that tries systems: it may have been started as a
@@ -54,48 +67,38 @@ type test struct {
 	// simulated asks for simulated time, where pauses is how often goroutines of nodes are held up.
 	simulated bool
 	pauses    int
-	// typed is what stands in front of the flags, without the program.
+	// typed are the arguments that make this program call NewDriver for the same system.
 	typed []string
-	// program is how people call all that.
-	program string
-	// replay is the folder of a simulated trial.
-	replay string
 	// self is this program, built for simulated time.
 	self   string
 	status io.Writer
-	// console shows how far a trial is.
-	console *harness.Console
 }
 
-// Test tries a system, in a version of it or "" for what is there, and returns the exit code. program is what its user
-// typed in front of the flags.
-func Test(a Adapter, version, program string, arguments []string) int {
+// NewDriver returns the driver for a system, in the given version or "" for the installed one. name
+// is the command in front of the flags. This program, started with the arguments typed, must call
+// NewDriver for the same system; in the process of a simulated run, that call does not return.
+func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver {
 	if os.Getenv(simulatedVariable) != "" {
-		return runSimulated(a)
+		switch err := runSimulated(a); {
+		case err == nil:
+			fmt.Print(doneLine)
+		case harness.IsUsage(err):
+			fmt.Println(usagePrefix + err.Error())
+		default:
+			fmt.Println(err)
+		}
+		os.Exit(harness.ExitOK)
 	}
-	t := &test{program: program, typed: os.Args[1 : len(os.Args)-len(arguments)], Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
-		status: os.Stderr, console: harness.NewConsole(os.Stderr)}
-	fs := flag.NewFlagSet(program, flag.ContinueOnError)
+	t := &test{typed: typed, Config: Config{Adapter: a, Nodes: nodesDefault, Timeout: timeoutDefault}, version: version,
+		status: os.Stderr, flags: flag.NewFlagSet(name, flag.ContinueOnError)}
 	if own, ok := a.(Flags); ok {
-		own.Flags(fs)
+		own.Flags(t.flags)
 	}
-	t.adapterFlags = harness.FlagsExcept(fs)
-	t.define(fs)
-	t.flags = fs
-	p := harness.Program{Name: program, Flags: fs, Out: os.Stdout, Status: os.Stderr, Prepare: t.prepare}
-	return p.Run(harness.Trial{
-		System: New(t.Config), Wall: true, Duration: durationDefault, Clients: clientsDefault,
-		OnProgress: t.told,
-	}, arguments)
-}
-
-// told is harness.Trial.OnProgress.
-func (t *test) told(now harness.Progress) {
-	text := fmt.Sprintf("%3.0f s: %d operations, %d faults", now.VirtualS, now.Ops, now.Faults)
-	if now.Fault != "" {
-		text += ", " + now.Fault
-	}
-	t.console.Status(text)
+	t.adapterFlags = harness.FlagsExcept(t.flags)
+	t.define(t.flags)
+	d := harness.NewDriver(name, t.flags, harness.Config{Wall: true, Duration: durationDefault, Clients: clientsDefault})
+	d.Prepare = func(context.Context) error { return t.prepare(d) }
+	return d
 }
 
 func (t *test) define(fs *flag.FlagSet) {
@@ -109,69 +112,45 @@ func (t *test) define(fs *flag.FlagSet) {
 	fs.BoolVar(&t.noDisk, "no-disk", false, "leave disks alone: a power loss takes nothing, and they have no trouble")
 	fs.BoolVar(&t.simulated, "simulated", false, "run nodes and clients in simulated time: a seed is a run, which repeats "+
 		"exactly; for systems in Go")
-	fs.StringVar(&t.replay, "replay", "", "`folder` of a simulated trial to repeat, event by event")
 	fs.IntVar(&t.pauses, "pauses", pausesDefault, "simulated: a goroutine of a node is held up at one in so many of its "+
 		"allocations, which shows races inside of it; 0 for never")
 }
 
 // prepare gets the system's program, and a place for processes. It is called twice: by what was started by hand, and
 // again inside of that place.
-func (t *test) prepare(trial *harness.Trial) (code int, goOn bool) {
-	fail := func(code int, err error) (int, bool) {
-		fmt.Fprintln(t.status, err)
-		return code, false
+func (t *test) prepare(d *harness.Driver) (err error) {
+	if err := cmp.Or(t.check(), t.chooseWorkloads(&d.Config)); err != nil {
+		return harness.Usagef("%w", err)
 	}
-	if done, err := t.check(); err != nil || done {
-		if err != nil {
-			return fail(harness.ExitUsage, err)
-		}
-		return harness.ExitOK, false
-	}
-	if err := t.chooseWorkloads(trial); err != nil {
-		return fail(harness.ExitUsage, err)
-	}
-	if t.dry = trial.Nemesis == "list" && !t.simulated; !t.dry {
+	if t.dry = d.Nemesis == harness.ListValue && !t.simulated; !t.dry {
 		if err := t.fetch(); err != nil {
-			return fail(harness.ExitUsage, err)
+			return harness.Usagef("%w", err)
 		}
 	}
 	if t.simulated {
-		var err error
 		if t.self, err = buildSelf(t.status); err != nil {
-			return fail(harness.ExitUsage, err)
+			return harness.Usagef("%w", err)
 		}
 	}
 	here, code, err := sandbox.Enter()
 	if here == nil {
-		if err != nil {
-			return fail(harness.ExitUnknown, err)
-		}
-		return code, false
-	}
-	if !t.simulated {
-		t.choose(here.Allows)
-	}
-	if err := t.settle(here, trial); err != nil {
-		return fail(harness.ExitUnknown, err)
+		return cmp.Or(err, error(harness.Exit(code)))
 	}
 	if t.simulated {
-		sim := &simulator{Config: t.Config, here: here, program: t.self, args: t.typed, name: t.program, pauses: t.pauses}
-		if t.replay != "" {
-			return sim.replay(t.replay, os.Stdout), false
+		d.Wall, d.Executor = false, &simulator{Config: t.Config, here: here, program: t.self, args: t.typed, pauses: t.pauses}
+		if d.ReplayOf == "" {
+			d.SetDefault("duration", simulatedDuration)
 		}
-		trial.Wall, trial.Elsewhere = false, sim.Run
-		if !harness.IsSet(t.flags, "duration") {
-			trial.Duration = simulatedDuration
-		}
-		return 0, true
+	} else {
+		t.choose(here.Allows)
+		t.Stopped = d.Console.Done
+		d.System = New(t.Config)
 	}
-	t.Stopped = t.console.Done
-	trial.System = New(t.Config)
-	return 0, true
+	return t.settle(here, &d.Config)
 }
 
 // settle gives the trial its folders. The nodes' data are on the disk of the report, and go with the cell.
-func (t *test) settle(here *sandbox.Sandbox, trial *harness.Trial) error {
+func (t *test) settle(here *sandbox.Sandbox, trial *harness.Config) error {
 	if trial.Out != "" {
 		if err := os.MkdirAll(trial.Out, 0o755); err != nil {
 			return err
@@ -187,38 +166,36 @@ func (t *test) settle(here *sandbox.Sandbox, trial *harness.Trial) error {
 	return os.Setenv("TMPDIR", dir)
 }
 
-// check finds mistakes of the call. done says that it was only a question.
-func (t *test) check() (done bool, err error) {
-	t.Settings.Args, t.simulated = strings.Fields(t.args), t.simulated || t.replay != ""
+// check checks the flags. It returns a harness.Exit if they only request a list.
+func (t *test) check() error {
+	t.Settings.Args = strings.Fields(t.args)
 	if err := cmp.Or(
-		harness.RejectFlags(t.flags, t.replay != "", "with -replay, which uses the recorded settings",
-			harness.FlagsExcept(t.flags, "replay", "simulated", "bin")...),
 		harness.RejectFlags(t.flags, t.Settings.Read == harness.ListValue, "with -read=list", harness.FlagsExcept(t.flags, "read")...),
 		harness.RejectFlags(t.flags, t.simulated, "with -simulated", append(t.adapterFlags, "net", "no-disk")...),
 		harness.RejectFlags(t.flags, !t.simulated, "without -simulated", "pauses"),
 	); err != nil {
-		return false, err
+		return err
 	}
 	switch {
 	case t.Nodes < 1 || t.Nodes > nodesMax:
-		return false, fmt.Errorf("-nodes=%d: want 1 to %d", t.Nodes, nodesMax)
+		return fmt.Errorf("-nodes=%d: want 1 to %d", t.Nodes, nodesMax)
 	case t.Timeout <= 0:
-		return false, fmt.Errorf("-timeout=%v: want a time above 0", t.Timeout)
+		return fmt.Errorf("-timeout=%v: want a time above 0", t.Timeout)
 	case !slices.Contains(netKinds, t.net):
-		return false, fmt.Errorf("-net=%s: want %s", t.net, strings.Join(netKinds, ", "))
+		return fmt.Errorf("-net=%s: want %s", t.net, strings.Join(netKinds, ", "))
 	}
 	if own, ok := t.Adapter.(FlagChecker); ok {
 		if err := own.CheckFlags(); err != nil {
-			return false, err
+			return err
 		}
 	}
 	return t.checkRead()
 }
 
 // checkRead holds -read against what the adapter knows.
-func (t *test) checkRead() (listed bool, err error) {
+func (t *test) checkRead() error {
 	if t.Settings.Read == "" {
-		return false, nil
+		return nil
 	}
 	var names []string
 	if r, ok := t.Adapter.(Reads); ok {
@@ -230,11 +207,11 @@ func (t *test) checkRead() (listed bool, err error) {
 	}
 	switch {
 	case len(names) == 0:
-		return false, fmt.Errorf("-read=%s: this system is read in one way only", t.Settings.Read)
+		return fmt.Errorf("-read=%s: this system is read in one way only", t.Settings.Read)
 	case t.Settings.Read == "list":
-		return true, nil
+		return harness.Exit(harness.ExitOK)
 	case !slices.Contains(names, t.Settings.Read):
-		return false, fmt.Errorf("-read=%s: want %s", t.Settings.Read, strings.Join(names, ", "))
+		return fmt.Errorf("-read=%s: want %s", t.Settings.Read, strings.Join(names, ", "))
 	}
-	return false, nil
+	return nil
 }

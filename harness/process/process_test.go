@@ -39,7 +39,7 @@ func TestMain(m *testing.M) {
 		return
 	}
 	if mode := os.Getenv(trialVariable); mode != "" {
-		os.Exit(process.Test(adapter{mode}, "", "trial", os.Args[1:]))
+		os.Exit(process.NewDriver(adapter{mode}, "", "trial", nil).Main(os.Args[1:]))
 	}
 	os.Exit(m.Run())
 }

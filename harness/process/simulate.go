@@ -2,6 +2,7 @@ package process
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -27,9 +28,7 @@ type simulator struct {
 	// program is this one, built for simulated time, and args are what its user typed in front of the flags.
 	program string
 	args    []string
-	// name is how people call it.
-	name string
-	here *sandbox.Sandbox
+	here    *sandbox.Sandbox
 	// pauses is simproc.Command.GoroutinePauses for nodes.
 	pauses int
 }
@@ -41,31 +40,17 @@ const (
 	dataFolder  = "data"
 )
 
-// recordFile has all that makes a simulated trial. It is in the trial's folder.
-const recordFile = "simulated.json"
-
-// simulatedRecord is what is in recordFile: what was typed in front of the flags, and the plan.
-type simulatedRecord struct {
-	Program string
-	Plan    trialPlan
-}
-
 // trialMax is how much simulated time a trial may take beside that for its faults.
 const trialMax = 10 * time.Minute
 
 // judgeMax is how much real time the trial may take for one turn: it judges in the last.
 const judgeMax = 10 * time.Minute
 
-// Run makes a trial.
-func (s *simulator) Run(ctx context.Context, t harness.Trial) (*harness.Result, error) {
-	return s.run(ctx, s.plan(t), t)
-}
-
-// run makes a trial by its plan; t says what becomes of its files. A process can see its folder by its name, and what it
+// Run implements harness.Executor. A process can see its folder by its name, and what it
 // allocates for that decides where its memory lies. So the same plan always has the same folder, and nothing in it depends
 // on where its files end up.
-func (s *simulator) run(ctx context.Context, p trialPlan, t harness.Trial) (*harness.Result, error) {
-	began := time.Now()
+func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
+	began, p := time.Now(), s.plan(t)
 	plan, err := json.Marshal(p)
 	if err != nil {
 		return nil, err
@@ -91,30 +76,23 @@ func (s *simulator) run(ctx context.Context, p trialPlan, t harness.Trial) (*har
 	if err != nil {
 		return nil, err
 	}
-	r, err := s.result(report, t)
-	if errors.Is(err, os.ErrNotExist) {
-		// The process has printed why it left no result.
-		if rest, internal := strings.CutPrefix(console, harness.ErrInternal.Error()); internal {
-			return nil, fmt.Errorf("%w%s", harness.ErrInternal, rest)
-		}
+	if usage, ok := strings.CutPrefix(console, usagePrefix); ok {
+		return nil, harness.Usagef("%s", usage)
+	} else if console != "" {
 		return nil, errors.New(console)
 	}
+	r, err := harness.ReadSummary(report)
 	if err != nil {
 		return nil, err
 	}
 	r.Events, r.TraceHash, r.WallS = world.Turns(), fmt.Sprintf("%016x", world.TraceHash()), time.Since(began).Seconds()
-	if r.RunDir == "" {
+	if t.Out == "" || t.FailedOnly && r.Verdict == checker.OK {
 		return r, nil
 	}
-	record, err := json.MarshalIndent(simulatedRecord{Program: s.name, Plan: p}, "", "  ")
-	if err != nil {
-		return nil, err
-	}
-	return r, errors.Join(os.WriteFile(filepath.Join(report, recordFile), record, 0o644),
-		os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.keep(report, t, r))
+	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.keep(report, t, r))
 }
 
-// play lets the trial run to its end. It returns what it has printed.
+// play lets the trial run to its end. If the run has no summary, play returns the reason.
 func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan, dir string) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
@@ -130,10 +108,10 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 	if err == nil && !ended {
 		err = fmt.Errorf("the simulated trial has not ended after %v: %s", world.Now(), &out)
 	}
-	if console = strings.TrimSpace(out.String()); console == "" {
-		console = "the simulated trial has ended without a result: " + host.trial.Ended()
+	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
+		return cmp.Or(strings.TrimSpace(console), "the simulated run has ended without a result: "+host.trial.Ended()), err
 	}
-	return console, err
+	return "", err
 }
 
 // enter makes the trial's folder, with its plan. It lies in the user's cache, on a disk, and never below that for reports: a
@@ -165,48 +143,32 @@ func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end fun
 // enterEvery is how often a trial looks whether the same one has ended.
 const enterEvery = 100 * time.Millisecond
 
+// What the process of a run prints: doneLine last if it has written a summary, and usagePrefix in
+// front of a usage error.
+const doneLine, usagePrefix = "done\n", "usage: "
+
 // What stands in a simulated trial's report until it has ended.
 const (
 	againHere = "ORDEAL-REPLAY-COMMAND"
 	traceHere = "ORDEAL-TRACE-HASH"
 )
 
-// result reads what the trial came to.
-func (s *simulator) result(dir string, t harness.Trial) (*harness.Result, error) {
-	var r harness.Result
-	if err := harness.ReadSummary(dir, &r); err != nil {
-		return nil, err
-	}
-	schedule, err := os.ReadFile(filepath.Join(dir, harness.ScheduleFile))
-	if errors.Is(err, os.ErrNotExist) {
-		err = nil // the system did not start
-	}
-	r.Schedule, r.Again, r.RunDir = string(schedule), t.Again, t.Out
-	if t.FailedOnly && r.Verdict == checker.OK {
-		r.RunDir = ""
-	}
-	return &r, err
-}
-
 // keep moves the trial's files to where they are wanted.
-func (s *simulator) keep(dir string, t harness.Trial, r *harness.Result) error {
+func (s *simulator) keep(dir string, t harness.Config, r *harness.Summary) error {
 	page := filepath.Join(dir, harness.ReportFile)
 	text, err := os.ReadFile(page)
 	if err != nil {
 		return err
 	}
-	text = []byte(strings.NewReplacer(againHere, html.EscapeString(r.Again), traceHere, r.TraceHash).Replace(string(text)))
+	text = []byte(strings.NewReplacer(againHere, html.EscapeString(t.Replay), traceHere, r.TraceHash).Replace(string(text)))
 	if err := os.WriteFile(page, text, 0o644); err != nil {
 		return err
 	}
-	if err := harness.WriteSummary(dir, r); err != nil {
+	if err := os.Remove(filepath.Join(dir, harness.SummaryFile)); err != nil { // the driver writes it
 		return err
 	}
 	files, err := os.ReadDir(dir)
 	if err != nil {
-		return err
-	}
-	if err := os.MkdirAll(t.Out, 0o755); err != nil {
 		return err
 	}
 	for _, f := range files {

@@ -1,8 +1,8 @@
 package process
 
 import (
+	"context"
 	"encoding/json"
-	"fmt"
 	"os"
 	"time"
 
@@ -15,7 +15,7 @@ const simulatedVariable = "ORDEAL_SIMULATED"
 
 // trialPlan is what a simulated trial is told of the command line. Two that are alike make the same run.
 type trialPlan struct {
-	harness.Trial
+	harness.Config
 	Settings Settings
 	Nodes    int
 	Timeout  time.Duration
@@ -25,36 +25,30 @@ type trialPlan struct {
 // worldSeed is what everything but the faults is drawn from.
 func (p trialPlan) worldSeed() uint64 { return harness.WorldSeed(p.Seed, p.SecondSeed) }
 
-func (s *simulator) plan(t harness.Trial) trialPlan {
-	return trialPlan{Trial: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
+func (s *simulator) plan(t harness.Config) trialPlan {
+	t.Options = nil // the other fields have their values, however the flags were typed
+	return trialPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
 }
 
-// runSimulated makes the trial that this process was started for, in simulated time. It returns the exit code.
-func runSimulated(a Adapter) int {
-	fail := func(err error) int {
-		fmt.Fprintln(os.Stderr, err)
-		return harness.ErrorCode(err)
-	}
+// runSimulated performs the run that this process was started for, in simulated time.
+func runSimulated(a Adapter) error {
 	b, err := os.ReadFile(trialFile)
 	if err != nil {
-		return fail(err)
+		return err
 	}
 	var p trialPlan
 	if err := json.Unmarshal(b, &p); err != nil {
-		return fail(err)
+		return err
 	}
 	host, err := joinSimulation()
 	if err != nil {
-		return fail(err)
+		return err
 	}
 	host.drawAnew()
 	cfg := Config{Adapter: a, Settings: p.Settings, Nodes: p.Nodes, Timeout: p.Timeout, simulation: host, Disks: true, Clocks: true,
 		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
-	t := p.Trial
-	t.System, t.Wall, t.Out, t.Again = New(cfg), true, trialFolder, againHere
-	_, err = harness.Run(t)
-	if err != nil {
-		return fail(err)
-	}
-	return harness.ExitOK
+	t := p.Config
+	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, trialFolder, againHere
+	_, err = new(harness.Driver).Run(context.Background(), t)
+	return err
 }

@@ -1,7 +1,6 @@
 package shrink
 
 import (
-	"fmt"
 	"slices"
 	"time"
 
@@ -13,14 +12,7 @@ type Pass[C any] struct {
 	// Parts is how many things can be taken away at most.
 	Parts func(C) int
 	// Smaller returns the trials without n of them. It leaves the one that it is given as it is.
-	Smaller func(c C, n int) []Step[C]
-}
-
-// Step is a trial that has less of something.
-type Step[C any] struct {
-	// Less says what was taken away.
-	Less   string
-	Config C
+	Smaller func(c C, n int) []C
 }
 
 // pass makes one kind of thing smaller.
@@ -45,7 +37,7 @@ func (s *Shrinker[C, S]) passes() []pass[C] {
 	return []pass[C]{
 		{one, s.untilFailed, 1},
 		{one, s.withoutIdle, 1},
-		{one, func(int) []candidate[C] { return s.leaner(s.with("", func(*Common) {})) }, 1},
+		{one, func(int) []candidate[C] { return s.leaner(s.with(func(*Common) {})) }, 1},
 		{func() int { return 2 }, s.fewerClients, manySeeds},
 		{func() int { return timeSteps }, s.shorter, 1},
 	}
@@ -59,7 +51,7 @@ func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
 		if s.common.SecondSeed == secondSeed {
 			return nil
 		}
-		return []candidate[C]{s.with("another second seed", func(c *Common) { c.SecondSeed = secondSeed })}
+		return []candidate[C]{s.with(func(c *Common) { c.SecondSeed = secondSeed })}
 	}, 1})
 	for _, p := range s.Passes {
 		all = append(all, pass[C]{func() int { return p.Parts(s.best.Config) }, s.special(p), 1})
@@ -70,8 +62,8 @@ func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
 // special is a pass over what only trials of this system have.
 func (s *Shrinker[C, S]) special(p Pass[C]) func(n int) []candidate[C] {
 	return func(n int) (all []candidate[C]) {
-		for _, step := range p.Smaller(s.best.Config, n) {
-			all = append(all, candidate[C]{less: step.Less, config: step.Config, common: s.common})
+		for _, smaller := range p.Smaller(s.best.Config, n) {
+			all = append(all, candidate[C]{config: smaller, common: s.common})
 		}
 		return all
 	}
@@ -83,8 +75,8 @@ const timeSteps = 8
 // faultMin is the shortest time that a fault is cut to.
 const faultMin = 20 * time.Millisecond
 
-func (s *Shrinker[C, S]) with(less string, change func(*Common)) candidate[C] {
-	c := candidate[C]{less: less, config: s.best.Config, common: s.common}
+func (s *Shrinker[C, S]) with(change func(*Common)) candidate[C] {
+	c := candidate[C]{config: s.best.Config, common: s.common}
 	c.common.Schedule = slices.Clone(s.common.Schedule)
 	change(&c.common)
 	return c
@@ -93,7 +85,7 @@ func (s *Shrinker[C, S]) with(less string, change func(*Common)) candidate[C] {
 // bare is a trial without faults that has hardly begun when it ends, in its own system, where clients mostly
 // do least then, and in the smallest ones.
 func (s *Shrinker[C, S]) bare() []candidate[C] {
-	c := s.with("all but the end", func(c *Common) { c.Schedule, c.Duration = nil, min(c.Duration, bareTime) })
+	c := s.with(func(c *Common) { c.Schedule, c.Duration = nil, min(c.Duration, bareTime) })
 	c.lean = true
 	return append([]candidate[C]{c}, s.leaner(c)...)
 }
@@ -103,10 +95,9 @@ func (s *Shrinker[C, S]) bare() []candidate[C] {
 func (s *Shrinker[C, S]) leaner(c candidate[C]) (all []candidate[C]) {
 	for first := min(2, len(s.Passes)) - 1; first >= 0; first-- {
 		small, parts := c, 0
-		small.less = "the smallest system"
 		for _, p := range s.Passes[first:] {
 			if n := p.Parts(small.config); n > 0 {
-				small.config = p.Smaller(small.config, n)[0].Config
+				small.config = p.Smaller(small.config, n)[0]
 				parts += n
 			}
 		}
@@ -132,7 +123,7 @@ func (s *Shrinker[C, S]) untilFailed(int) []candidate[C] {
 
 // withoutIdle leaves out the faults that did nothing.
 func (s *Shrinker[C, S]) withoutIdle(int) []candidate[C] {
-	c := s.with("faults that did nothing", func(c *Common) { c.Schedule = s.effective(c.Schedule) })
+	c := s.with(func(c *Common) { c.Schedule = s.effective(c.Schedule) })
 	if len(c.common.Schedule) == len(s.common.Schedule) {
 		return nil
 	}
@@ -150,7 +141,7 @@ func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
 	if late == 0 || late > len(s.common.Schedule) {
 		return nil
 	}
-	return []candidate[C]{s.with("faults after the failure", func(c *Common) {
+	return []candidate[C]{s.with(func(c *Common) {
 		c.Schedule = c.Schedule[:len(c.Schedule)-late]
 	})}
 }
@@ -190,7 +181,7 @@ func (s *Shrinker[C, S]) shorter(n int) (all []candidate[C]) {
 func (s *Shrinker[C, S]) fewerFaults(n int) (all []candidate[C]) {
 	for at := 0; at < len(s.common.Schedule); at += n {
 		end := min(at+n, len(s.common.Schedule))
-		all = append(all, s.with(fmt.Sprintf("%d faults less", end-at), func(c *Common) {
+		all = append(all, s.with(func(c *Common) {
 			c.Schedule = slices.Delete(c.Schedule, at, end)
 		}))
 	}
@@ -206,8 +197,7 @@ func (s *Shrinker[C, S]) fewerClients(parts int) []candidate[C] {
 	if left == 0 || parts == 1 && left == 1 {
 		return nil
 	}
-	less := fmt.Sprintf("%d clients less", s.common.Clients-left)
-	return []candidate[C]{s.with(less, func(c *Common) { c.Clients = left })}
+	return []candidate[C]{s.with(func(c *Common) { c.Clients = left })}
 }
 
 // shorterFaults ends a fault after half its time, or, with two parts less, at once.
@@ -218,7 +208,7 @@ func (s *Shrinker[C, S]) shorterFaults(parts int) (all []candidate[C]) {
 			less = (e.For / 2).Truncate(time.Millisecond)
 		}
 		if less >= faultMin && less < e.For {
-			all = append(all, s.with("a shorter fault", func(c *Common) { c.Schedule[i].For = less }))
+			all = append(all, s.with(func(c *Common) { c.Schedule[i].For = less }))
 		}
 	}
 	return all

@@ -2,7 +2,6 @@ package shrink
 
 import (
 	"context"
-	"fmt"
 	"slices"
 	"time"
 
@@ -66,7 +65,7 @@ func (s *Shrinker[C, S]) singles(d time.Duration, round int) (all []candidate[C]
 			continue
 		}
 		e := family[len(family)-1-round]
-		if all = append(all, s.packed(d, "all but "+nemesis.FamilyOf(e.Fault), e)); len(all) == partsMax {
+		if all = append(all, s.packed(d, e)); len(all) == partsMax {
 			break
 		}
 	}
@@ -83,8 +82,7 @@ func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
 			takes += family[from].For + packGap
 		}
 		if len(family)-from > 1 && len(all) < partsMax {
-			less := "all faults but those of " + nemesis.FamilyOf(family[0].Fault)
-			all = append(all, s.packed(d, less, family[from:]...))
+			all = append(all, s.packed(d, family[from:]...))
 		}
 	}
 	return all
@@ -109,14 +107,14 @@ func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 }
 
 // packed is a trial of length d in which these faults strike one after another.
-func (s *Shrinker[C, S]) packed(d time.Duration, less string, faults ...nemesis.Entry) candidate[C] {
+func (s *Shrinker[C, S]) packed(d time.Duration, faults ...nemesis.Entry) candidate[C] {
 	part, at := slices.Clone(faults), packGap
 	for i := range part {
 		part[i].At = at
 		part[i].For = min(part[i].For, d-at-packGap)
 		at += part[i].For + packGap
 	}
-	return s.with(less, func(c *Common) { c.Schedule, c.Duration = part, d })
+	return s.with(func(c *Common) { c.Schedule, c.Duration = part, d })
 }
 
 // windows are parts of the trial that take d, the last one first: the trial was ended behind its failure.
@@ -132,7 +130,7 @@ func (s *Shrinker[C, S]) windows(d time.Duration, round int) (all []candidate[C]
 
 // part leaves the time between from and to.
 func (s *Shrinker[C, S]) part(from, to time.Duration) candidate[C] {
-	return s.with(fmt.Sprintf("from %v to %v of %v", from, to, s.common.Duration), func(c *Common) {
+	return s.with(func(c *Common) {
 		c.Duration = max(DurationMin, to-from)
 		c.Schedule = between(s.common.Schedule, from, to)
 	})

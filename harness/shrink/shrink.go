@@ -104,13 +104,10 @@ type Progress[C, S any] struct {
 	// Made is how many trials were made.
 	Made int
 	Best Found[C, S]
-	// Less says what the last step took away, "" if it took nothing.
-	Less string
 }
 
 // candidate is a smaller trial.
 type candidate[C any] struct {
-	less   string
 	config C
 	common Common
 	// lean trials may have more operations than the best one: they are short.
@@ -262,7 +259,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	}
 	i, summary, err := s.Run(ctx, trials, func(sum *S) bool {
 		s.made++
-		s.tell("")
+		s.tell()
 		o := s.Outcome(sum)
 		return o.Failed && s.alike(o) && (all[0].lean || s.smaller(o))
 	})
@@ -271,7 +268,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	}
 	c := tried[i]
 	s.best, s.common, s.outcome = Found[C, S]{Config: trials[i], Summary: summary}, c.common, s.Outcome(summary)
-	s.tell(c.less)
+	s.tell()
 	return &c, nil
 }
 
@@ -286,8 +283,8 @@ func (s *Shrinker[C, S]) smaller(o Outcome) bool {
 	return len(o.Faults) < len(s.outcome.Faults) || o.Ops*10 <= s.outcome.Ops*11
 }
 
-func (s *Shrinker[C, S]) tell(less string) {
+func (s *Shrinker[C, S]) tell() {
 	if s.Told != nil {
-		s.Told(Progress[C, S]{Made: s.made, Best: s.best, Less: less})
+		s.Told(Progress[C, S]{Made: s.made, Best: s.best})
 	}
 }

@@ -48,9 +48,9 @@ func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome]
 		Alike:   func(a, b string) bool { return a == b },
 		Passes: []shrink.Pass[config]{{
 			Parts: func(c config) int { return c.shards - 1 },
-			Smaller: func(c config, n int) []shrink.Step[config] {
+			Smaller: func(c config, n int) []config {
 				c.shards -= n
-				return []shrink.Step[config]{{Less: "fewer shards", Config: c}}
+				return []config{c}
 			},
 		}},
 	}
@@ -70,12 +70,10 @@ func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule s
 // A bug that needs a partition, two clients and three shards is left with just that.
 func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	t.Parallel()
-	var steps []string
+	var shards []int
 	s := searchFor(func(c config) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
 	s.Told = func(p shrink.Progress[config, shrink.Outcome]) {
-		if p.Less != "" {
-			steps = append(steps, p.Less)
-		}
+		shards = append(shards, p.Best.Config.shards)
 	}
 	got := shrunk(t, s, `
 		+0.500s for 1.000s kill all
@@ -87,7 +85,7 @@ func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	require.Equal(t, 3, got.shards)
 	require.Equal(t, shrink.DurationMin, got.Duration)
 	require.Zero(t, got.SecondSeed, "no other was needed")
-	require.Contains(t, steps, "fewer shards")
+	require.Subset(t, shards, []int{16, 3}, "progress is reported")
 }
 
 // A trial that fails with some second seeds only keeps the one with which it was seen to.

@@ -28,6 +28,8 @@ var besideTheSimulation = []struct{ pkg, why string }{
 	{"system/server/...", "it serves real clients, in the process of a real node"},
 	{"system/client", "applications live in the real world"},
 	{"cmd/...", "commands are used by people, outside of a run"},
+	{"harness/nightly", "it schedules runs and never takes part in one"},
+	{"harness/results", "it reads the files of runs that have ended"},
 	{"harness/process", "processes live in the real world"},
 	{"harness/adapters/...", "processes live in the real world"},
 	{"harness/internal/...", "processes live in the real world"},
@@ -51,6 +53,11 @@ var besideTheSimulationFiles = []struct{ files, why string }{
 	{"cluster/single_node.go", "it lets others look at a node that runs in the real world"},
 	{"checker/internal/linear/parallel.go", "it judges histories of runs that are over, on all cores"},
 	{"harness/wall.go", "it plays trials in wall time, and measures how long others take"},
+	{"harness/driver.go", "it spreads runs over processors and never takes part in one"},
+	{"harness/main.go", "it handles signals between runs"},
+	{"harness/search.go", "it shows how long a series of runs takes"},
+	{"harness/shrinking.go", "it limits the time of a series of runs"},
+	{"harness/tally.go", "it sums up runs that have ended"},
 	{"harness/console.go", "it shows people how far something is"},
 }
 

@@ -27,6 +27,9 @@ var fieldWords = map[string]string{
 // excusedWords are identifiers in which such a word has its own meaning.
 var excusedWords = regexp.MustCompile(`^(letters|IsLetter)$`)
 
+// runDriverPackages are the packages that use harness.Driver.
+var runDriverPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
+
 // identifierWords splits camelCase and snake_case.
 var identifierWords = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 
@@ -44,8 +47,9 @@ func TestIdentifiersUseTheFieldsWords(t *testing.T) {
 			}
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
-				ofSQL := word == "driver" && file.pkg() == "harness/adapters/sqldb" // database/sql's word
-				if better := fieldWords[word]; better != "" && !ofSQL {
+				// Outside of the store, a driver is harness.Driver or that of database/sql.
+				otherDriver := word == "driver" && allowed(runDriverPackages, file.pkg())
+				if better := fieldWords[word]; better != "" && !otherDriver {
 					t.Errorf("%s: %s: say %s, not %s", repo.fset.Position(id.Pos()), id.Name, better, word)
 				}
 			}

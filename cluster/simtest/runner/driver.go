@@ -2,111 +2,78 @@ package runner
 
 import (
 	"context"
-	"errors"
+	"flag"
 	"fmt"
-	"io"
-	"path/filepath"
-	"runtime"
+	"os"
 	"slices"
+	"strings"
 
+	"ordeal/cluster"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
-	"ordeal/nemesis"
+	"ordeal/workloads"
 )
 
-// Runs returns the configurations of all runs that opts asks for, each with a folder of its own. The error is a
-// UsageError if one of the folders may not be replaced; then none has been touched.
-func Runs(opts simtest.Options) ([]simtest.Config, error) {
-	cfgs := opts.Configs()
-	for i := range cfgs {
-		cfgs[i].Out = filepath.Join(opts.Out, cfgs[i].Name())
-		cfgs[i].FailedOnly = cfgs[i].Seed-opts.Seed >= uint64(opts.Keep)
-		if err := CheckFolder(cfgs[i].Out); err != nil {
-			return nil, err
+// Program is the name under which runs of our store are recorded.
+const Program = "ordeal run"
+
+// Defaults of the flags for our store.
+const defaultSeeds, defaultClients = 5, 8
+
+// NewDriver returns the driver for our store, and adds its flags to fs.
+func NewDriver(fs *flag.FlagSet) *harness.Driver {
+	var options simtest.Config
+	options.DefineOptions(fs)
+	d := harness.NewDriver(Program, fs, harness.Config{Workload: strings.Join(workloads.Usual(), ","), Clients: defaultClients})
+	d.SetDefault("seeds", defaultSeeds)
+	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
+	for _, s := range cluster.States() {
+		d.States[s.Name] = s.About
+	}
+	d.Prepare = func(ctx context.Context) error {
+		if err := checkLists(d, options.Bug); err != nil || d.Nemesis == harness.ListValue {
+			return err
 		}
-	}
-	return cfgs, nil
-}
-
-// Launcher makes runs in workers built from the source tree around the current folder. They are built when they are
-// first needed, and only once.
-type Launcher struct {
-	Console *harness.Console
-	// Self is the executable to fall back to (see Prepare).
-	Self   string
-	binary *Binary
-}
-
-// worker returns what workers are started from.
-func (w *Launcher) worker(ctx context.Context) (*Binary, error) {
-	if w.binary == nil {
-		b, err := Prepare(ctx, w.Console, sources(), w.Self)
-		if err != nil {
-			return nil, err
+		if d.Workload == "all" {
+			d.Workload = strings.Join(workloads.OfStore(), ",")
 		}
-		w.binary = b
-	}
-	return w.binary, nil
-}
-
-// Close removes what was made for this workshop alone.
-func (w *Launcher) Close() error {
-	if w.binary == nil {
-		return nil
-	}
-	return w.binary.Close()
-}
-
-// Make makes runs, one a core at a time, and shows their progress on the console. each, if not nil, is called with the
-// summary of every finished run, one at a time. When ctx ends, Make stops and returns what is done, without an error.
-// It also stops as the flags UntilFail and For say; runs that such a search did not need are not among the results.
-func (w *Launcher) Make(ctx context.Context, cfgs []simtest.Config, flags harness.Flags,
-	each func(*simtest.Summary)) ([]Result, error) {
-	b, err := w.worker(ctx)
-	if err != nil {
-		return nil, unlessStopped(ctx, err)
-	}
-	for _, cfg := range cfgs {
-		if err := b.Need(cfg.Bug); err != nil {
-			return nil, err
+		for _, name := range d.Workloads() {
+			if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {
+				return err
+			}
 		}
+		pool, err := NewPool(ctx, d.Console, options.Bug != "")
+		if d.Executor = pool; options.Bug != "" {
+			d.Suffix = "-" + options.Bug
+		}
+		return err
 	}
-	pool := NewPool(b, min(runtime.NumCPU(), max(len(cfgs), 1)))
-	defer pool.Close()
-	watch := Watch(w.Console, cfgs, each)
-	defer watch.Stop()
-	search, stop := ctx, context.CancelFunc(func() {})
-	if flags.For > 0 {
-		search, stop = context.WithTimeoutCause(ctx, flags.For, errSearchOver)
-	}
-	defer stop()
-	results, err := pool.RunAll(search, cfgs, watch, flags.UntilFail)
-	if errors.Is(err, errSearchOver) {
-		return slices.DeleteFunc(results, func(r Result) bool { return r.Summary == nil }), nil
-	}
-	return results, unlessStopped(ctx, err)
+	return d
 }
 
-// unlessStopped drops the error of a driver that was asked to stop: that is no failure.
-func unlessStopped(ctx context.Context, err error) error {
-	if ctx.Err() != nil && errors.Is(err, context.Canceled) {
-		return nil
+// checkLists rejects flags that do not apply to a list. It prints the planted bugs, each with the
+// flags that find it soon, if they are requested.
+func checkLists(d *harness.Driver, bug string) error {
+	others := func(name string) []string {
+		return slices.DeleteFunc(harness.FlagsExcept(d.FlagSet, name), func(n string) bool { return strings.HasPrefix(n, "test.") })
 	}
-	return err
+	if bug != harness.ListValue {
+		return harness.RejectFlags(d.FlagSet, d.Nemesis == harness.ListValue, "with -nemesis=list", others("nemesis")...)
+	}
+	if err := harness.RejectFlags(d.FlagSet, true, "with -bug=list", others("bug")...); err != nil {
+		return err
+	}
+	for _, b := range simtest.Bugs() {
+		fmt.Fprintf(d.Stdout, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Wrong)
+	}
+	return harness.Exit(harness.ExitOK)
 }
 
-// PrintLists prints what -bug=list and -nemesis=list ask for, and says whether one did. A planted bug comes with flags
-// that find it soon.
-func PrintLists(w io.Writer, opts simtest.Options) bool {
-	if opts.ListBugs {
-		for _, b := range simtest.Bugs() {
-			fmt.Fprintf(w, "%-20s -workload=%s -nemesis=%s  %s\n", b.Name, b.Workload, b.Nemesis, b.Wrong)
-		}
+// ReplayCommand returns the `ordeal replay` command for a directory, as the user would type it.
+func ReplayCommand(dir string) string {
+	command := harness.ShellQuote(os.Args[0])
+	if strings.Contains(os.Args[0], "go-build") { // go run or go test
+		command = "go run ./cmd/ordeal"
 	}
-	if opts.ListFaults {
-		for _, f := range nemesis.Families() {
-			fmt.Fprintln(w, f.Name+": "+f.About)
-		}
-	}
-	return opts.ListBugs || opts.ListFaults
+	return command + " replay " + harness.ShellQuote(dir)
 }

@@ -8,10 +8,11 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"slices"
 	"syscall"
 	"time"
 
-	"ordeal/cluster/simtest"
+	"ordeal/checker"
 	"ordeal/harness"
 )
 
@@ -22,13 +23,13 @@ const (
 	stopTimeout = 3 * time.Second
 )
 
-// crashError: a worker died during a job, or was killed.
+// crashError reports that a job ended without a summary.
 type crashError struct {
-	reason string
-	// stderr is what it printed during the job.
+	// verdict is FAIL if the worker died by itself, and UNKNOWN otherwise.
+	verdict checker.Verdict
+	reason  string
+	// stderr is what the worker printed during the job.
 	stderr string
-	// stuck says that it was killed because it hung.
-	stuck bool
 }
 
 func (e *crashError) Error() string { return e.reason }
@@ -40,18 +41,19 @@ type process struct {
 	stderr *capture
 	// reports is closed when the worker closes its output, mostly by dying.
 	reports chan report
-	// quit tells the goroutine that reads reports that nobody listens any more.
-	quit chan struct{}
-	jobs int
+	stopped bool
+	jobs    int
 }
 
 // startProcess starts a worker.
-func startProcess(b *Binary) (*process, error) {
+func startProcess(path string) (*process, error) {
 	p := &process{
-		cmd: exec.Command(b.Path, b.Args...), stderr: &capture{},
-		reports: make(chan report), quit: make(chan struct{}),
+		cmd: exec.Command(path), stderr: &capture{},
+		reports: make(chan report),
 	}
-	p.cmd.Env = workerEnv(b.Env)
+	p.cmd.Args[0] = os.Args[0] // for ps
+	// The user's settings come later and take precedence, to test that runs do not depend on them.
+	p.cmd.Env = slices.Concat([]string{"GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=1GiB"}, os.Environ(), []string{workerVariable + "=1"})
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = stopTimeout
 	var err error
@@ -69,18 +71,6 @@ func startProcess(b *Binary) (*process, error) {
 	return p, nil
 }
 
-// workerEnv gives a worker one core and a lazy garbage collector, unless the driver's environment has other settings:
-// runs must not depend on them, and this is how to test that. Reports name the command of this program.
-func workerEnv(extra []string) []string {
-	env := os.Environ()
-	for _, d := range []struct{ name, value string }{{"GOMAXPROCS", "1"}, {"GOGC", "400"}} {
-		if os.Getenv(d.name) == "" {
-			env = append(env, d.name+"="+d.value)
-		}
-	}
-	return append(append(env, simtest.CommandVariable+"="+Command(), harness.RevisionVariable+"="+builtFrom()), extra...)
-}
-
 func (p *process) read(stdout io.Reader) {
 	defer close(p.reports)
 	lines := newLines(stdout)
@@ -89,21 +79,15 @@ func (p *process) read(stdout io.Reader) {
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			r = report{ID: -1, Err: fmt.Sprintf("the worker wrote something that is no report: %.100q", lines.Bytes())}
 		}
-		select {
-		case p.reports <- r:
-		case <-p.quit:
-			return
-		}
+		p.reports <- r // stop receives those that run has not
 	}
 }
 
-// run gives the worker one job. After an error the worker can't be used any more, except after a UsageError or a
-// runError, which are answers.
-func (p *process) run(ctx context.Context, cfg simtest.Config, silence time.Duration,
-	progress func(simtest.Progress)) (*simtest.Summary, error) {
+// run gives the worker one job. After an error the worker must be stopped.
+func (p *process) run(ctx context.Context, c harness.Config, silence time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
-	if err := json.NewEncoder(p.stdin).Encode(job{ID: p.jobs, Config: cfg}); err != nil {
+	if err := json.NewEncoder(p.stdin).Encode(job{p.jobs, c, c.Out, c.Trace, c.Replay, c.FailedOnly}); err != nil {
 		return nil, p.crash("before it took the job")
 	}
 	stuck := time.NewTimer(silence)
@@ -119,25 +103,22 @@ func (p *process) run(ctx context.Context, cfg simtest.Config, silence time.Dura
 			case !ok:
 				return nil, p.crash("in the run")
 			case r.ID != p.jobs:
-				return nil, &crashError{reason: r.Err, stderr: p.stderr.String()}
+				return nil, &crashError{checker.UNKNOWN, r.Err, p.stderr.String()}
 			case r.Progress != nil:
 				stuck.Reset(silence)
-				progress(*r.Progress)
+				if c.OnProgress != nil {
+					c.OnProgress(*r.Progress)
+				}
 			case r.Summary != nil:
 				return r.Summary, nil
 			case r.Usage:
-				return nil, simtest.Usagef("%s", r.Err)
+				return nil, harness.Usagef("%s", r.Err)
 			default:
-				return nil, &runError{r.Err}
+				return nil, &crashError{checker.UNKNOWN, "the run could not be performed: " + r.Err, p.stderr.String()}
 			}
 		}
 	}
 }
-
-// runError is an error that a run returned.
-type runError struct{ text string }
-
-func (e *runError) Error() string { return e.text }
 
 // crash returns why a worker died.
 func (p *process) crash(when string) error {
@@ -151,7 +132,7 @@ func (p *process) crash(when string) error {
 			why = err.Error()
 		}
 	}
-	return &crashError{reason: fmt.Sprintf("the worker process died %s: %s", when, why), stderr: stderr}
+	return &crashError{checker.FAIL, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
 }
 
 // dump kills a worker that hangs, so that it prints its stacks.
@@ -168,15 +149,16 @@ func (p *process) dump(silence time.Duration) error {
 		}
 	}
 	p.stop()
-	return &crashError{
-		reason: fmt.Sprintf("the run made no progress for %v and was killed", silence),
-		stderr: p.stderr.String(), stuck: true,
-	}
+	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed", silence), p.stderr.String()}
 }
 
-// stop ends the worker, whatever it is doing, and waits for it.
+// stop ends the worker, whatever it is doing, and waits for it. It does nothing if p is nil or
+// has been stopped.
 func (p *process) stop() {
-	close(p.quit)
+	if p == nil || p.stopped {
+		return
+	}
+	p.stopped = true
 	p.stdin.Close()
 	kill := time.AfterFunc(stopTimeout, func() {
 		if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
@@ -188,14 +170,4 @@ func (p *process) stop() {
 	}
 	// How it ended does not matter any more.
 	_ = p.cmd.Wait()
-}
-
-// discard stops a worker that has died or can't be trusted any more.
-func (p *process) discard() {
-	select {
-	case <-p.quit:
-		// stop has been here.
-	default:
-		p.stop()
-	}
 }

@@ -6,9 +6,13 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"os"
+	"os/signal"
+	"syscall"
 	"time"
 
 	"ordeal/cluster/simtest"
+	"ordeal/harness"
 )
 
 const (
@@ -21,26 +25,49 @@ const (
 // job is what a worker is asked to run.
 type job struct {
 	ID     int            `json:"id"`
-	Config simtest.Config `json:"config"`
+	Config harness.Config `json:"config"`
+	// The JSON of a Config omits these fields.
+	Out, Trace, Replay string
+	FailedOnly         bool
 }
 
 // report is a worker's message about a job: progress any number of times, then a summary or an error.
 type report struct {
 	ID       int               `json:"id"`
-	Progress *simtest.Progress `json:"progress,omitempty"`
-	Summary  *simtest.Summary  `json:"summary,omitempty"`
+	Progress *harness.Progress `json:"progress,omitempty"`
+	Summary  *harness.Summary  `json:"summary,omitempty"`
 	Err      string            `json:"err,omitempty"`
 	// Usage says that the error is a mistake of the person who asked.
 	Usage bool `json:"usage,omitempty"`
 }
 
-// Runner makes one run, as runs.Run does.
-type Runner func(simtest.Config, func(simtest.Progress)) (*simtest.Summary, error)
+// workerVariable is set in the environment of a worker.
+const workerVariable = "ORDEAL_WORKER"
 
-// Work is the worker's side: it reads jobs from in, runs them one after another and reports to out. It returns when
-// it can't report any more. When in ends, the driver has exited or died and wants no more results: then Work calls
+// Child turns this process into a worker if it was started as one, and then does not return. It
+// must be called first in main or TestMain of a program that uses a Pool.
+func Child() { child(simtest.Execute) }
+
+// executeFunc performs one run.
+type executeFunc func(harness.Config) (*harness.Summary, error)
+
+func child(execute executeFunc) {
+	if os.Getenv(workerVariable) == "" {
+		return
+	}
+	// A terminal signals its whole process group, but the driver stops its workers itself.
+	signal.Ignore(os.Interrupt, syscall.SIGTERM)
+	// What a run prints must not get between the reports.
+	out := os.Stdout
+	os.Stdout = os.Stderr
+	fmt.Fprintln(os.Stderr, serve(os.Stdin, out, execute, func() { os.Exit(harness.ExitOK) }))
+	os.Exit(harness.ExitUnknown)
+}
+
+// serve is the worker's side: it reads jobs from in, runs them one after another and reports to out. It returns when
+// it can't report any more. When in ends, the driver has exited or died and wants no more results: then serve calls
 // gone, which should end the process.
-func Work(in io.Reader, out io.Writer, run Runner, gone func()) error {
+func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 	jobs := make(chan job)
 	broken := make(chan error, 1)
 	go func() {
@@ -75,20 +102,23 @@ func Work(in io.Reader, out io.Writer, run Runner, gone func()) error {
 }
 
 // work runs one job and returns its last report.
-func work(j job, run Runner, enc *json.Encoder) report {
+func work(j job, run executeFunc, enc *json.Encoder) report {
 	var last time.Time
-	summary, err := run(j.Config, func(p simtest.Progress) {
+	c := j.Config
+	c.Out, c.Trace, c.Replay, c.FailedOnly = j.Out, j.Trace, j.Replay, j.FailedOnly
+	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now
 			// If the driver has exited, the reader of jobs notices.
 			_ = enc.Encode(report{ID: j.ID, Progress: &p})
 		}
-	})
+	}
+	summary, err := run(c)
 	if err == nil && summary == nil {
 		err = errors.New("the run ended without a summary")
 	}
 	if err != nil {
-		return report{ID: j.ID, Err: err.Error(), Usage: simtest.IsUsage(err)}
+		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}
 	}
 	return report{ID: j.ID, Summary: summary}
 }

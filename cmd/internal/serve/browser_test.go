@@ -8,7 +8,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/simtest"
 	"ordeal/harness"
 	"ordeal/internal/browsertest"
 )
@@ -31,7 +30,7 @@ func TestBrowserShowsNewRuns(t *testing.T) {
 	ctx := browsertest.Open(t, server.URL)
 	run := filepath.Join(dir, "set-9")
 	require.NoError(t, os.MkdirAll(run, 0o755))
-	require.NoError(t, harness.WriteSummary(run, &simtest.Summary{Summary: harness.Summary{Workload: "set", Verdict: checker.FAIL, Kind: "lost", Headline: "Lost element: 5"}}))
+	require.NoError(t, harness.WriteSummary(run, &harness.Summary{Workload: "set", Verdict: checker.FAIL, Kind: "lost", Headline: "Lost element: 5"}))
 	browsertest.Await(t, ctx, `document.querySelector('a[href="/run/set-9/summary.json"]') !== null`)
 	require.Contains(t, browsertest.Ask[string](t, ctx, "document.querySelector('#list table').textContent"), "Lost element: 5")
 	require.Equal(t, "4 of 4 in "+dir, browsertest.Ask[string](t, ctx, "document.querySelector('#found').textContent"))

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/cluster/simtest"
 	"ordeal/harness"
 )
 
@@ -23,16 +22,17 @@ func folder(t *testing.T) (server *httptest.Server, dir string) {
 	above := t.TempDir()
 	dir = filepath.Join(above, "out")
 	require.NoError(t, os.WriteFile(filepath.Join(above, harness.SummaryFile), []byte(`{"verdict":"OK","workload":"secret"}`), 0o644))
-	for i, s := range []simtest.Summary{
-		{Summary: harness.Summary{
+	for i, s := range []harness.Summary{
+		{
 			Workload: "register", Seed: 7, Verdict: checker.FAIL, Reasons: []string{"<b>stale</b>"},
-			Faults: []simtest.Fault{{Kind: "kill", Fault: "kill s1", TookEffect: true}}, Ops: simtest.Ops{OK: 5}, TraceHash: "1", Revision: "4e91d27aa0b1",
-		}, Flags: simtest.Config{Bug: "stale-read"}},
-		{Summary: harness.Summary{
+			Faults: []harness.Fault{{Kind: "kill", Fault: "kill s1", TookEffect: true}}, Ops: harness.Ops{OK: 5}, TraceHash: "1", Revision: "4e91d27aa0b1",
+			Config: harness.Config{Options: map[string]string{"bug": "stale-read"}},
+		},
+		{
 			Workload: "scan", Seed: 8, Verdict: checker.OK,
-			Faults: []simtest.Fault{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
-		}},
-		{Summary: harness.Summary{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: simtest.Ops{OK: 2}}},
+			Faults: []harness.Fault{{Kind: "split", TookEffect: true}, {Kind: "kill", Skipped: "nobody"}},
+		},
+		{Workload: "register", Seed: 7, Verdict: checker.FAIL, Ops: harness.Ops{OK: 2}},
 	} {
 		run := filepath.Join(dir, []string{"register-7", "scan-8", "register-7/small"}[i])
 		require.NoError(t, os.MkdirAll(run, 0o755))
@@ -78,11 +78,11 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 		last = at
 	}
 	require.Contains(t, all, "3 of 3")
-	require.Contains(t, all, "cut/summary.json can't be read")
+	require.Contains(t, all, "cut/summary.json cannot be read")
 	require.NotContains(t, all, "<b>stale")
 	require.NotContains(t, all, "secret")
 	for query, want := range map[string]string{"verdict=OK": "1 of 3", "workload=register": "2 of 3", "fault=kill": "1 of 3", "fault=split": "1 of 3",
-		"bug=stale-read": "1 of 3", "q=STALE": "1 of 3", "q=register": "2 of 3", "verdict=FAIL&workload=scan": "0 of 3", "verdict=none": "0 of 3"} {
+		"option=bug%3Dstale-read": "1 of 3", "q=STALE": "1 of 3", "q=register": "2 of 3", "verdict=FAIL&workload=scan": "0 of 3", "verdict=none": "0 of 3"} {
 		_, body := get(t, s, "/?"+query)
 		require.Contains(t, body, want, query)
 	}

@@ -4,8 +4,9 @@ async function update() {
   const answer = await fetch(location.href).catch(() => null); // the next time may do
   if (!answer?.ok) return;
   const now = new DOMParser().parseFromString(await answer.text(), 'text/html');
-  for (const id of ['found', 'list']) {
+  for (const id of ['nightly', 'found', 'list']) {
     const [old, fresh] = [document, now].map((page) => page.getElementById(id));
+    if (old.querySelector('details[open]')) continue; // the reader has unfolded something
     if (old.innerHTML !== fresh.innerHTML) old.replaceWith(fresh);
   }
 }

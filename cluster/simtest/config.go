@@ -1,0 +1,208 @@
+// Package simtest is this repository's store as a harness.System: a simulated cluster whose knobs
+// are generated from the seed, with invariants that are checked during the run, and with phases
+// that check more after the faults have healed.
+//
+// A run uses one goroutine, and the same configuration in the same binary gives the same trace.
+// Package runner spreads runs over worker processes.
+package simtest
+
+import (
+	"cmp"
+	"flag"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/shrink"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+)
+
+// Config is a harness.Config with the store's options parsed. Decode and Encode convert between
+// the two.
+type Config struct {
+	Workload         string
+	Seed, SecondSeed uint64
+	// Nemesis lists the fault families, in the order of nemesis.Families; it may be empty.
+	Nemesis  []string
+	Duration time.Duration
+	Clients  int
+	Unhealed bool
+	Schedule string
+
+	// Stores and Replicas are generated from the seed if they are 0.
+	Stores, Replicas, Regions int
+	// Join is the number of stores that join while clients are running.
+	Join int
+	// Bug is the planted bug to enable, "" for none.
+	Bug string
+	// Defaults lists the groups of knobs, of KnobGroups, that get their simplest values. If it
+	// contains "drawn", the seed gives some other knobs their production values.
+	Defaults []string
+	// Checker checks the history; "" is checker.Auto.
+	Checker checker.Engine
+}
+
+// Bounds of the options. A simulated cluster lives in one process, which limits memory and time.
+const (
+	StoresMax   = 25
+	ReplicasMax = 7
+	ClientsMax  = 256
+)
+
+// CheckerUsage describes the flag that chooses the checker.
+const CheckerUsage = "`name` of the linearizability checker: auto (fast, then frontier where that cannot decide), " +
+	"porcupine, frontier or fast"
+
+// Special values of options.
+const (
+	noNames = "none"
+	// drawnValue leaves the choice to the seed.
+	drawnValue = "drawn"
+)
+
+// DefineOptions adds the store's options to fs, as flags that set the fields of c.
+func (c *Config) DefineOptions(fs *flag.FlagSet) {
+	harness.DefineFlag(fs, "stores", drawnValue, fmt.Sprintf("`number` of stores, 1 to %d; or %s from the seed, %d to %d",
+		StoresMax, drawnValue, drawnStoresMin, drawnStoresMax), numberOrDrawn(&c.Stores, StoresMax))
+	harness.DefineFlag(fs, "replicas", drawnValue, fmt.Sprintf("`number` of replicas of each region, 1 to %d; or %s from the seed, %d or %d",
+		ReplicasMax, drawnValue, usualReplicas, usualStores), numberOrDrawn(&c.Replicas, ReplicasMax))
+	harness.DefineFlag(fs, "regions", 4, "initial `number` of regions", harness.Number(&c.Regions, 1, workloads.RegionsMax))
+	harness.DefineFlag(fs, "joining-stores", 0, "`number` of stores that join empty during the run; PD's balancing is then checked strictly",
+		harness.Number(&c.Join, 0, StoresMax))
+	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list; needs Go and the source tree", c.setBug)
+	harness.DefineFlag(fs, "defaults", drawnValue, fmt.Sprintf("comma-separated `groups` of knobs that get their simplest values: %s; or all, "+
+		"or none. With %s, each other knob has its production value in one run of %d, and all do in every %dth seed",
+		strings.Join(KnobGroups(), ", "), drawnValue, productionOdds, productionEvery), c.setDefaults)
+	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
+		c.Checker, err = checker.ParseEngine(name)
+		return err
+	})
+}
+
+// Decode parses and checks the options of a run, and generates the numbers of stores and replicas
+// if they are not given. Every error is a usage error.
+func Decode(h harness.Config) (Config, error) {
+	families, err := nemesis.ParseFamilies(h.Nemesis)
+	if err != nil {
+		return Config{}, harness.Usagef("%w", err)
+	}
+	c := Config{
+		Workload: h.Workload, Seed: h.Seed, SecondSeed: h.SecondSeed, Duration: h.Duration, Clients: h.Clients,
+		Unhealed: h.Unhealed, Schedule: h.Schedule,
+	}
+	for _, f := range families {
+		c.Nemesis = append(c.Nemesis, f.Name)
+	}
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	c.DefineOptions(fs)
+	for _, name := range slices.Sorted(maps.Keys(h.Options)) {
+		if err := fs.Set(name, h.Options[name]); err != nil {
+			return c, harness.Usagef("-%s=%s: %w", name, h.Options[name], err)
+		}
+	}
+	switch joinMax := max(cmp.Or(c.Stores, usualStores)-cmp.Or(c.Replicas, usualReplicas), 0); {
+	case !slices.Contains(workloads.OfStore(), c.Workload):
+		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.OfStore(), ","))
+	case c.Clients > ClientsMax:
+		return c, harness.Usagef("-clients=%d: want a whole number from 1 to %d", c.Clients, ClientsMax)
+	case c.Stores > 0 && c.Replicas > c.Stores:
+		return c, harness.Usagef("-replicas=%d: there are only %d stores; want at most as many replicas as stores", c.Replicas, c.Stores)
+	case c.Join > joinMax:
+		return c, harness.Usagef("-joining-stores=%d: want a whole number from 0 to %d", c.Join, joinMax)
+	}
+	c.drawShape()
+	return c, nil
+}
+
+// Encode returns c as the configuration of a harness.Driver.
+func (c Config) Encode() harness.Config {
+	h := harness.Config{
+		Workload: c.Workload, Seed: c.Seed, SecondSeed: c.SecondSeed, Duration: c.Duration, Clients: c.Clients,
+		Unhealed: c.Unhealed, Schedule: c.Schedule, Nemesis: cmp.Or(strings.Join(c.Nemesis, ","), noNames),
+		Options: map[string]string{
+			"stores": fmt.Sprint(c.Stores), "replicas": fmt.Sprint(c.Replicas), "regions": fmt.Sprint(c.Regions),
+			"joining-stores": fmt.Sprint(c.Join), "bug": c.Bug, "checker": string(c.Checker),
+			"defaults": cmp.Or(strings.Join(c.Defaults, ","), noNames),
+		},
+	}
+	maps.DeleteFunc(h.Options, func(_, value string) bool { return value == "" || value == "0" || value == string(checker.Auto) })
+	return h
+}
+
+// numberOrDrawn parses a number from 1 to hi, or drawnValue as 0.
+func numberOrDrawn(to *int, hi uint64) func(string) error {
+	return func(text string) error {
+		if *to = 0; text == drawnValue {
+			return nil
+		}
+		if err := harness.Number(to, 1, hi)(text); err != nil {
+			return fmt.Errorf("%w, or %s", err, drawnValue)
+		}
+		return nil
+	}
+}
+
+func (c *Config) setDefaults(list string) error {
+	valid := append([]string{drawnValue}, KnobGroups()...)
+	switch c.Defaults = strings.Split(strings.ReplaceAll(list, " ", ""), ","); list {
+	case noNames:
+		c.Defaults = nil
+	case "all":
+		c.Defaults = valid
+	}
+	for _, name := range c.Defaults {
+		if !slices.Contains(valid, name) {
+			return fmt.Errorf("unknown group %q: want all, none, or a list of %s", name, strings.Join(valid, ","))
+		}
+	}
+	return nil
+}
+
+func (c *Config) setBug(name string) error {
+	if c.Bug = name; name == "" || name == harness.ListValue || slices.ContainsFunc(Bugs(), func(b Bug) bool { return b.Name == name }) {
+		return nil
+	}
+	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
+}
+
+// Passes shrink the store's own options: random knobs, regions, and spare stores.
+var Passes = []shrink.Pass[harness.Config]{
+	pass(func(c Config) int { return len(c.drawnGroups()) }, func(c Config, n int) (all []Config) {
+		for groups := range slices.Chunk(c.drawnGroups(), n) {
+			all = append(all, c)
+			all[len(all)-1].Defaults = slices.Concat(c.Defaults, groups)
+		}
+		return all
+	}),
+	pass(func(c Config) int { return c.Regions - 1 }, func(c Config, n int) []Config { c.Regions -= n; return []Config{c} }),
+	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, func(c Config, n int) []Config { c.Stores -= n; return []Config{c} }),
+}
+
+// pass converts a shrinking pass over Config. It ignores errors of Decode, since the configuration
+// has been run.
+func pass(parts func(Config) int, smaller func(Config, int) []Config) shrink.Pass[harness.Config] {
+	return shrink.Pass[harness.Config]{
+		Parts: func(h harness.Config) int {
+			c, _ := Decode(h)
+			return parts(c)
+		},
+		Smaller: func(h harness.Config, n int) (steps []harness.Config) {
+			c, _ := Decode(h)
+			for _, less := range smaller(c, n) {
+				h.Options = less.Encode().Options
+				steps = append(steps, h)
+			}
+			return steps
+		},
+	}
+}
+
+// drawnGroups returns the groups of knobs that are generated from the seed.
+func (c Config) drawnGroups() []string {
+	return slices.DeleteFunc(KnobGroups(), func(name string) bool { return slices.Contains(c.Defaults, name) })
+}

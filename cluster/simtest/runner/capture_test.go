@@ -1,0 +1,35 @@
+package runner
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestCaptureKeepsBothEnds(t *testing.T) {
+	t.Parallel()
+	c := &capture{}
+	line := strings.Repeat("x", 999) + "\n"
+	for range 10_000 {
+		n, err := c.Write([]byte(line))
+		require.NoError(t, err)
+		require.Equal(t, len(line), n)
+	}
+	_, err := c.Write([]byte("the end"))
+	require.NoError(t, err)
+	s := c.String()
+	require.Less(t, len(s), captureHeadMax+captureTailMax+100)
+	require.True(t, strings.HasPrefix(s, "xxx"))
+	require.True(t, strings.HasSuffix(s, "the end"))
+	require.Contains(t, s, "bytes left out")
+	c.reset()
+	require.Empty(t, c.String())
+}
+
+func TestPanicLine(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "panic: no [recovered]", panicLine("log\npanic: no [recovered]\n\tpanic: again\n"))
+	require.Equal(t, "fatal error: all goroutines are asleep", panicLine("fatal error: all goroutines are asleep\n"))
+	require.Empty(t, panicLine("nothing special\n"))
+}

@@ -1,0 +1,157 @@
+package runner
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+func TestMain(m *testing.M) {
+	child(fakeRun)
+	m.Run()
+}
+
+// The seed selects what a fake run does.
+const (
+	seedOK = iota + 1
+	seedViolation
+	seedPanic
+	seedExit
+	seedError
+	seedUsage
+	seedHang
+	seedNothing
+)
+
+func fakeRun(c harness.Config) (*harness.Summary, error) {
+	c.OnProgress(harness.Progress{VirtualS: 1})
+	s := &harness.Summary{Verdict: checker.OK, TraceHash: fmt.Sprint("process ", os.Getpid())}
+	switch c.Seed {
+	case seedViolation:
+		s.Verdict, s.Reasons = checker.FAIL, []string{"a stale read\nof k1"}
+	case seedPanic:
+		fmt.Fprintln(os.Stderr, "printed before")
+		panic("the store broke")
+	case seedExit:
+		os.Exit(7)
+	case seedError:
+		return nil, errors.New("no space left")
+	case seedUsage:
+		return nil, harness.Usagef("no such thing")
+	case seedHang:
+		select {}
+	case seedNothing:
+		return nil, nil
+	}
+	return s, nil
+}
+
+// fakeDriver returns a driver with one fake worker.
+func fakeDriver(t *testing.T) (*harness.Driver, *Pool) {
+	d, err := parse(t, "-out="+t.TempDir())
+	require.NoError(t, err)
+	p := d.Executor.(*Pool)
+	p.idle = make(chan *process, 1)
+	p.idle <- nil
+	t.Cleanup(func() { require.NoError(t, d.Close()) })
+	return d, p
+}
+
+func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
+	t.Parallel()
+	d, _ := fakeDriver(t)
+	for _, want := range []struct {
+		seed          uint64
+		verdict       checker.Verdict
+		reason, crash string
+	}{
+		{seedOK, checker.OK, "", ""},
+		{seedPanic, checker.FAIL, "the worker process died in the run: panic: the store broke", "(?s)printed before.*fakeRun"},
+		{seedViolation, checker.FAIL, "a stale read of k1", ""},
+		{seedExit, checker.FAIL, "the worker process died in the run: exit status 7", "^$"},
+		{seedError, checker.UNKNOWN, "the run could not be performed: no space left", "^$"},
+		{seedNothing, checker.UNKNOWN, "the run could not be performed: the run ended without a summary", "^$"},
+		{seedOK + 50, checker.OK, "", ""},
+	} {
+		c := d.ConfigFor("register", want.seed)
+		s, err := d.Run(t.Context(), c)
+		require.NoError(t, err)
+		require.Equal(t, want.verdict, s.Verdict)
+		require.Equal(t, want.reason, s.Reason())
+		// Whatever happened, the directory has a summary that repeats the run.
+		recorded, err := harness.ReadSummary(c.Out)
+		require.NoError(t, err)
+		require.Equal(t, want.verdict, recorded.Verdict)
+		require.Equal(t, c.Args(), recorded.Config.Args())
+		crash, err := os.ReadFile(filepath.Join(c.Out, harness.CrashFile))
+		require.Equal(t, want.crash == "", err != nil)
+		require.Regexp(t, want.crash, string(crash))
+	}
+}
+
+func TestRunThatIsStuckIsUnknownAndShowsWhere(t *testing.T) {
+	t.Parallel()
+	d, p := fakeDriver(t)
+	_, err := d.Run(t.Context(), d.ConfigFor("register", seedOK)) // starts the worker, however long that takes
+	require.NoError(t, err)
+	p.silence = 200 * time.Millisecond
+	s, err := d.Run(t.Context(), d.ConfigFor("register", seedHang))
+	require.NoError(t, err)
+	require.Equal(t, checker.UNKNOWN, s.Verdict)
+	require.Contains(t, s.Reason(), "no progress for 200ms")
+	crash, err := os.ReadFile(filepath.Join(s.RunDir, harness.CrashFile))
+	require.NoError(t, err)
+	require.Contains(t, string(crash), "runner.serve")
+	p.silence = silenceMax
+	s, err = d.Run(t.Context(), d.ConfigFor("register", seedOK))
+	require.NoError(t, err)
+	require.Equal(t, checker.OK, s.Verdict)
+}
+
+func TestUsageErrorAndCancellationLeaveNoDirectory(t *testing.T) {
+	t.Parallel()
+	d, _ := fakeDriver(t)
+	c := d.ConfigFor("register", seedUsage)
+	_, err := d.Run(t.Context(), c)
+	require.EqualError(t, err, "no such thing")
+	require.True(t, harness.IsUsage(err))
+	require.NoDirExists(t, c.Out)
+
+	ctx, cancel := context.WithCancel(t.Context())
+	defer cancel()
+	c = d.ConfigFor("register", seedHang)
+	c.OnProgress = func(harness.Progress) { cancel() }
+	_, err = d.Run(ctx, c)
+	require.ErrorIs(t, err, context.Canceled)
+	require.NoDirExists(t, c.Out)
+}
+
+func TestWorkersAreReplaced(t *testing.T) {
+	t.Parallel()
+	d, p := fakeDriver(t)
+	p.recycle = 2
+	pids := map[string]bool{}
+	for range 6 {
+		s, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))
+		require.NoError(t, err)
+		pids[s.TraceHash] = true
+	}
+	require.Len(t, pids, 3)
+}
+
+func TestWorkerRejectsInvalidJob(t *testing.T) {
+	t.Parallel()
+	err := serve(strings.NewReader("run!\n"), &bytes.Buffer{}, fakeRun, func() {})
+	require.ErrorContains(t, err, "read a job")
+}

@@ -1,0 +1,247 @@
+package runner
+
+import (
+	"context"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/cluster/simtest"
+	"ordeal/harness"
+	"ordeal/harness/shrink"
+	"ordeal/nemesis"
+)
+
+const schedule = `+0.500s for 1.000s partition isolate(store(1))
++1.000s for 0.800s kill store(2)
++1.500s split region(0)
++2.000s for 1.000s kill all
++6.000s merge region(0) left
+`
+
+func failing() *harness.Summary {
+	cfg := simtest.Config{
+		Workload: "register", Seed: 7, Duration: 10 * time.Second, Stores: 5, Replicas: 3, Regions: 4, Clients: 8,
+		Nemesis: []string{"partition", "kill", "split", "merge"}, Schedule: schedule,
+	}
+	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
+}
+
+// world is an executor that only pretends: it returns the kind of failure of a run, "" for none.
+type world func(simtest.Config, nemesis.Schedule) string
+
+func (w world) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	cfg, err := simtest.Decode(c)
+	if err != nil {
+		return nil, err
+	}
+	s, err := nemesis.ParseSchedule(cfg.Schedule)
+	if kind := w(cfg, s); kind != "" {
+		return &harness.Summary{Verdict: checker.FAIL, Kind: kind}, err
+	}
+	return &harness.Summary{Verdict: checker.OK}, err
+}
+
+// shrink returns the configuration of the smallest run that fails like from.
+func (w world) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
+	small, err := (&harness.Driver{Executor: w, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
+	if err != nil {
+		return simtest.Config{}, err
+	}
+	return simtest.Decode(small.Config)
+}
+
+func has(s nemesis.Schedule, text string) bool {
+	for _, e := range s {
+		if nemesis.Text(e.Fault) == text {
+			return true
+		}
+	}
+	return false
+}
+
+// A bug that needs a kill, two clients, a bad disk and 3 s is left with just that.
+func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
+	t.Parallel()
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		for _, p := range cfg.Defaults {
+			if p == "disk" {
+				return ""
+			}
+		}
+		if has(s, "kill all") && cfg.Clients >= 2 && cfg.Duration >= 3*time.Second {
+			return "linearizability"
+		}
+		return ""
+	})
+	got, err := s.shrink(t.Context(), failing())
+	require.NoError(t, err)
+	c := got
+	require.Equal(t, "+2.000s for 0.020s kill all\n", c.Schedule)
+	require.Equal(t, 2, c.Clients)
+	require.Equal(t, 1, c.Regions)
+	require.Equal(t, 3, c.Stores)
+	require.Less(t, c.Duration, 4*time.Second)
+	require.ElementsMatch(t, []string{"net", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}, c.Defaults)
+	require.Zero(t, c.SecondSeed, "no other second seed was needed")
+}
+
+// A bug that was met late is met soon when what came before is left out; a fault that had begun before still lasts.
+func TestShrinkLeavesOutWhatCameBefore(t *testing.T) {
+	t.Parallel()
+	from := failing()
+	from.Config.Duration = time.Minute
+	from.Schedule = "+0.500s for 1.000s kill all\n+20.000s for 30.000s kill store(2)\n+45.500s split region(0)\n"
+	tries := 0
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if tries++; has(s, "kill store(2)") && has(s, "split region(0)") {
+			return "linearizability"
+		}
+		return ""
+	})
+	got, err := s.shrink(t.Context(), from)
+	require.NoError(t, err)
+	require.Equal(t, "+0.000s for 0.020s kill store(2)\n+0.003s split region(0)\n", got.Schedule)
+	require.Less(t, got.Duration, 2*time.Second)
+	require.Less(t, tries, 300)
+}
+
+// A run is the same up to its failure, so it is ended there at once. Faults that did nothing go together.
+func TestShrinkUsesWhatIsKnown(t *testing.T) {
+	t.Parallel()
+	from := failing()
+	from.FailedS = 2.0005
+	from.Faults = []harness.Fault{
+		{Fault: "partition isolate(store(1))"}, {Fault: "kill store(2)", TookEffect: true}, {Fault: "split region(0)", Skipped: "no leader"}, {Fault: "kill all", TookEffect: true},
+	}
+	var steps []int // the numbers of the runs that failed
+	tried := 0
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if tried++; cfg.Duration == 2001*time.Millisecond && has(s, "kill store(2)") && has(s, "kill all") {
+			steps = append(steps, tried)
+			return "linearizability"
+		}
+		return ""
+	})
+	got, err := s.shrink(t.Context(), from)
+	require.NoError(t, err)
+	require.Less(t, steps[0], 20, "only the runs without faults come first")
+	require.Equal(t, 2001*time.Millisecond, got.Duration)
+	require.Equal(t, 2, strings.Count(got.Schedule, "\n"), got.Schedule)
+}
+
+// What fails while faults strike needs no end: once that is known, no more clusters are healed. What the end of a run
+// shows needs nothing else.
+func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
+	t.Parallel()
+	early := failing()
+	early.FailedS = 1.8
+	healed := 0
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if !cfg.Unhealed {
+			healed++
+			require.Empty(t, s, "only the end is tried")
+		}
+		if has(s, "kill store(2)") {
+			return "linearizability"
+		}
+		return ""
+	})
+	got, err := s.shrink(t.Context(), early)
+	require.NoError(t, err)
+	require.True(t, got.Unhealed)
+	require.Less(t, healed, 20)
+
+	tries := 0
+	s = world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if tries++; cfg.Unhealed {
+			return ""
+		}
+		return "linearizability"
+	})
+	got, err = s.shrink(t.Context(), failing())
+	require.NoError(t, err)
+	require.False(t, got.Unhealed)
+	require.Empty(t, got.Schedule)
+	require.Equal(t, shrink.DurationMin, got.Duration)
+	require.Less(t, tries, 10)
+}
+
+// Another kind of failure is another bug.
+func TestShrinkKeepsTheKind(t *testing.T) {
+	t.Parallel()
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if cfg.Clients < 8 {
+			return "two leaders in one term"
+		}
+		return "linearizability"
+	})
+	got, err := s.shrink(t.Context(), failing())
+	require.NoError(t, err)
+	require.Equal(t, 8, got.Clients)
+	require.Empty(t, got.Schedule, "it needs no fault")
+	require.Empty(t, got.Nemesis, "or faults would be drawn")
+}
+
+// A cluster that does not recover shows it by whatever is looked at first.
+func TestShrinkWhatDoesNotRecover(t *testing.T) {
+	t.Parallel()
+	from := failing()
+	from.Kind = harness.FailureKind("30.004s after everything was healed: region 7 does not take writes: put \"k\": outcome unknown after 2 attempts")
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		switch {
+		case !has(s, "kill all"):
+			return ""
+		case cfg.Clients == 1:
+			return harness.FailureKind("healing: region 7 stays in its joint configuration")
+		case cfg.Clients%2 == 0:
+			return harness.FailureKind("the cluster is not at rest 2m0s after everything was healed: r7 has no leader")
+		default:
+			return "linearizability"
+		}
+	})
+	got, err := s.shrink(t.Context(), from)
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Clients)
+	require.Equal(t, 1, strings.Count(got.Schedule, "\n"), got.Schedule)
+}
+
+// Where a smaller run fails with another second seed only, it gets that.
+func TestShrinkTriesSecondSeeds(t *testing.T) {
+	t.Parallel()
+	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+		if cfg.Clients == 8 || cfg.SecondSeed > 0 {
+			return "linearizability"
+		}
+		return ""
+	})
+	got, err := s.shrink(t.Context(), failing())
+	require.NoError(t, err)
+	require.Equal(t, 1, got.Clients)
+	require.Positive(t, got.SecondSeed)
+}
+
+func TestShrinkEndsInTime(t *testing.T) {
+	t.Parallel()
+	ctx, cancel := context.WithCancel(t.Context())
+	s := world(func(cfg simtest.Config, _ nemesis.Schedule) string {
+		if cfg.Clients < 8 {
+			cancel()
+		}
+		return ""
+	})
+	got, err := s.shrink(ctx, failing())
+	require.NoError(t, err, "what has been found so far will do")
+	require.Equal(t, schedule, got.Schedule)
+}
+
+func TestShrinkReportsErrors(t *testing.T) {
+	t.Parallel()
+	from := failing()
+	from.Config.Options["stores"] = "500"
+	_, err := world(nil).shrink(t.Context(), from)
+	require.ErrorContains(t, err, "-stores=500")
+}

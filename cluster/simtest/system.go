@@ -1,0 +1,210 @@
+package simtest
+
+import (
+	"cmp"
+	"encoding/json"
+	"math/rand/v2"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/checker/txn"
+	"ordeal/cluster"
+	"ordeal/cluster/invariants"
+	"ordeal/harness"
+	"ordeal/nemesis"
+	"ordeal/pd/schedule"
+	"ordeal/workloads"
+	"ordeal/world"
+	"ordeal/world/sim"
+)
+
+// Execute performs a run of the store in this process. It is harness.Execute for a configuration
+// without a System.
+func Execute(h harness.Config) (*harness.Summary, error) {
+	cfg, err := Decode(h)
+	if err != nil {
+		return nil, err
+	}
+	h.System = system{&run{cfg: cfg}}
+	return harness.Execute(h)
+}
+
+// newRun returns a run whose session the caller drives step by step. It writes no files.
+func newRun(cfg Config) *run {
+	r, h := &run{cfg: cfg}, cfg.Encode()
+	h.System = system{r}
+	r.Session = harness.NewSession(h)
+	return r
+}
+
+// system is a run as a harness.System and harness.Verifier. It is a separate type so that the
+// methods of the session are not mistaken for capabilities of the system.
+type system struct{ r *run }
+
+// Isolation implements harness.Isolated.
+func (system) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
+
+// Configure implements harness.Verifier. It generates the knobs.
+func (y system) Configure(s *harness.Session, w *sim.Config) {
+	r, cfg := y.r, y.r.cfg
+	r.Session, r.checkCounts, r.costs, r.knobs = s, map[*check]uint64{}, map[string]float64{}, drawKnobs(cfg)
+	k := &r.knobs
+	if r.tune != nil {
+		r.tune(k)
+	}
+	if s.Load.Transactions {
+		k.drift = 0 // PD's timestamps follow the wall clock, which must be the same for all members
+	}
+	*w = sim.Config{Seed: harness.WorldSeed(cfg.draws(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
+		ClockDrift: k.drift, KindOf: cluster.KindOf}
+	k.traffic.Rate, k.traffic.Readers = cmp.Or(s.Knobs.Rate, k.traffic.Rate), cmp.Or(s.Knobs.Readers, k.traffic.Readers)
+	s.Knobs, s.Engine, s.Stores = k.traffic, cfg.Checker, cfg.Stores
+	s.Places = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
+	if k.burst {
+		s.Burst = &workloads.Burst{}
+	}
+	opts := nemesis.Options{Clients: cfg.Clients, Full: cfg.Replicas == cfg.Stores, PDs: k.pdGroup.members, States: awaited, Light: cfg.Join > 0}
+	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(cluster.Failpoints())
+	if cfg.Regions > manyRegions {
+		opts.Busy, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
+	}
+	s.FaultOptions, s.FaultRand = &opts, rand.New(rand.NewPCG(cfg.draws(), scheduleStream))
+	s.More = harness.Hooks{
+		Scheduled: r.scheduled, Enough: r.failedLongAgo, Summarize: r.summarize, Leaders: r.leaders, Looked: r.listChecks,
+		Violations: func(seen []checker.Violation) []checker.Violation {
+			return slices.Concat(r.watch.inv.Violations(), seen, r.logOrder.Violations)
+		},
+		Look: func() {
+			if r.seen == 0 && r.violated() {
+				r.seen = r.w.Now()
+			}
+			r.watchdog()
+		},
+	}
+}
+
+// Start implements harness.System. It creates the cluster, which boots in the phase Starting.
+func (y system) Start(*harness.Testbed) (err error) {
+	r := y.r
+	r.w, r.watch = r.Sim, newWatch(r.Sim, r.cfg.Regions)
+	if err := cmp.Or(r.enableBug(), r.keepJournal()); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	cc := r.knobs.cluster(r.cfg)
+	cc.Store.Events, cc.PD.Events, cc.Journal = r.watch.stores, r.watch.pds, r.journal
+	if r.Load.Transactions {
+		cc.TakeTransactions()
+	}
+	if r.cluster, err = cluster.NewSim(r.w, cc); err != nil {
+		return harness.Usagef("%w", err)
+	}
+	r.Target = r.cluster
+	r.watch.follow(r.cluster, r.knobs.limits())
+	return r.delaySnapshots()
+}
+
+// scheduled completes and checks the schedule.
+func (r *run) scheduled(families []nemesis.Family) error {
+	if r.cfg.Join > 0 && r.cfg.Schedule == "" {
+		r.addPDFaults(r.FaultRand, families)
+	}
+	r.watch.inv.Limits.WakeUp += r.Schedule.HoldUpMax()
+	if r.cfg.Schedule == "" {
+		return nil
+	}
+	return r.checkConditions()
+}
+
+// Client implements harness.System.
+func (y system) Client(p world.Proc, i int) workloads.KV {
+	return y.r.cluster.WorkloadKV(p, y.r.appOf(i), y.r.knobs.readFrom[i], y.r.countTries)
+}
+
+// Verify implements harness.Verifier.
+func (y system) Verify(phase harness.Phase) (proceed bool) {
+	switch r := y.r; phase {
+	case harness.Starting:
+		if err := r.start(); err != nil {
+			r.violate(checkStarts, "%v", err)
+			return false
+		}
+		r.awaitMostHibernate(RestStart)
+	case harness.ClientsStarted:
+		r.observePD()
+		r.collectGarbage()
+		r.useOwnKeys()
+		r.joinStores()
+	case harness.FaultsEnded:
+		r.noteHibernating(RestChaos)
+		r.w.SetNet(quietNet())
+	case harness.Healed:
+		if r.cluster.Incomplete() {
+			r.completePD()
+		}
+		r.recovered, r.healed = r.watchRecovery(), r.w.Now()
+	case harness.Drained:
+		drained := r.w.Now().Sub(r.healed)
+		if r.Load.Transactions {
+			r.awaitLocks()
+		}
+		if !r.probe() {
+			return false
+		}
+		r.recovered.wait, r.recovered.served = drained+r.slowestProbe, r.w.Now()
+	case harness.Quiescent:
+		r.checkHistory()
+		r.checkQuiescent()
+	case harness.Checked:
+		r.conclude()
+	}
+	return true
+}
+
+// checkHistory checks the history and the log positions of its responses, once.
+func (r *run) checkHistory() {
+	if _, err := r.JudgeHistory(); err == nil && r.logOrder.Verdict == "" { // Finish reports the error
+		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(r.History(), r.watch.inv)
+	}
+}
+
+// conclude adds the results of the invariants to the verdict.
+func (r *run) conclude() {
+	r.checkHistory()
+	r.Add(r.watch.inv.Result(), r.logOrder)
+	if p := r.watch.placement; len(p.broken) > 0 {
+		r.ViolateAt(p.brokenAt, p.broken[0].check.Property, p.broken[0].why)
+	}
+	if r.Panicked() {
+		r.Notes += r.w.DumpState() + "\n"
+	}
+	if len(r.watch.notes) > 0 {
+		r.Notes = strings.Join(r.watch.notes, "\n") + "\n" + r.Notes
+	}
+}
+
+// Stop implements harness.Stopper. It resets the state that the runs of a process share.
+func (y system) Stop() error {
+	if y.r.disableBug(); y.r.cluster != nil {
+		_ = y.r.cluster.RefuseSnapshots(nil) // disabling cannot fail
+		y.r.cluster.Disarm()
+	}
+	return y.r.closeLog()
+}
+
+// Details is the store's part of a summary.
+type Details struct {
+	Stores   int `json:"stores"`
+	Replicas int `json:"replicas"`
+	// Hibernation is the number of hibernating peers at some points of the run.
+	Hibernation []HibernationSample `json:"hibernation,omitempty"`
+	// Operators counts the operators that PD has started, by kind.
+	Operators map[schedule.Kind]int `json:"operators,omitempty"`
+	// Balance describes how peers were moved, if stores joined and the run reached its end.
+	Balance *Balance `json:"balance,omitempty"`
+}
+
+func (r *run) summarize(s *harness.Summary) {
+	s.Reached, s.Costs = r.watch.reached, r.costs
+	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.rests, r.watch.placement.plans, r.balance}) // plain data
+}

@@ -1,0 +1,46 @@
+package harness_test
+
+import (
+	"flag"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+func TestExitCodes(t *testing.T) {
+	t.Parallel()
+	for v, want := range map[checker.Verdict]int{checker.OK: 0, checker.FAIL: 1, checker.UNKNOWN: 3, checker.INCONCLUSIVE: 3} {
+		require.Equal(t, want, harness.ExitCode(v), v)
+	}
+}
+
+func TestArgumentsThatBeginWithADash(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		args, want string
+		json       bool
+	}{
+		{"put temperature -5", "put temperature -5", false},
+		{"put -.5e3 -5=a -json", "put -.5e3 -5=a", true},
+		{"-json put -- -json --", "put -json --", true},
+		{"-wait -5s a", "a", false},
+	} {
+		fs := flag.NewFlagSet("", flag.ContinueOnError)
+		json := fs.Bool("json", false, "")
+		fs.Duration("wait", 0, "")
+		rest, err := harness.ParseArgs(fs, strings.Fields(c.args))
+		require.NoError(t, err, c.args)
+		require.Equal(t, strings.Fields(c.want), rest, c.args)
+		require.Equal(t, c.json, *json, c.args)
+	}
+	fs := flag.NewFlagSet("", flag.ContinueOnError)
+	fs.Duration("wait", 0, "")
+	_, err := harness.ParseArgs(fs, []string{"-wait", "-5x"})
+	require.ErrorContains(t, err, "-wait=-5x: ")
+	_, err = harness.ParseArgs(fs, []string{"put", "a", "-b"})
+	require.ErrorContains(t, err, "unknown flag -b")
+}

@@ -1,0 +1,149 @@
+package harness
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world/sim"
+)
+
+// Config describes one run. Only System is required. Its JSON form, which summary.json contains,
+// determines a simulated run.
+type Config struct {
+	// System is started anew by each run.
+	System System `json:"-"`
+	// Options holds the system's own flags by name, as they were typed. A Driver fills it in, and
+	// sets the flags from it to replay a run.
+	Options map[string]string `json:"options,omitempty"`
+	// Workload is the name of one of workloads.All. The default is register.
+	Workload string `json:"workload"`
+	// Nemesis is a comma-separated list of fault families, "all" or "none". The default is all,
+	// which selects the families that the system supports.
+	Nemesis string `json:"nemesis"`
+	// Seed determines everything in a simulated run. Run replaces 0 with 1.
+	Seed uint64 `json:"seed"`
+	// SecondSeed changes all random choices except the fault schedule and the system's settings.
+	SecondSeed uint64 `json:"second_seed,omitempty"`
+	// Duration is the length of the phase in which faults are injected. The default is 10 s.
+	Duration time.Duration `json:"duration_ns"`
+	// Clients is the number of concurrent clients. The default is 5.
+	Clients int `json:"clients"`
+	// Knobs tune the workload.
+	Knobs workloads.Knobs `json:"knobs,omitzero"`
+	// Reads is the guarantee that is checked for reads of registers; "" means linearizable.
+	Reads checker.Reads `json:"reads,omitempty"`
+	// Consistency is the isolation level that is checked for transactions, as txn.ParseLevel
+	// accepts it; "" selects the level that the system declares, or else strict serializability.
+	Consistency string `json:"consistency,omitempty"`
+	// Schedule is the text of the faults to inject; "" generates them from the seed.
+	Schedule string `json:"schedule,omitempty"`
+	// Unhealed ends the run with its faults, without healing and without final reads.
+	Unhealed bool `json:"unhealed,omitempty"`
+
+	// Wall selects real time, which is not deterministic. System must then bring its own nodes,
+	// such as processes, and implement nemesis.Target.
+	Wall bool `json:"-"`
+	// Net and Disk configure the simulated world; the zero values select its defaults.
+	Net  sim.NetConfig  `json:"-"`
+	Disk sim.DiskConfig `json:"-"`
+
+	// Out is the directory for the run's files; "" writes none. It must be missing, empty, or the
+	// directory of an earlier run, whose files are replaced.
+	Out string `json:"-"`
+	// FailedOnly removes the directory if the verdict is OK.
+	FailedOnly bool `json:"-"`
+	// Trace names a file that receives a line for every event of the simulated world; "" for none.
+	Trace string `json:"-"`
+	// Replay is the command that repeats the run, for its report. A Driver sets it.
+	Replay string `json:"-"`
+	// OnProgress, if not nil, is called several times per second of the run's clock.
+	OnProgress func(Progress) `json:"-"`
+}
+
+// Defaults of a Config.
+const (
+	DefaultWorkload = "register"
+	DefaultNemesis  = "all"
+	DefaultDuration = 10 * time.Second
+	DefaultClients  = 5
+	// DefaultOut is where commands put the directories of runs.
+	DefaultOut = "out"
+)
+
+// noFaults is the value of Config.Nemesis for a run without faults.
+const noFaults = "none"
+
+func (c Config) withDefaults() Config {
+	c.Workload, c.Nemesis = cmp.Or(c.Workload, DefaultWorkload), cmp.Or(c.Nemesis, DefaultNemesis)
+	c.Duration, c.Clients = cmp.Or(c.Duration, DefaultDuration), cmp.Or(c.Clients, DefaultClients)
+	c.Seed = cmp.Or(c.Seed, 1)
+	return c
+}
+
+// WithSchedule returns c with exactly the given faults, which may be none.
+func (c Config) WithSchedule(text string) Config {
+	if c.Schedule = text; text == "" {
+		c.Nemesis = noFaults
+	}
+	return c
+}
+
+// Args returns the flags that select this run, apart from its schedule, quoted for a shell.
+func (c Config) Args() (args []string) {
+	add := func(name string, value, omit any) {
+		if value != omit {
+			args = append(args, "-"+name+"="+ShellQuote(fmt.Sprint(value)))
+		}
+	}
+	add("workload", c.Workload, nil)
+	add("seed", c.Seed, nil)
+	add("seeds", 1, nil)
+	add("nemesis", c.Nemesis, nil)
+	add("duration", c.Duration, nil)
+	add("clients", c.Clients, nil)
+	add("second-seed", c.SecondSeed, uint64(0))
+	add("no-heal", c.Unhealed, false)
+	add("rate", c.Knobs.Rate, 0)
+	add("readers", c.Knobs.Readers, 0)
+	add("reads", string(c.Reads), "")
+	add("consistency", c.Consistency, "")
+	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
+		add(name, c.Options[name], nil)
+	}
+	return args
+}
+
+// check returns the errors in c that can be found without starting the system.
+func (c Config) check() error {
+	_, workload := workloads.ByName(c.Workload)
+	_, families := nemesis.ParseFamilies(c.Nemesis)
+	_, schedule := nemesis.ParseSchedule(c.Schedule)
+	switch {
+	case c.Duration < 0 || c.Duration > DurationMax:
+		return fmt.Errorf("invalid duration %v: want 0 to %v", c.Duration, DurationMax)
+	case c.Clients < 0 || c.Clients > clientsMax:
+		return fmt.Errorf("invalid number of clients %d: want 1 to %d", c.Clients, clientsMax)
+	}
+	return cmp.Or(workload, families, schedule, workloads.CheckRate(c.Knobs.Rate))
+}
+
+// checkSystem returns an error if the system cannot run in this process.
+func (c Config) checkSystem() error {
+	if c.System == nil {
+		return errors.New("a run needs a System")
+	}
+	if _, ownNodes := c.System.(nemesis.Target); c.Wall && !ownNodes {
+		return errors.New("a run in wall time needs a System that implements nemesis.Target")
+	}
+	return checkPowers(c.System)
+}
+
+// WorldSeed returns the seed of a run's simulated world.
+func WorldSeed(seed, second uint64) uint64 { return seed ^ second*0x9e3779b97f4a7c15 }

@@ -1,0 +1,178 @@
+package harness
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/nemesis"
+)
+
+// Directories below that of a run.
+const (
+	// SmallDir holds the shrunk run.
+	SmallDir = "small"
+	// ReplayDir holds the latest replay.
+	ReplayDir = "replay"
+)
+
+// partSuffix ends the name of a file that is being written.
+const partSuffix = ".part"
+
+// runFiles are the names that a run writes, in addition to logs.
+var runFiles = []string{SummaryFile, ScheduleFile, HistoryFile, ReportFile, CrashFile, SmallDir, ReplayDir}
+
+// RemoveRun removes the files of the run in dir, and dir itself unless it contains other files.
+// It returns a usage error if dir is neither missing, nor empty, nor the directory of a run.
+func RemoveRun(dir string) error {
+	entries, err := os.ReadDir(dir)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	} else if err != nil {
+		return Usagef("directory %s cannot be used: %v; choose another -out", dir, err)
+	}
+	if len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }) {
+		return Usagef("directory %s exists and has no %s, so it is not replaced: move it, or choose another -out", dir, SummaryFile)
+	}
+	for _, e := range entries {
+		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix {
+			err = errors.Join(err, os.RemoveAll(filepath.Join(dir, e.Name())))
+		}
+	}
+	_ = os.Remove(dir) // fails if the user has files there
+	return err
+}
+
+// ReplaceFile replaces a file atomically. Several processes may do so at the same time.
+func ReplaceFile(name string, write func(io.Writer) error) error {
+	f, err := os.CreateTemp(filepath.Dir(name), filepath.Base(name)+".*"+partSuffix)
+	if err != nil {
+		return fmt.Errorf("write %s: %w", name, err)
+	}
+	if err = errors.Join(write(f), f.Chmod(0o644), f.Close()); err == nil {
+		err = os.Rename(f.Name(), name)
+	}
+	if err != nil {
+		return errors.Join(fmt.Errorf("write %s: %w", name, err), os.Remove(f.Name()))
+	}
+	return nil
+}
+
+// WriteSummary replaces summary.json in dir.
+func WriteSummary(dir string, s *Summary) error {
+	return ReplaceFile(filepath.Join(dir, SummaryFile), func(w io.Writer) error { return writeJSON(w, s, "  ") })
+}
+
+// WriteJSON writes v as one line of JSON.
+func WriteJSON(w io.Writer, v any) error { return writeJSON(w, v, "") }
+
+func writeJSON(w io.Writer, v any, indent string) error {
+	enc := json.NewEncoder(w)
+	enc.SetEscapeHTML(false)
+	enc.SetIndent("", indent)
+	return enc.Encode(v)
+}
+
+// ReadSummary reads the summary of the run in dir. If schedule.txt has been edited, the summary
+// and its Config have the edited schedule. Every error is a usage error of one line.
+func ReadSummary(dir string) (*Summary, error) {
+	file := filepath.Join(dir, SummaryFile)
+	text, err := os.ReadFile(file)
+	if err != nil {
+		return nil, Usagef("%s is not the directory of a run, such as out/register-1: %v", dir, err)
+	}
+	s := &Summary{}
+	if err := json.Unmarshal(text, s); err != nil {
+		return nil, Usagef("%s is damaged: %v", file, err)
+	}
+	switch {
+	case !slices.Contains(Verdicts, s.Verdict):
+		return nil, Usagef("%s is damaged: verdict %q is none of %v", file, s.Verdict, Verdicts)
+	case s.Config.Duration == 0:
+		return nil, Usagef("%s was written by another version of Ordeal; use that version to replay it", file)
+	}
+	if err := s.Config.check(); err != nil {
+		return nil, Usagef("%s: %w", file, err)
+	}
+	file = filepath.Join(dir, ScheduleFile)
+	if text, err = os.ReadFile(file); errors.Is(err, fs.ErrNotExist) {
+		return s, nil // the run ended before it had a schedule
+	}
+	if _, invalid := nemesis.ParseSchedule(string(text)); cmp.Or(err, invalid) != nil {
+		return nil, Usagef("%s: %w", file, cmp.Or(err, invalid))
+	}
+	if string(text) != s.Schedule {
+		s.Config, s.Schedule = s.Config.WithSchedule(string(text)), string(text)
+	}
+	return s, nil
+}
+
+// writeFile writes a file of the run's directory, if there is one.
+func (c Config) writeFile(name, text string) error {
+	if c.Out == "" {
+		return nil
+	}
+	return os.WriteFile(filepath.Join(c.Out, name), []byte(text), 0o644)
+}
+
+// write writes the history, the notes and the report.
+func (s *Session) write(sum *Summary) (err error) {
+	if s.Notes != "" {
+		err = s.writeFile(CrashFile, s.Notes)
+	}
+	page := s.Page()
+	page.Seed, page.Flags, page.Replay = s.Seed, strings.Join(sum.Config.Args(), " "), s.Replay
+	page.Wall, page.Events, page.TraceHash = time.Duration(sum.WallS*float64(time.Second)), sum.Events, sum.TraceHash
+	if r, ok := s.System.(Reporter); ok {
+		r.AddToReport(&page)
+	}
+	return errors.Join(err,
+		ReplaceFile(filepath.Join(s.Out, HistoryFile), func(w io.Writer) error { return checker.WriteJSONL(w, s.history) }),
+		ReplaceFile(filepath.Join(s.Out, ReportFile), func(w io.Writer) error { return report.Write(w, page) }))
+}
+
+// Page is what a report shows of any system. Who knows more fills in the rest.
+func (s *Session) Page() report.Data {
+	d := report.Data{
+		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Looked: s.Looked(),
+		Virtual: s.Stage.Now().Sub(0), History: s.history,
+	}
+	if len(d.Violations) > 0 {
+		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
+	}
+	for _, r := range s.Records {
+		if r.Skipped != "" {
+			continue
+		}
+		to := r.HealedAt
+		if to == nemesis.Open {
+			to = s.Stage.Now()
+		}
+		d.Faults = append(d.Faults, report.Fault{
+			Name: nemesis.Text(r.Fault), From: r.AppliedAt, To: to, Evidence: s.faultOf(r).Evidence, TookEffect: r.TookEffect,
+		})
+	}
+	return d
+}
+
+// linkSmaller adds a link to the shrunk run, whose size is given, to the report in dir.
+func linkSmaller(dir, size string) error {
+	name := filepath.Join(dir, ReportFile)
+	page, err := os.ReadFile(name)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil // the run's process died before it wrote a report
+	} else if err != nil {
+		return err
+	}
+	return os.WriteFile(name, report.LinkSmaller(page, SmallDir+"/"+ReportFile, size), 0o644)
+}

@@ -1,0 +1,106 @@
+package harness_test
+
+import (
+	"errors"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// The files of a trial that failed go when the next one in the same folder is OK, but not what somebody else has there.
+func TestFolderHasOneTrial(t *testing.T) {
+	t.Parallel()
+	out := t.TempDir()
+	trial := harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: time.Second, Out: out}
+	r, err := harness.Run(trial)
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, r.Verdict)
+	require.NoError(t, os.WriteFile(filepath.Join(out, "notes.txt"), nil, 0o644))
+
+	trial.System, trial.FailedOnly = toy{}, true
+	r, err = harness.Run(trial)
+	require.NoError(t, err)
+	require.NoError(t, r.Err())
+	left, err := os.ReadDir(out)
+	require.NoError(t, err)
+	require.Len(t, left, 1)
+	require.Equal(t, "notes.txt", left[0].Name())
+}
+
+// Main leaves the folders of the first trial and of those that are not OK, where the trial says unless a flag does.
+func TestMainLeavesFolders(t *testing.T) {
+	t.Parallel()
+	for _, bad := range []bool{false, true} {
+		out := t.TempDir()
+		trial := harness.Config{System: toy{anyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
+		code, _ := runMain(trial, "-shrink=0", "-seeds=2", "-keep=1")
+		folders, err := os.ReadDir(out)
+		require.NoError(t, err)
+		if bad {
+			require.Equal(t, harness.ExitFail, code)
+			require.Len(t, folders, 2)
+		} else {
+			require.Equal(t, harness.ExitOK, code)
+			require.Len(t, folders, 1)
+		}
+	}
+}
+
+func TestOnlyDirectoriesOfRunsAreReplaced(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Nemesis: "none", Duration: 100 * time.Millisecond, Out: t.TempDir()}
+	run := func() error {
+		_, err := harness.Run(c)
+		return err
+	}
+	require.NoError(t, run(), "an empty directory")
+	oldLog, oldSmall := filepath.Join(c.Out, "n7.log"), filepath.Join(c.Out, harness.SmallDir)
+	require.NoError(t, errors.Join(os.WriteFile(oldLog, nil, 0o644), os.Mkdir(oldSmall, 0o755)))
+	require.NoError(t, run(), "the directory of an earlier run")
+	require.NoFileExists(t, oldLog)
+	require.NoDirExists(t, oldSmall)
+
+	c.Out = t.TempDir()
+	mine := filepath.Join(c.Out, harness.ReportFile)
+	require.NoError(t, os.WriteFile(mine, []byte("years of work"), 0o644))
+	require.ErrorContains(t, run(), "so it is not replaced")
+	require.True(t, harness.IsUsage(run()))
+	require.FileExists(t, mine)
+	c.Out = mine
+	require.True(t, harness.IsUsage(run()), "a file")
+}
+
+func TestDamagedDirectories(t *testing.T) {
+	t.Parallel()
+	good := `{"verdict":"OK","config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
+	for _, c := range []struct{ summary, schedule, want string }{
+		{good[:40], "", "is damaged: unexpected end"},
+		{"", "", "is damaged: unexpected end"},
+		{"hello", "", "is damaged"},
+		{`{"verdict":"OK","flags":{}}`, "", "another version of Ordeal"},
+		{strings.Replace(good, "scan", "scam", 1), "", `unknown workload "scam"`},
+		{strings.Replace(good, "scan", "all", 1), "", `unknown workload "all"`},
+		{strings.Replace(good, "OK", "FINE", 1), "", `verdict "FINE" is none of`},
+		{strings.Replace(good, "20000000000", "-20", 1), "", "invalid duration -20ns"},
+		{good, "+1.000s for 1.000s kill all\n+2s dance\n", "schedule, line 2, column 5"},
+	} {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.SummaryFile), []byte(c.summary), 0o644))
+		require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), []byte(c.schedule), 0o644))
+		_, err := harness.ReadSummary(dir)
+		require.ErrorContains(t, err, c.want)
+		require.True(t, harness.IsUsage(err), c.want)
+		require.NotContains(t, err.Error(), "\n")
+	}
+	for _, dir := range []string{t.TempDir(), "gone", "directory_test.go"} {
+		_, err := harness.ReadSummary(dir)
+		require.ErrorContains(t, err, "is not the directory of a run")
+	}
+}

@@ -1,0 +1,222 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"io"
+	"iter"
+	"os"
+	"path/filepath"
+	"runtime"
+	"strings"
+	"sync" //tidy:sync runs are performed in parallel, each in a world of its own
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness/shrink"
+)
+
+// An Executor performs runs outside of the calling goroutine: in worker processes, or as
+// simulated processes.
+type Executor interface {
+	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx
+	// ends. If c.Out is not "", the directory exists, and Run writes all files but summary.json.
+	Run(ctx context.Context, c Config) (*Summary, error)
+}
+
+// A Driver performs many runs of one system: it searches seeds, shrinks and replays failures, and
+// reports the results. NewDriver connects it to command-line flags. The zero value can Run and
+// Shrink in this process.
+type Driver struct {
+	// Config is the template of all runs. Its Workload is a list, Seed is the first seed, and Out
+	// is the parent of the runs' directories.
+	Config
+	Flags
+
+	// Name is the command in front of the flags, such as "ordeal test etcd". Summaries record it.
+	Name string
+	// Usage is printed by -h in front of the flags.
+	Usage string
+	// Stdout receives the results, and Console the progress and errors.
+	Stdout  io.Writer
+	Console *Console
+	// ReplayCommand returns the command that repeats the run in a directory. The default is Name
+	// with -replay.
+	ReplayCommand func(dir string) string
+
+	// Prepare, if not nil, is called once the flags are parsed. It may change any field, and may
+	// return an Exit to end the program.
+	Prepare func(context.Context) error
+	// Job, if not nil, is called by Main in place of the search.
+	Job func(context.Context) (checker.Verdict, error)
+	// OnSummary, if not nil, is called for each run of a search, one call at a time.
+	OnSummary func(*Summary)
+
+	// Executor performs the runs, one per processor at a time. If it is nil, they are performed
+	// in this process, one after another. Close closes it if it is an io.Closer.
+	Executor Executor
+	// Workers, if not 0, is the number of runs that the Executor performs at a time.
+	Workers int
+	// Passes shrink the system's own options.
+	Passes []shrink.Pass[Config]
+	// States describes the states that Summary.Reached counts, by name.
+	States map[string]string
+	// Suffix is appended to the names of the runs' directories.
+	Suffix string
+
+	// FlagSet holds all flags. Those named in options belong to the system.
+	FlagSet *flag.FlagSet
+	options []string
+	// recorded is the run that -replay names.
+	recorded *Summary
+}
+
+// Close releases the Executor.
+func (d *Driver) Close() error {
+	if c, ok := d.Executor.(io.Closer); ok {
+		return c.Close()
+	}
+	return nil
+}
+
+// ConfigFor returns the configuration of one run.
+func (d *Driver) ConfigFor(workload string, seed uint64) Config {
+	c := d.Config
+	c.Workload, c.Seed, c.FailedOnly = workload, seed, seed-d.Seed >= uint64(d.Keep)
+	if c.Out != "" {
+		c.Out = filepath.Join(c.Out, fmt.Sprintf("%s-%d%s", workload, seed, d.Suffix))
+	}
+	return c
+}
+
+// Configs yields the runs that the flags select, until the time of -for is up. It interleaves the
+// workloads, so that a bug that only one of them finds is found early.
+func (d *Driver) Configs(yield func(Config) bool) {
+	began := time.Now()
+	for i := range uint64(d.Seeds) {
+		for _, workload := range d.Workloads() {
+			for n := 1; n <= d.Again; n++ {
+				c := d.ConfigFor(workload, d.Seed+i)
+				if n > 1 && c.Out != "" {
+					c.Out, c.FailedOnly = fmt.Sprintf("%s-again-%d", c.Out, n), true
+				}
+				if !yield(c) || d.For > 0 && time.Since(began) >= d.For {
+					return
+				}
+			}
+		}
+	}
+}
+
+// Run performs one run and maintains its directory. From the start, the directory has a summary
+// that is enough to replay the run, in case the process is killed.
+func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
+	if err := c.check(); err != nil {
+		return nil, Usagef("%w", err)
+	}
+	c.Replay = d.replayCommand(c)
+	if c.Out != "" {
+		if err := RemoveRun(c.Out); err != nil {
+			return nil, err
+		}
+		if err := os.MkdirAll(c.Out, 0o755); err != nil {
+			return nil, Usagef("%v; choose another -out", err)
+		}
+		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, "the run has not ended")); err != nil {
+			return nil, err
+		}
+	}
+	var s *Summary
+	var err error
+	if d.Executor == nil {
+		s, err = Execute(c)
+	} else {
+		s, err = d.Executor.Run(ctx, c)
+	}
+	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
+	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil) {
+		err, c.Out = errors.Join(err, RemoveRun(c.Out)), ""
+	}
+	if s == nil {
+		return nil, err
+	}
+	return s, errors.Join(err, d.record(c, s))
+}
+
+// record completes a summary with the run's configuration, and writes it.
+func (d *Driver) record(c Config, s *Summary) error {
+	s.Config, s.Workload, s.Seed, s.RunDir = c, c.Workload, c.Seed, c.Out
+	s.Program, s.Replay = d.Name, d.replayCommand(c)
+	s.Revision, s.Go = cmp.Or(s.Revision, Revision()), runtime.Version()
+	if s.Kind == "" && s.Verdict != checker.OK && len(s.Reasons) > 0 {
+		s.Kind = FailureKind(s.Reasons[0])
+	}
+	if c.Out == "" {
+		return nil
+	}
+	if s.Schedule == "" { // the run's process may have died after writing the file
+		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
+		s.Schedule = string(text)
+	}
+	return WriteSummary(c.Out, s)
+}
+
+func (d *Driver) replayCommand(c Config) string {
+	if c.Out == "" || d.ReplayCommand == nil {
+		return cmp.Or(c.Replay, cmp.Or(d.Name, "harness.Run with")+" "+strings.Join(c.Args(), " "))
+	}
+	return d.ReplayCommand(c.Out)
+}
+
+// errEnough cancels the remaining runs of Each.
+var errEnough = errors.New("no more runs are needed")
+
+// Each performs runs and passes each summary to take, with the position of its configuration in
+// configs, in the order in which the runs end. When take returns false, the other runs are
+// canceled. configs and take are never called concurrently. Each returns the first error of a
+// run; the end of ctx is not an error.
+func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(int, *Summary) bool) error {
+	within, cancel := context.WithCancelCause(ctx)
+	defer cancel(nil)
+	next, stop := iter.Pull(configs)
+	defer stop()
+	var mu sync.Mutex // held except while a run is performed
+	started := 0
+	work := func() {
+		mu.Lock()
+		defer mu.Unlock()
+		for within.Err() == nil {
+			c, more := next()
+			if !more {
+				return
+			}
+			i := started
+			started++
+			mu.Unlock()
+			s, err := d.Run(within, c)
+			mu.Lock()
+			if err != nil {
+				cancel(err)
+			} else if context.Cause(within) != errEnough && !take(i, s) {
+				cancel(errEnough)
+			}
+		}
+	}
+	var wg sync.WaitGroup
+	for i := 1; d.Executor != nil && i < cmp.Or(d.Workers, Parallel()); i++ {
+		wg.Go(work)
+	}
+	work()
+	wg.Wait()
+	if err := context.Cause(within); err != errEnough && ctx.Err() == nil {
+		return err
+	}
+	return nil
+}
+
+// Parallel returns the number of runs that an Executor performs at a time. It respects the
+// processor limit of a container.
+func Parallel() int { return runtime.GOMAXPROCS(0) }

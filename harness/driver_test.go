@@ -1,0 +1,261 @@
+package harness_test
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"flag"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// newDriver returns a driver whose output and status go to one buffer.
+func newDriver(c harness.Config) (*harness.Driver, *bytes.Buffer) {
+	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), c), &bytes.Buffer{}
+	d.Stdout, d.Console = out, harness.NewConsole(out)
+	return d, out
+}
+
+// runMain returns the exit code and the output of a program that tests c.System.
+func runMain(c harness.Config, args ...string) (int, string) {
+	d, out := newDriver(c)
+	return d.Main(args), out.String()
+}
+
+// fake is an executor whose runs are OK unless the function changes the summary.
+type fake func(context.Context, harness.Config, *harness.Summary) error
+
+func (f fake) Run(ctx context.Context, c harness.Config) (*harness.Summary, error) {
+	s := &harness.Summary{
+		Verdict: checker.OK, TraceHash: "c0ffee", VirtualS: 20, Ops: harness.Ops{OK: 7, Failed: 2, Unknown: 1},
+		Reached: map[string]uint64{"split": 2, "merging": 0},
+		Faults: []harness.Fault{
+			{Kind: "split", Skipped: "too little data"}, {Kind: "kill", TookEffect: true, Evidence: strings.Repeat("cut ", 50)}, {Kind: "kill"},
+		},
+	}
+	if err := f(ctx, c, s); err != nil {
+		return nil, err
+	}
+	return s, nil
+}
+
+// main runs a program with one worker in a new directory, which the output calls "out".
+func (f fake) main(t *testing.T, args ...string) (code int, text, dir string) {
+	d, out := newDriver(harness.Config{Out: t.TempDir()})
+	d.Executor, d.Workers, d.States = f, 1, map[string]string{"merging": "a region is frozen"}
+	d.Console = harness.NewConsole(io.Discard)
+	code = d.Main(args)
+	return code, regexp.MustCompile(` in \d+s:`).ReplaceAllString(strings.ReplaceAll(out.String(), d.Out, "out"), " in 0s:"), d.Out
+}
+
+var passing fake = func(context.Context, harness.Config, *harness.Summary) error { return nil }
+
+// failing fails seed 2 in one way and the seeds from 4 in another. Seed 3 is UNKNOWN.
+var failing fake = func(_ context.Context, c harness.Config, s *harness.Summary) error {
+	switch {
+	case c.Seed == 2:
+		s.Verdict, s.Reasons = checker.FAIL, []string{`c4 read "x" < y`, "two", "three", "four", "five"}
+	case c.Seed == 3:
+		s.Verdict, s.Reasons = checker.UNKNOWN, []string{"too long"}
+	case c.Seed >= 4:
+		s.Verdict, s.Kind, s.DetectedBy, s.Headline = checker.FAIL, "stale", "linearizability", strings.Repeat("c4 read an old value ", 50)
+	}
+	return nil
+}
+
+func TestOutputOfPassingRuns(t *testing.T) {
+	t.Parallel()
+	code, text, _ := passing.main(t, "-seeds=200", "-keep=2")
+	require.Equal(t, harness.ExitOK, code)
+	require.Equal(t, `200 runs in 0s: 200 OK
+operations: 1400 ok, 400 failed, 200 unknown, in 4000 s on the runs' clocks
+faults: 200 of 600 took effect; never: split
+states: 1 of 2 reached; never: merging
+reports of 2 runs: out/*/report.html
+verdict: OK
+`, text)
+	_, text, _ = passing.main(t, "-seeds=2", "-v")
+	require.Contains(t, text, "register seed 2: OK, 10 operations (1 unknown), 1 of 3 faults took effect")
+	require.Regexp(t, `\nkill +2 +4 +0 +cut cut .*…\nsplit +0 +0 +2 *\n`, text)
+	require.Regexp(t, `\nmerging +0 +a region is frozen\nsplit +2 *\n`, text, "the rarest state comes first")
+}
+
+func TestOutputOfFailures(t *testing.T) {
+	t.Parallel()
+	code, text, _ := failing.main(t, "-seeds=6", "-shrink=0")
+	require.Equal(t, harness.ExitFail, code)
+	require.Contains(t, text, "6 runs in 0s: 1 OK, 4 FAIL, 1 UNKNOWN\n")
+	require.Regexp(t, `(?s)verdict: FAIL
+FAIL 3× register seed 4: c4 read an old value .*…
+FAIL 1× register seed 2: c4 read "x" < y; two; three; and 2 more
+UNKNOWN 1× register seed 3: too long
+detected by: linearizability
+replay: toy -replay=out/register-4
+report: out/register-4/report.html
+$`, text)
+	for line := range strings.SplitSeq(text, "\n") {
+		require.LessOrEqual(t, len([]rune(line)), 100, line)
+	}
+}
+
+func TestJSONAndJUnit(t *testing.T) {
+	t.Parallel()
+	file := filepath.Join(t.TempDir(), "junit.xml")
+	code, text, _ := failing.main(t, "-seeds=3", "-json", "-junit="+file)
+	require.Equal(t, harness.ExitFail, code)
+	var verdicts []checker.Verdict
+	for line := range strings.Lines(text) {
+		var s harness.Summary
+		require.NoError(t, json.Unmarshal([]byte(line), &s))
+		require.Equal(t, "toy", s.Program)
+		verdicts = append(verdicts, s.Verdict)
+	}
+	require.Equal(t, []checker.Verdict{checker.OK, checker.FAIL, checker.UNKNOWN}, verdicts)
+	report, err := os.ReadFile(file)
+	require.NoError(t, err)
+	var j harness.JUnit
+	require.NoError(t, xml.Unmarshal(report, &j))
+	require.Equal(t, []int{3, 1, 1}, []int{j.Tests, j.Failures, j.Skipped})
+	require.Nil(t, j.Cases[0].Failure)
+	require.Contains(t, j.Cases[1].Failure.Message, `c4 read "x" < y`)
+	require.Regexp(t, `^toy -replay=.*register-2$`, j.Cases[1].Failure.Text)
+}
+
+func TestAnnotationsAreOneLine(t *testing.T) {
+	t.Setenv("GITHUB_ACTIONS", "true")
+	var out strings.Builder
+	s := &harness.Summary{Verdict: checker.FAIL, Kind: "stale read: c4, c5", Reasons: []string{"100 %"}, Replay: "replay"}
+	harness.Failures{{Summary: s, Count: 1}}.Print(&out)
+	require.Contains(t, out.String(), "\n::error title=stale read%3A c4%2C c5::100 %25%0Areplay\n")
+}
+
+func TestSearchStopsAtTheFirstFailure(t *testing.T) {
+	t.Parallel()
+	code, text, dir := failing.main(t, "-until-fail", "-shrink=0", "-keep=0")
+	require.Equal(t, harness.ExitFail, code)
+	require.Contains(t, text, "2 runs in 0s: 1 OK, 1 FAIL\n")
+	require.NotContains(t, text, "not finished")
+	left, err := filepath.Glob(filepath.Join(dir, "*"))
+	require.NoError(t, err)
+	require.Equal(t, []string{filepath.Join(dir, "register-2")}, left)
+
+	code, text, _ = passing.main(t, "-for=1ns")
+	require.Equal(t, harness.ExitOK, code)
+	require.Contains(t, text, "1 run in 0s: 1 OK\n")
+}
+
+func TestErrorKeepsWhatIsDone(t *testing.T) {
+	t.Parallel()
+	code, text, dir := fake(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
+		if c.Seed == 2 {
+			return errors.New("no space left")
+		}
+		return nil
+	}).main(t, "-seeds=3")
+	require.Equal(t, harness.ExitUnknown, code)
+	require.Contains(t, text, "2 of 3 runs were not finished")
+	require.Contains(t, text, "verdict: INCONCLUSIVE")
+	require.DirExists(t, filepath.Join(dir, "register-1"))
+}
+
+// Each cancels the runs in progress when it has enough, and when its context ends.
+func TestEachCancelsRunsInProgress(t *testing.T) {
+	t.Parallel()
+	for _, interrupt := range []bool{false, true} {
+		ctx, cancel := context.WithCancel(t.Context())
+		d, _ := newDriver(harness.Config{Out: t.TempDir()})
+		started := make(chan struct{})
+		d.Seeds, d.Workers = 2, 2
+		d.Executor = fake(func(ctx context.Context, c harness.Config, _ *harness.Summary) error {
+			if c.Seed == 1 {
+				<-started
+				return nil
+			}
+			close(started)
+			<-ctx.Done()
+			return ctx.Err()
+		})
+		var seeds []uint64
+		require.NoError(t, d.Each(ctx, d.Configs, func(_ int, s *harness.Summary) bool {
+			if seeds = append(seeds, s.Seed); interrupt {
+				cancel()
+			}
+			return interrupt
+		}))
+		cancel()
+		require.Equal(t, []uint64{1}, seeds)
+		require.DirExists(t, filepath.Join(d.Out, "register-1"))
+		require.NoDirExists(t, filepath.Join(d.Out, "register-2"))
+	}
+}
+
+func TestNoRunIsNotOK(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, checker.INCONCLUSIVE, new(harness.Tally).Verdict())
+}
+
+func TestReplay(t *testing.T) {
+	t.Parallel()
+	c := harness.Config{System: toy{}, Nemesis: "partition", Duration: time.Second, Out: t.TempDir()}
+	code, text := runMain(c, "-clients=2", "-seed=3")
+	require.Equal(t, harness.ExitOK, code, text)
+	dir := filepath.Join(c.Out, "register-3")
+	code, text = runMain(c, "-replay="+dir)
+	require.Equal(t, harness.ExitOK, code, text)
+	require.Contains(t, text, "the traces agree")
+
+	// If the seed generates other faults than it did, the recorded ones are used.
+	s, err := harness.ReadSummary(dir)
+	require.NoError(t, err)
+	s.Config.Nemesis = "kill"
+	require.NoError(t, harness.WriteSummary(dir, s))
+	_, text = runMain(c, "-replay="+dir)
+	require.Contains(t, text, "the traces agree")
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, harness.ScheduleFile), nil, 0o644))
+	code, text = runMain(c, "-replay="+dir)
+	require.Equal(t, harness.ExitUnknown, code, text)
+	require.Contains(t, text, "0 of 0 faults")
+	require.Contains(t, text, "replay diverged")
+}
+
+// In real time a failure may need several attempts.
+func TestReplayInRealTime(t *testing.T) {
+	t.Parallel()
+	dir, attempts := t.TempDir(), 0
+	run := func(args ...string) (int, string) {
+		d, out := newDriver(harness.Config{Wall: true, Out: dir})
+		d.Workers, d.Executor = 1, fake(func(_ context.Context, _ harness.Config, s *harness.Summary) error {
+			if s.TraceHash, attempts = "", attempts+1; attempts%3 == 1 {
+				s.Verdict = checker.FAIL
+			}
+			return nil
+		})
+		return d.Main(args), out.String()
+	}
+	code, text := run("-again=4", "-shrink=0")
+	require.Equal(t, harness.ExitFail, code)
+	require.Contains(t, text, ": 2 OK, 2 FAIL\n")
+	code, text = run("-replay=" + filepath.Join(dir, "register-1"))
+	require.Equal(t, harness.ExitFail, code, text)
+	require.Equal(t, 7, attempts)
+}
+
+func TestShellQuote(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, "out/register-7", harness.ShellQuote("out/register-7"))
+	require.Equal(t, `'my out/it'\''s'`, harness.ShellQuote("my out/it's"))
+	require.Equal(t, "''", harness.ShellQuote(""))
+}

@@ -1,0 +1,220 @@
+// Package nightly runs fresh seeds for hours, on one machine or on many, and keeps the fastest run
+// of each kind of failure.
+//
+// Shard i of n takes every n-th seed and writes only to the directory shard-i below -out, where it
+// holds a lock and saves its state. An interrupted shard resumes from that state; a finished one
+// begins the next night with the seeds that follow. Each shard also refreshes the page and the
+// JUnit file of all the shards that it can see, and -merge does so once at the end, with one exit
+// code for the whole night. Package results reads and merges the states.
+package nightly
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"math"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/results"
+)
+
+const (
+	defaultLength = 8 * time.Hour
+	// seedsPerDay is the distance between the default first seeds of two days.
+	seedsPerDay = 1_000_000_000
+	// lockTries and lockPause bound the wait for a shard's lock, which readers take for a moment.
+	lockTries, lockPause = 20, 50 * time.Millisecond
+)
+
+// command is one invocation.
+type command struct {
+	*harness.Driver
+	index, count int
+	runs         int
+	notify       string
+	merge        bool
+	// root is the directory above the shards, and name that of this shard.
+	root, name string
+	// release stops the notifications and releases the lock.
+	release func()
+}
+
+// Main turns the driver of any system into a nightly run, and returns the exit code. inner must be
+// set if the driver's Prepare has started this process: the lock and the notifications stay with
+// the process that the user started, which has access to the network.
+func Main(d *harness.Driver, args []string, inner bool) int {
+	c := &command{Driver: d, release: func() {}}
+	defer func() { c.release() }()
+	c.define(time.Now())
+	prepare := d.Prepare
+	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
+		if d.ReplayOf == "" && d.Nemesis != harness.ListValue {
+			if err := c.open(inner); err != nil {
+				return err
+			}
+		}
+		return prepare(ctx)
+	}
+	return d.Main(args)
+}
+
+func (c *command) define(now time.Time) {
+	fs := c.FlagSet
+	harness.DefineFlag(fs, "shard", "0/1", "`i/n` selects shard i of n, counted from 0; no two shards share a seed", c.setShard)
+	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs of this shard in one night", harness.Number(&c.runs, 0, math.MaxInt32))
+	fs.BoolVar(&c.merge, "merge", false, "perform no runs; merge the shards below -out into one page, JUnit file and exit code")
+	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on its input, "+
+		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
+	year, month, day := now.UTC().Date()
+	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
+	c.SetDefault("seeds", harness.SeedsMax)
+	c.SetDefault("for", defaultLength)
+	c.SetDefault("workload", "all")
+	c.SetDefault("out", filepath.Join(harness.DefaultOut, "nightly"))
+	c.SetDefault("keep", 0)
+	c.SetDefault("shrink", time.Duration(0))
+}
+
+func (c *command) setShard(text string) error {
+	first, second, _ := strings.Cut(text, "/")
+	var errIndex, errCount error
+	c.index, errIndex = strconv.Atoi(first)
+	c.count, errCount = strconv.Atoi(second)
+	if cmp.Or(errIndex, errCount) != nil || c.index < 0 || c.index >= c.count || c.count > results.ShardsMax {
+		return fmt.Errorf("want i/n, where n is 1 to %d and i is 0 to n-1, such as 3/10", results.ShardsMax)
+	}
+	return nil
+}
+
+// open checks the flags, and then merges or takes the shard's lock.
+func (c *command) open(inner bool) error {
+	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
+	switch err := cmp.Or(
+		harness.RejectFlags(c.FlagSet, c.merge, "with -merge, which performs no runs", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v", "simulated")...),
+		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which tries each seed once", "again")); {
+	case err != nil:
+		return err
+	case c.root == "" || c.For == 0:
+		return harness.Usagef("-for=%v -out=%s: a nightly run needs a time above 0 and a directory", c.For, c.root)
+	case c.merge:
+		return c.mergeShards()
+	case inner:
+		return nil
+	}
+	if _, err := exec.LookPath("sh"); err != nil && c.notify != "" {
+		return harness.Usagef("-notify needs a shell: %w", err)
+	}
+	if err := c.checkRoot(); err != nil {
+		return err
+	}
+	lock, err := c.lock()
+	if err != nil {
+		return err
+	}
+	stop := c.startNotifier()
+	c.release = func() { stop(); lock.Close() }
+	return nil
+}
+
+// checkRoot returns an error if -out holds something other than a nightly run.
+func (c *command) checkRoot() error {
+	entries, err := os.ReadDir(c.root)
+	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return harness.Usagef("%v; choose another -out", err)
+	}
+	shards, problems := results.FindShards(os.DirFS(c.root))
+	for _, e := range entries {
+		if e.Name() == results.StateFile {
+			return harness.Usagef("%s is the directory of a single shard, or of an older version: choose another -out", c.root)
+		} else if len(shards)+len(problems) == 0 && !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found" {
+			return harness.Usagef("directory %s exists and has no %s below it, so it is not used: move it, or choose another -out", c.root, results.StateFile)
+		}
+	}
+	return nil
+}
+
+// lock takes the lock of the shard. The kernel releases it when the process ends.
+func (c *command) lock() (*os.File, error) {
+	dir := filepath.Join(c.root, c.name)
+	made := os.MkdirAll(dir, 0o755)
+	f, err := os.OpenFile(filepath.Join(dir, results.LockFile), os.O_CREATE|os.O_RDWR, 0o644)
+	if err != nil {
+		return nil, harness.Usagef("%v; choose another -out", cmp.Or(made, err))
+	}
+	for range lockTries {
+		if err = syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB); err == nil {
+			return f, nil
+		}
+		time.Sleep(lockPause)
+	}
+	if f.Close(); err == syscall.EWOULDBLOCK {
+		return nil, harness.Usagef("shard %d is already running in %s: give each process its own -shard", c.index, dir)
+	}
+	return nil, fmt.Errorf("lock %s: %w", dir, err)
+}
+
+// replay returns the command that repeats a run whose directory is relative to the root.
+func (c *command) replay(dir string) string { return c.ReplayCommand(filepath.Join(c.root, dir)) }
+
+func (c *command) page() *results.Page { return results.NewPage(os.DirFS(c.root), c.root, c.replay) }
+
+// publish writes the page and the JUnit files.
+func (c *command) publish(p *results.Page) error {
+	junit := p.Nightly.JUnit(c.replay)
+	err := errors.Join(harness.ReplaceFile(filepath.Join(c.root, results.IndexFile), p.Write), junit.Write(filepath.Join(c.root, results.JUnitFile)))
+	if c.JUnit != "" {
+		return errors.Join(err, junit.Write(c.JUnit))
+	}
+	return err
+}
+
+// mergeShards publishes and prints the result of all shards. It writes nothing if a state is unusable.
+func (c *command) mergeShards() error {
+	p := c.page()
+	if len(p.Problems) > 0 {
+		return harness.Usagef("nothing was merged in %s: %v; move that shard's directory away to merge the others", c.root, p.Problems[0])
+	} else if p.Nightly == nil {
+		return harness.Usagef("there is no %s below %s: -out must be the directory that holds the shards", results.StateFile, c.root)
+	}
+	if err := c.publish(p); err != nil {
+		return err
+	}
+	r := p.Nightly
+	note := fmt.Sprintf("night %d: %d runs; %d of %d shards finished", r.Tonight().Number, r.Tonight().Runs, len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	for _, s := range r.Incomplete() {
+		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
+	}
+	c.print(r, r.Verdict(), note)
+	return harness.Exit(harness.ExitCode(r.Verdict()))
+}
+
+// print prints a report in the form of any other series of runs.
+func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...string) {
+	var open harness.Failures
+	for _, f := range r.Failures {
+		if f.Fixed != "" {
+			continue
+		}
+		if f.Run.Differs != "" {
+			notes = append(notes, fmt.Sprintf("the replay of %s differs: %s", f.Run.Dir, f.Run.Differs))
+		}
+		open = append(open, harness.Failure{Count: f.Count, Summary: &harness.Summary{
+			Verdict: f.Verdict, Kind: f.Kind, Workload: f.Run.Workload, Seed: f.Run.Seed, DetectedBy: f.Run.DetectedBy,
+			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replay(f.Run.Dir),
+		}})
+	}
+	c.States = r.States
+	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)
+	open.Print(c.Stdout)
+	fmt.Fprintln(c.Stdout, "page:", filepath.Join(c.root, results.IndexFile))
+}

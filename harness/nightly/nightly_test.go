@@ -1,0 +1,388 @@
+package nightly
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"encoding/xml"
+	"errors"
+	"flag"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/chromedp/chromedp"
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+	"ordeal/harness/results"
+	"ordeal/internal/browsertest"
+)
+
+func TestMain(m *testing.M) {
+	defer browsertest.Close()
+	m.Run()
+}
+
+// site is a directory of shards whose runs only pretend.
+type site struct {
+	t   *testing.T
+	dir string
+	// kinds has the kind of failure of each seed that fails.
+	kinds map[uint64]string
+	// hook, if not nil, is called during each run.
+	hook func(harness.Config, *harness.Summary) error
+	// performed lists the runs that had a directory.
+	performed []string
+}
+
+func newSite(t *testing.T, kinds map[uint64]string) *site {
+	return &site{t: t, dir: filepath.Join(t.TempDir(), "night"), kinds: kinds}
+}
+
+func (s *site) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+	sum := &harness.Summary{Verdict: checker.OK, TraceHash: "c0ffee", WallS: 1000 / float64(c.Seed), Reached: map[string]uint64{"split": 2, "merging": 0}}
+	if kind := s.kinds[c.Seed]; kind != "" {
+		sum.Verdict, sum.Kind, sum.Reasons = checker.FAIL, kind, []string{kind + " of k1"}
+	}
+	if s.hook != nil {
+		if err := s.hook(c, sum); err != nil {
+			return nil, err
+		}
+	}
+	if c.Out != "" {
+		s.performed = append(s.performed, filepath.Base(c.Out))
+	}
+	return sum, nil
+}
+
+func (s *site) driver() (*harness.Driver, *bytes.Buffer) {
+	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{}), &bytes.Buffer{}
+	d.Stdout, d.Console, d.Executor, d.Workers = out, harness.NewConsole(out), s, 1
+	d.Prepare = func(context.Context) error { return nil }
+	return d, out
+}
+
+// main runs the command, requires its exit code, and returns its output.
+func (s *site) main(code int, args string, more ...string) string {
+	s.t.Helper()
+	d, out := s.driver()
+	all := []string{"-out=" + s.dir}
+	if !strings.Contains(args, "-merge") {
+		all = append(all, "-workload=register", "-seed=100")
+	}
+	require.Equal(s.t, code, Main(d, slices.Concat(all, strings.Fields(args), more), false), out)
+	return out.String()
+}
+
+func (s *site) report() *results.Report {
+	p := results.NewPage(os.DirFS(s.dir), "", nil)
+	require.Empty(s.t, p.Problems)
+	return p.Nightly
+}
+
+func (s *site) read(name string) string {
+	text, err := os.ReadFile(filepath.Join(s.dir, name))
+	require.NoError(s.t, err)
+	return string(text)
+}
+
+// edit changes the saved state of a shard.
+func (s *site) edit(dir string, change func(*results.Shard)) {
+	state, err := results.ReadShard(os.DirFS(s.dir), dir)
+	require.NoError(s.t, err)
+	change(state)
+	text, err := json.Marshal(state)
+	require.NoError(s.t, err)
+	require.NoError(s.t, os.WriteFile(filepath.Join(s.dir, dir, results.StateFile), text, 0o644))
+}
+
+// files returns the contents of all files.
+func (s *site) files() map[string]string {
+	all := map[string]string{}
+	require.NoError(s.t, fs.WalkDir(os.DirFS(s.dir), ".", func(name string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() && e.Name() != results.LockFile {
+			all[name] = s.read(name)
+		}
+		return err
+	}))
+	return all
+}
+
+func TestShardsPartitionTheSeeds(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	for shard := range 3 {
+		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -workload=register,set -seeds=10", shard))
+	}
+	var want []string
+	for seed := 100; seed < 130; seed++ {
+		want = append(want, fmt.Sprint("register-", seed), fmt.Sprint("set-", seed))
+	}
+	require.ElementsMatch(t, want, s.performed)
+	require.Contains(t, s.main(harness.ExitOK, "-merge"), "night 1: 60 runs; 3 of 3 shards finished\n")
+}
+
+func TestDefaultSeedIsTheDate(t *testing.T) {
+	t.Parallel()
+	d, _ := newSite(t, nil).driver()
+	(&command{Driver: d}).define(time.Date(2026, 11, 28, 23, 0, 0, 0, time.UTC))
+	require.Equal(t, uint64(20261128_000000000), d.Seed)
+}
+
+func TestOneRunOfEachKindIsKept(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{101: "stale read", 102: "panic", 104: "stale read"})
+	text := s.main(harness.ExitFail, "-runs=8")
+	require.Contains(t, text, ": 5 OK, 3 FAIL\n")
+	require.Contains(t, text, "verdict: FAIL\nFAIL 2× register seed 104: (new) stale read of k1\nFAIL 1× register seed 102")
+	kept, err := fs.Glob(os.DirFS(s.dir), "shard-0/runs/*")
+	require.NoError(t, err)
+	require.Equal(t, []string{"shard-0/runs/register-102", "shard-0/runs/register-104"}, kept, "the fastest of each kind")
+	for _, want := range []string{"stale read of k1", `href="shard-0/runs/register-104/summary.json"`, "toy -replay=", `<td>split</td><td class="num">8</td>`} {
+		require.Contains(t, s.read(results.IndexFile), want)
+	}
+}
+
+func TestFlagsOfASearchApply(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{102: "stale read"})
+	junit := filepath.Join(t.TempDir(), "junit.xml")
+	require.Equal(t, 3, strings.Count(s.main(harness.ExitFail, "-until-fail -keep=1 -json", "-junit="+junit), "\n"))
+	require.FileExists(t, junit)
+	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"))
+	require.NoDirExists(t, filepath.Join(s.dir, "shard-0/runs/register-101"))
+}
+
+func TestRunWhoseReplayDiffers(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{100: "stale read"})
+	s.hook = func(c harness.Config, sum *harness.Summary) error { sum.TraceHash = c.Out; return nil }
+	require.Contains(t, s.main(harness.ExitFail, "-runs=1"), "differs: trace")
+	require.Contains(t, s.read(results.IndexFile), "its replay differs")
+}
+
+func TestNightIsResumed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.hook = func(c harness.Config, _ *harness.Summary) error {
+		if c.Seed == 103 {
+			return errors.New("no space left")
+		}
+		return nil
+	}
+	s.main(harness.ExitUnknown, "-runs=6")
+	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
+	// Runs end out of order: pretend that the fourth has ended and the third has not.
+	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
+	s.hook, s.performed = nil, nil
+	require.Contains(t, s.main(harness.ExitOK, "-runs=6"), "night 1: 6 runs")
+	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
+	require.Empty(t, s.report().Shards[0].Ahead)
+
+	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "night 2: 1 runs")
+	require.Equal(t, "register-106", s.performed[3], "the next night takes the seeds that follow")
+	r := s.report()
+	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
+	require.Equal(t, 7, r.Tally.Reached["split"])
+	require.Equal(t, 1, r.Tonight().States)
+}
+
+// A failure that took 40 runs to find counts as fixed after 120 without it, and is new when it returns.
+func TestFailuresBecomeKnownAndFixed(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{139: "stale read", 260: "stale read"})
+	told := filepath.Join(t.TempDir(), "told")
+	night := func(code int, runs int) (status string, notifications int) {
+		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(told))
+		text, err := os.ReadFile(told)
+		require.NoError(t, err)
+		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=`, string(text))
+		return s.report().Status(s.report().Failures[0]), strings.Count(string(text), "\n")
+	}
+	for _, want := range []struct {
+		code, runs    int
+		status        string
+		notifications int
+	}{{harness.ExitFail, 40, "new", 1}, {harness.ExitFail, 119, "known", 1}, {harness.ExitOK, 1, "fixed", 1}, {harness.ExitFail, 1, "new", 2}} {
+		status, n := night(want.code, want.runs)
+		require.Equal(t, []any{want.status, want.notifications}, []any{status, n})
+	}
+
+	// The next night repeats the kept run, which is OK once the bug is fixed.
+	s.kinds = nil
+	night(harness.ExitOK, 1)
+	require.Equal(t, "its run is OK now", s.report().Failures[0].Fixed)
+	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
+}
+
+func TestStateIsBounded(t *testing.T) {
+	t.Parallel()
+	d, _ := newSite(t, nil).driver()
+	s := &shard{Shard: &results.Shard{}, c: &command{Driver: d}}
+	for i := range results.NightsMax + 5 {
+		s.begin(i+1, time.Now())
+	}
+	require.Len(t, s.Nights, results.NightsMax)
+	for i := range uint64(kindsMax + 12) {
+		sum := &harness.Summary{Verdict: checker.FAIL, Kind: fmt.Sprint("kind ", i), Config: harness.Config{Wall: true}}
+		s.addFailure(t.Context(), sum)
+		s.count(i^7, sum)
+	}
+	require.Len(t, s.Failures, kindsMax)
+	require.Equal(t, 12, s.Others)
+	require.Empty(t, s.Ahead)
+	require.Equal(t, uint64(kindsMax+12), s.Next)
+}
+
+// Shards that ran on machines of their own are copied into one directory.
+func TestMergeCountsEachFailureOnce(t *testing.T) {
+	t.Parallel()
+	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
+	all := newSite(t, nil)
+	for shard, code := range []int{harness.ExitFail, harness.ExitFail, harness.ExitOK} {
+		own := newSite(t, kinds)
+		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
+		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
+	}
+	text := all.main(harness.ExitFail, "-merge")
+	require.Contains(t, text, "FAIL 2× register seed 101: (new) stale read of k1\nFAIL 1× register seed 104")
+	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-1/shard-1/runs/register-101"))
+	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
+	var j harness.JUnit
+	require.NoError(t, xml.Unmarshal([]byte(all.read(results.JUnitFile)), &j))
+	require.Equal(t, []int{5, 2, 0}, []int{j.Tests, j.Failures, j.Skipped})
+
+	require.NoError(t, os.CopyFS(filepath.Join(all.dir, "twice"), os.DirFS(filepath.Join(all.dir, "machine-2"))))
+	require.Contains(t, all.main(harness.ExitUsage, "-merge"), "are both shard 2 of 3")
+}
+
+func TestOnlyTheFirstShardNotifies(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{100: "stale read", 101: "stale read"})
+	require.Contains(t, s.main(harness.ExitFail, "-shard=0/2 -runs=1", "-notify=echo called; false"), "-notify failed: exit status 1: called")
+	require.NotContains(t, s.main(harness.ExitFail, "-shard=1/2 -runs=1", "-notify=false"), "-notify")
+}
+
+func TestMergeMarksIncompleteShards(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
+	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
+	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
+	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
+	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
+	require.Contains(t, s.read(results.JUnitFile), `skipped="2"`)
+	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
+	s.main(harness.ExitOK, "-shard=2/3 -runs=1")
+	s.main(harness.ExitOK, "-merge")
+
+	// A shard that does not start on the second night is missing, although its first night finished.
+	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
+	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
+	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "night 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
+
+	// A day later it happens to start first, and the others join the night that it begins.
+	for _, dir := range []string{"shard-0", "shard-1"} {
+		s.edit(dir, func(state *results.Shard) { state.Tonight().Begun = time.Now().Add(-24 * time.Hour) })
+	}
+	for _, shard := range []int{2, 0, 1} {
+		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
+	}
+	require.Contains(t, s.main(harness.ExitOK, "-merge"), "night 3: 3 runs; 3 of 3 shards finished\n")
+}
+
+func TestSameShardTwice(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.hook = func(harness.Config, *harness.Summary) error {
+		before := s.files()
+		require.Contains(t, s.main(harness.ExitUsage, "-runs=1"), "shard 0 is already running")
+		require.Equal(t, before, s.files())
+		require.Equal(t, results.Running, s.report().Shards[0].Status)
+		return nil
+	}
+	s.main(harness.ExitOK, "-runs=1")
+}
+
+func TestUnusableStateChangesNothing(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{100: "stale read"})
+	s.main(harness.ExitFail, "-shard=0/2 -runs=2")
+	refused := func(args, want string) {
+		t.Helper()
+		before := s.files()
+		text := s.main(harness.ExitUsage, args)
+		require.Contains(t, text, want)
+		require.Equal(t, 1, strings.Count(text, "\n"), text)
+		require.Equal(t, before, s.files())
+	}
+	refused("-shard=0/3", "belongs to a nightly run with other flags")
+	refused("-shard=1/2 -nemesis=kill", "belongs to a nightly run with other flags")
+	good := s.read("shard-0/nightly.json")
+	for _, damaged := range []string{
+		"", good[:len(good)/2], "{}", "null", `{"workloads":["register"]}`, good + "more",
+		strings.Replace(good, `"shard":0`, `"shard":2`, 1), strings.Replace(good, `"dir":"runs/`, `"dir":"../`, 1),
+	} {
+		require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0/nightly.json"), []byte(damaged), 0o644))
+		refused("-shard=0/2", "shard-0/nightly.json is damaged")
+		refused("-merge", "shard-0/nightly.json is damaged")
+	}
+	s.main(harness.ExitOK, "-shard=1/2 -runs=1")
+	require.Contains(t, s.read(results.IndexFile), "Left out: shard-0/nightly.json is damaged")
+
+	s = newSite(t, nil)
+	require.NoError(t, errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644)))
+	refused("", "so it is not used")
+}
+
+// One click on a failure of the page shows its report, which opens at the violation, with the logs
+// of its region.
+func TestBrowserLeadsFromNightToViolation(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
+	s.hook = func(c harness.Config, sum *harness.Summary) error {
+		if c.Out == "" {
+			return nil
+		}
+		return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), failureReport(t), 0o644)
+	}
+	s.main(harness.ExitFail, "-shard=0/3 -runs=2")
+	s.main(harness.ExitFail, "-shard=1/3 -runs=2")
+	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
+	text := func(selector string) string {
+		return browsertest.Ask[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")
+	}
+	browsertest.OnScreens(t, ctx, "night", nil)
+	require.Equal(t, "2", text(".cell.met"))
+	require.Equal(t, "missing", text("#shards .warn"))
+	_, err := chromedp.RunResponse(ctx, chromedp.Click(chromedp.CSS(".grid a")))
+	require.NoError(t, err)
+	browsertest.Await(t, ctx, `document.querySelector('#lines li') !== null`)
+	browsertest.OnScreens(t, ctx, "report-invariant", func(browsertest.Screen) {
+		require.Equal(t, "two leaders in one term", text(".first .check"))
+		require.Equal(t, "7", browsertest.Ask[string](t, ctx, "document.querySelector('#region').value"))
+		require.Equal(t, "elected", text("#lines span"))
+	})
+}
+
+// failureReport is the page of a run in which region 7 had two leaders after 5 s.
+func failureReport(t *testing.T) []byte {
+	const at = 5e9 // nanoseconds
+	v := checker.Violation{Check: "two leaders in one term", At: at,
+		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, What: "store 2 was elected"}}}
+	d := report.Data{Workload: "register", Verdict: checker.FAIL, Violations: []checker.Violation{v}, Virtual: 20 * time.Second,
+		Logs: []report.LogLine{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},
+			{Node: "s2", At: 4 * at, Region: 7, Text: "deposed"}}}
+	var text bytes.Buffer
+	require.NoError(t, report.Write(&text, d))
+	return text.Bytes()
+}

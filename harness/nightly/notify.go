@@ -1,0 +1,83 @@
+package nightly
+
+import (
+	"bytes"
+	"context"
+	"encoding/json"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/results"
+)
+
+const (
+	// notifyEvery is how often the state is checked for new failures, and notifyMax how long the
+	// command may take.
+	notifyEvery, notifyMax = 2 * time.Second, 30 * time.Second
+	// outputMax bounds the output that is shown of a command that failed, in characters.
+	outputMax = 300
+)
+
+// startNotifier runs the command of -notify for each failure that appears in the shard's saved
+// state, unless another shard found it earlier. stop checks a last time and waits.
+func (c *command) startNotifier() (stop func()) {
+	if c.notify == "" {
+		return func() {}
+	}
+	since, stopped, done := time.Now(), make(chan struct{}), make(chan struct{})
+	go func() {
+		defer close(done)
+		for last := false; !last; since = c.notifyAfter(since) {
+			select {
+			case <-stopped:
+				last = true
+			case <-time.After(notifyEvery):
+			}
+		}
+	}()
+	return func() { close(stopped); <-done }
+}
+
+// notifyAfter announces the failures that were found after since, and returns the time of the latest.
+func (c *command) notifyAfter(since time.Time) (latest time.Time) {
+	latest = since
+	s, err := results.ReadShard(os.DirFS(c.root), c.name)
+	if err != nil {
+		return latest // the run reports a damaged state, or has not saved one yet
+	}
+	for _, f := range s.Failures {
+		if !f.Found.After(since) {
+			continue
+		}
+		if f.Found.After(latest) {
+			latest = f.Found
+		}
+		if all := c.page().Nightly; all != nil {
+			if first := results.Find(all.Failures, f.Verdict, f.Kind); first != nil && first.Found.Before(f.Found) {
+				continue
+			}
+		}
+		c.announce(f)
+	}
+	return latest
+}
+
+// announce runs the command. Its failure is printed, and does not end the night.
+func (c *command) announce(f *results.Failure) {
+	dir := filepath.Join(c.name, f.Run.Dir)
+	input, _ := json.Marshal(map[string]any{ // plain data
+		"verdict": f.Verdict, "kind": f.Kind, "reason": f.Run.Reason, "workload": f.Run.Workload, "seed": f.Run.Seed,
+		"replay": c.replay(dir), "report": filepath.Join(c.root, dir, harness.ReportFile),
+	})
+	ctx, cancel := context.WithTimeout(context.Background(), notifyMax)
+	defer cancel()
+	cmd := exec.CommandContext(ctx, "sh", "-c", c.notify)
+	cmd.Stdin, cmd.WaitDelay = bytes.NewReader(input), time.Second
+	cmd.Env = append(os.Environ(), "ORDEAL_KIND="+f.Kind, "ORDEAL_REPLAY="+c.replay(dir))
+	if out, err := cmd.CombinedOutput(); err != nil {
+		c.Console.Line("-notify failed: %v: %s", err, harness.Clip(string(out), outputMax))
+	}
+}

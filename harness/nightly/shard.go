@@ -1,0 +1,283 @@
+package nightly
+
+import (
+	"cmp"
+	"context"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"maps"
+	"os"
+	"path"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/results"
+)
+
+const (
+	// saveEvery is how often the state is saved; after a crash, later runs are repeated.
+	// publishEvery is how often the page is refreshed, which reads the states of all shards.
+	saveEvery, publishEvery = 10 * time.Second, time.Minute
+	// nightGap is the age at which an unfinished night is no longer resumed or joined.
+	nightGap = 12 * time.Hour
+	// kindsMax bounds the kinds of failure of a shard; further ones are only counted.
+	kindsMax = 500
+	// retriesMax bounds the known failures that are repeated when a night begins.
+	retriesMax = 50
+	// A failure counts as fixed after fixedAfter times the number of runs that it took to find,
+	// which is taken to be at least gapMin, because a failure may be found at once by luck.
+	fixedAfter, gapMin = 3, 30
+)
+
+// shard is the state of a running shard.
+type shard struct {
+	*results.Shard
+	c *command
+	// resumed is when the night would have begun if it had not been interrupted.
+	resumed time.Time
+	// saved and published are the times of the latest writes.
+	saved, published time.Time
+}
+
+// load reads the shard's state or creates it, and decides which night it runs.
+func (c *command) load(now time.Time) (*shard, error) {
+	cfg, root := c.Config, os.DirFS(c.root)
+	cfg.Seed = 0
+	fresh := &results.Shard{Format: results.Format, Program: c.Name, Config: cfg, Count: c.count, Index: c.index, Base: c.Seed, Dir: c.name}
+	fresh.Tally.Merge(harness.Tally{})
+	state, err := results.ReadShard(root, c.name)
+	if errors.Is(err, fs.ErrNotExist) {
+		state, err = fresh, nil
+	} else if err == nil && state.Index != c.index {
+		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
+	}
+	all, _ := results.FindShards(root) // the page and -merge report other shards that are damaged
+	var latest results.Night
+	for _, s := range all {
+		if err = cmp.Or(err, s.Compatible(fresh)); s.Tonight().Number > latest.Number {
+			latest = *s.Tonight()
+		}
+		if s.Index == c.index && s.Dir != c.name {
+			err = cmp.Or(err, fmt.Errorf("%s already holds shard %d", s.Dir, c.index))
+		}
+	}
+	if err != nil {
+		return nil, harness.Usagef("in %s: %v; nothing was changed: move it away, or choose another -out", c.root, err)
+	}
+	s := &shard{Shard: state, c: c}
+	switch behind := len(s.Nights) == 0 || s.Tonight().Number < latest.Number; {
+	case behind && now.Sub(latest.Begun) < nightGap:
+		s.begin(latest.Number, now)
+	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= nightGap:
+		s.begin(latest.Number+1, now)
+	}
+	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Tonight().Elapsed)
+	return s, nil
+}
+
+func (s *shard) begin(number int, now time.Time) {
+	s.Nights = append(s.Nights[max(0, len(s.Nights)-results.NightsMax+1):], results.Night{Number: number, Begun: now})
+	s.Seen = map[string]bool{}
+}
+
+// run performs the shard's runs until the night is over or ctx ends.
+func (c *command) run(ctx context.Context) (checker.Verdict, error) {
+	s, err := c.load(time.Now())
+	if err != nil {
+		return "", err
+	}
+	if err := s.save(true); err != nil {
+		return "", err
+	}
+	if err := s.retry(ctx); err != nil {
+		return "", err
+	}
+	var saveErr error
+	pending := map[int]uint64{} // the number of each run in progress, by its position in configs
+	err = c.Each(ctx, s.configs(pending), func(i int, sum *harness.Summary) bool {
+		number := pending[i]
+		delete(pending, i)
+		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
+		c.Console.Status(fmt.Sprintf("%s; %v left", s.Tally.Headline(time.Since(s.resumed)), max(0, c.For-time.Since(s.resumed)).Round(time.Second)))
+		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
+	})
+	c.Console.Done()
+	if s.Status = results.Finished; cmp.Or(err, saveErr, ctx.Err()) != nil {
+		s.Status = results.Interrupted
+	}
+	if err := cmp.Or(err, saveErr, s.save(true)); err != nil {
+		return "", err
+	}
+	r, _ := results.Merge(s.Shard)
+	verdict := r.Found()
+	if s.Status != results.Finished {
+		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
+	}
+	if !c.JSON {
+		c.print(r, verdict, fmt.Sprintf("night %d: %d runs; shard %d of %d: %s", s.Tonight().Number, s.Tonight().Runs, s.Index, s.Count, s.Status))
+	}
+	return verdict, nil
+}
+
+// configs yields the runs that have not finished, until the night is over, and notes their numbers.
+func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
+	return func(yield func(harness.Config) bool) {
+		left := cmp.Or(s.c.runs, 1<<62)
+		if harness.IsSet(s.c.FlagSet, "seeds") {
+			left = min(left, s.c.Seeds*len(s.c.Workloads()))
+		}
+		left -= s.Tonight().Runs
+		for i, number := 0, s.Next; i < left && time.Since(s.resumed) < s.c.For; i, number = i+1, number+1 {
+			for number < s.Next || slices.Contains(s.Ahead, number) {
+				number++
+			}
+			if pending[i] = number; !yield(s.config(number)) {
+				return
+			}
+		}
+	}
+}
+
+// config returns the shard's run with the given number.
+func (s *shard) config(number uint64) harness.Config {
+	names := s.c.Workloads()
+	round := number / uint64(len(names))
+	cfg := s.c.ConfigFor(names[number%uint64(len(names))], s.Base+round*uint64(s.Count)+uint64(s.Index))
+	cfg.Out, cfg.FailedOnly = s.path(path.Join(results.RunsDir, filepath.Base(cfg.Out))), round >= uint64(s.c.Keep)
+	return cfg
+}
+
+// path returns the path of a file in the shard's directory.
+func (s *shard) path(name string) string { return filepath.Join(s.c.root, s.Dir, name) }
+
+// add records a finished run, and saves the state when it is due.
+func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (err error) {
+	obsolete := ""
+	if sum.Verdict != checker.OK {
+		obsolete = s.addFailure(ctx, sum)
+	}
+	s.count(number, sum)
+	if sum.Verdict != checker.OK || time.Since(s.saved) >= saveEvery {
+		err = s.save(false)
+	}
+	if err == nil && obsolete != "" { // only now that the saved state no longer refers to it
+		return harness.RemoveRun(obsolete)
+	}
+	return err
+}
+
+// count marks a run as finished, and closes the failures that have not occurred for long enough.
+func (s *shard) count(number uint64, sum *harness.Summary) {
+	s.Ahead = append(s.Ahead, number)
+	for slices.Sort(s.Ahead); len(s.Ahead) > 0 && s.Ahead[0] == s.Next; s.Next++ {
+		s.Ahead = s.Ahead[1:]
+	}
+	s.Tally.Add(sum)
+	for state, times := range sum.Reached {
+		if times > 0 {
+			s.Seen[state] = true
+		}
+	}
+	n := s.Tonight()
+	n.Runs, n.States, n.Revision = n.Runs+1, len(s.Seen), sum.Revision
+	for _, f := range s.Failures {
+		if since := s.Tally.Count() - f.Last; f.Fixed == "" && since >= fixedAfter*f.Gap {
+			f.Fixed = fmt.Sprintf("not seen in %d runs, after it took %d to find", since, f.Gap)
+		}
+	}
+}
+
+// addFailure counts a run that is not OK under its kind. It returns the directory of a run that is
+// no longer needed, or "".
+func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete string) {
+	n, runs := s.Tonight(), s.Tally.Count()+1
+	n.FirstFailure = cmp.Or(n.FirstFailure, time.Since(s.resumed))
+	f := results.Find(s.Failures, sum.Verdict, sum.Kind)
+	if f == nil && len(s.Failures) >= kindsMax {
+		s.Others++
+		return sum.RunDir
+	} else if f == nil {
+		// The failure may have been introduced today, so the runs of earlier nights do not count.
+		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, ByNight: map[int]int{}, Last: runs - 1 - n.Runs}
+		s.Failures = append(s.Failures, f)
+	}
+	isNew := f.Count == 0 || f.Fixed != ""
+	if obsolete = sum.RunDir; isNew || f.Run.Differs == "" && sum.WallS < f.Run.WallS {
+		if obsolete = ""; f.Count > 0 {
+			obsolete = s.path(f.Run.Dir)
+		}
+		f.Run = s.keep(ctx, sum)
+	}
+	if isNew {
+		f.Found, f.Night, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
+	}
+	f.Count, f.Gap, f.Last = f.Count+1, max(f.Gap, gapMin, runs-f.Last), runs
+	f.ByNight[n.Number]++
+	maps.DeleteFunc(f.ByNight, func(night, _ int) bool { return night <= n.Number-results.NightsMax })
+	return obsolete
+}
+
+// keep describes a run whose directory is kept. It repeats a simulated run, because one that
+// differs shows a bug in the simulation, and shrinks the run if -shrink is set.
+func (s *shard) keep(ctx context.Context, sum *harness.Summary) results.Kept {
+	k := results.Kept{
+		Workload: sum.Workload, Seed: sum.Seed, WallS: sum.WallS, Reason: cmp.Or(sum.Headline, sum.Reason()),
+		DetectedBy: sum.DetectedBy, Dir: path.Join(results.RunsDir, filepath.Base(sum.RunDir)),
+	}
+	if cfg := sum.Config; !cfg.Wall {
+		cfg.Out = ""
+		if again, err := s.c.Run(ctx, cfg); err != nil && ctx.Err() == nil {
+			k.Differs = err.Error()
+		} else if err == nil && (again.TraceHash != sum.TraceHash || again.Verdict != sum.Verdict) {
+			k.Differs = fmt.Sprintf("trace %q (%s) has become %q (%s)", sum.TraceHash, sum.Verdict, again.TraceHash, again.Verdict)
+		}
+	}
+	s.c.ShrinkAndPrint(ctx, sum)
+	return k
+}
+
+// retry repeats the kept runs of known failures with today's code when a night begins. A simulated
+// run that is now OK has been fixed.
+func (s *shard) retry(ctx context.Context) error {
+	var failures []*results.Failure
+	var configs []harness.Config
+	for _, f := range s.Failures {
+		if f.Fixed != "" || len(failures) == retriesMax || s.Tonight().Runs > 0 || s.c.Wall {
+			continue
+		}
+		sum, err := harness.ReadSummary(s.path(f.Run.Dir))
+		if err != nil {
+			s.c.Console.Line("%s is not repeated: %v", f.Kind, err)
+			continue
+		}
+		sum.Config.System = s.c.System
+		failures, configs = append(failures, f), append(configs, sum.Config)
+	}
+	return s.c.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
+		if sum.Verdict == checker.OK {
+			failures[i].Fixed = "its run is OK now"
+		}
+		return true
+	})
+}
+
+// save replaces the state file, and refreshes the page if that is due or requested.
+func (s *shard) save(publish bool) error {
+	s.saved = time.Now()
+	s.Updated, s.Tonight().Elapsed = s.saved, s.saved.Sub(s.resumed)
+	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(s.Shard) })
+	if err != nil || !publish && time.Since(s.published) < publishEvery {
+		return err
+	}
+	s.published = s.saved
+	if p := s.c.page(); p.Nightly != nil {
+		return s.c.publish(p)
+	}
+	return fmt.Errorf("%s cannot be read back", s.path(results.StateFile))
+}

@@ -1,0 +1,116 @@
+package harness
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+
+	"ordeal/checker"
+)
+
+// replayTries is the default number of attempts to reproduce a failure in real time, where the
+// seed determines the faults and the operations, but not their timing.
+const replayTries = 5
+
+// loadRecorded replaces the configuration with that of the run that -replay names. An option that
+// the user has given, such as the path of a fixed server, overrides the recorded one.
+func (d *Driver) loadRecorded() (err error) {
+	if d.recorded, err = ReadSummary(d.ReplayOf); err != nil {
+		return err
+	}
+	c := d.recorded.Config
+	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
+		if !slices.Contains(d.options, name) {
+			return Usagef("%s has the unknown option -%s: it is a run of %q", d.ReplayOf, name, d.recorded.Program)
+		}
+		if !IsSet(d.FlagSet, name) {
+			if err := d.FlagSet.Set(name, c.Options[name]); err != nil {
+				return Usagef("%s: -%s=%s: %w", filepath.Join(d.ReplayOf, SummaryFile), name, c.Options[name], err)
+			}
+		}
+	}
+	c.System, c.Wall, c.Net, c.Disk, c.Trace, c.Out = d.System, d.Wall, d.Net, d.Disk, d.Trace, d.ReplayOf
+	d.Config = c
+	return nil
+}
+
+// Comparison is what -replay prints with -json.
+type Comparison struct {
+	Recorded *Summary `json:"recorded"`
+	Replayed *Summary `json:"replayed"`
+	// Agree reports whether the trace hashes are equal. If the recorded run has none, because it
+	// ran in real time or its process died, Agree reports whether the verdicts are equal.
+	Agree bool `json:"agree"`
+}
+
+// replay repeats the recorded run, compares the two, and shrinks the run if -shrink is set. The
+// verdict is that of the new run, or UNKNOWN if the traces differ.
+func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
+	was, c, tries := d.recorded, d.Config, d.Again
+	if d.ShrinkFor > 0 && was.Verdict != checker.FAIL {
+		return "", Usagef("-shrink: the run ended %s, and only a failed run can be shrunk", was.Verdict)
+	}
+	if c.Out = filepath.Join(d.ReplayOf, ReplayDir); c.Wall && was.Verdict == checker.FAIL && !IsSet(d.FlagSet, "again") {
+		tries = replayTries
+	}
+	var s *Summary
+	for try := 1; try <= tries && (s == nil || s.Verdict != checker.FAIL); try++ {
+		c.OnProgress = func(p Progress) { d.Console.Status(fmt.Sprintf("replay %d of %d, %.0f s", try, tries, p.VirtualS)) }
+		var err error
+		if s, err = d.Run(ctx, c); err != nil {
+			return "", err
+		}
+		if c.Schedule == "" && was.Schedule != "" && s.Schedule != was.Schedule {
+			d.Console.Line("the seed now generates other faults; repeating the run with the recorded ones")
+			c.Schedule, s, try = was.Schedule, nil, try-1
+		} else if d.Console.Done(); !d.JSON {
+			fmt.Fprintln(d.Stdout, s)
+		}
+	}
+	result, verdict := Comparison{was, s, was.TraceHash == s.TraceHash}, s.Verdict
+	if was.TraceHash == "" {
+		result.Agree = was.Verdict == s.Verdict
+	} else if !result.Agree {
+		verdict = checker.UNKNOWN
+	}
+	if d.JSON {
+		return verdict, WriteJSON(d.Stdout, result)
+	}
+	if err := d.printComparison(result); err != nil {
+		return "", err
+	}
+	s.RunDir = d.ReplayOf // the shrunk run belongs below the recorded one
+	d.ShrinkAndPrint(ctx, s)
+	return verdict, nil
+}
+
+func (d *Driver) printComparison(c Comparison) error {
+	w, was, s := d.Stdout, c.Recorded, c.Replayed
+	if d.Verbose {
+		lines, err := ReadLogs(os.DirFS(s.RunDir))
+		if err != nil {
+			return err
+		}
+		for _, line := range lines {
+			fmt.Fprintln(w, line)
+		}
+	}
+	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, s.Verdict))
+	var failures Failures
+	failures.Add(s)
+	failures.Print(w)
+	switch {
+	case was.TraceHash == "":
+		fmt.Fprintf(w, "the recorded run ended %s; it has no trace to compare, because it ran in real time or did not finish\n", was.Verdict)
+	case c.Agree:
+		fmt.Fprintln(w, "the traces agree: this is the same run, event by event")
+	default:
+		fmt.Fprintf(w, "replay diverged: the recorded run ended %s with trace %s\n"+
+			"The code, Go or the schedule has changed since; otherwise the simulation is not deterministic.\n", was.Verdict, was.TraceHash)
+		PrintDifference(w, d.ReplayOf, s.RunDir)
+	}
+	return nil
+}

@@ -1,0 +1,44 @@
+package results
+
+import (
+	"html"
+	"io"
+	"io/fs"
+	"path"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// headMax is how much of a page is read for its title, in bytes.
+const headMax = 4 << 10
+
+// readPage returns what the page of a folder says of a history that `ordeal check` has judged. alone is false if it is
+// not that: the pages of our own runs have a summary beside them.
+func readPage(dir fs.FS, name string) (run Run, alone bool) {
+	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
+		return Run{}, false
+	}
+	f, err := dir.Open(path.Join(name, harness.ReportFile))
+	if err != nil {
+		return Run{}, false
+	}
+	defer f.Close()
+	info, err := f.Stat()
+	if err != nil {
+		return Run{}, false
+	}
+	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // a page that can't be read has no title
+	_, title, _ := strings.Cut(string(head), "<title>")
+	title, _, _ = strings.Cut(title, "</title>")
+	// The title is: verdict · what it was judged as · the file · Ordeal.
+	parts := strings.Split(html.UnescapeString(title), " · ")
+	if len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
+		return Run{}, false
+	}
+	s := &harness.Summary{}
+	s.Verdict, s.Workload = checker.Verdict(parts[0]), parts[1]
+	s.Reasons = []string{"history " + strings.Join(parts[2:len(parts)-1], " · ")}
+	return Run{Summary: s, Path: name, At: info.ModTime(), HasReport: true, Recorded: true}, true
+}

@@ -1,0 +1,211 @@
+// Package results reads a directory of runs and nightly shards, merges the shards into one result,
+// and renders the page that `ordeal nightly` writes and `ordeal serve` shows. It never modifies the
+// directory.
+package results
+
+import (
+	"cmp"
+	"fmt"
+	"io/fs"
+	"maps"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// shardDepthMax is how many directories may lie above that of a shard. Downloaded artifacts and
+// copies from other machines add one or two.
+const shardDepthMax = 3
+
+// Report is the merged result of the shards of a nightly run.
+type Report struct {
+	// Shards has an entry for each shard, by index. Of a missing shard, only Index and Status may be set.
+	Shards []*Shard
+	// Flags is the command line of the runs.
+	Flags string
+	// Nights are the latest nights, the current one last, with the runs of all shards.
+	Nights []Night
+	Tally  harness.Tally
+	States map[string]string
+	// Failures has each kind of failure once: new ones first, then known and fixed ones.
+	Failures []*Failure
+	Others   int
+}
+
+// FindShards returns the shards in a directory, and an error for each state that cannot be read.
+func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
+	_ = fs.WalkDir(fsys, ".", func(name string, e fs.DirEntry, err error) error {
+		if err != nil || !e.IsDir() {
+			return nil // a directory that cannot be read, such as lost+found, has no shard
+		}
+		if _, err := fs.Stat(fsys, path.Join(name, StateFile)); err == nil {
+			if s, err := ReadShard(fsys, name); err != nil {
+				problems = append(problems, err)
+			} else {
+				shards = append(shards, s)
+			}
+			return fs.SkipDir
+		}
+		if strings.Count(name, "/") >= shardDepthMax {
+			return fs.SkipDir
+		}
+		return nil
+	})
+	return shards, problems
+}
+
+// Merge combines shards. It leaves out, with an error for each, those that belong to another
+// nightly run than the first, and those that repeat an index. The report is nil without shards.
+func Merge(shards ...*Shard) (r *Report, problems []error) {
+	if len(shards) == 0 {
+		return nil, nil
+	}
+	r = &Report{Shards: make([]*Shard, shards[0].Count), Flags: shards[0].Flags(), States: map[string]string{}}
+	for _, s := range shards {
+		if err := s.Compatible(shards[0]); err != nil {
+			problems = append(problems, err)
+		} else if twin := r.Shards[s.Index]; twin != nil {
+			problems = append(problems, fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
+		} else {
+			r.add(s)
+		}
+	}
+	slices.SortFunc(r.Nights, func(a, b Night) int { return a.Number - b.Number })
+	r.Nights = r.Nights[max(0, len(r.Nights)-NightsMax):]
+	for i, s := range r.Shards {
+		if s == nil {
+			r.Shards[i] = &Shard{Index: i, Status: Missing}
+		} else if s.Tonight().Number < r.Tonight().Number {
+			s.Status = Missing
+		}
+	}
+	order := []string{"new", "known", "fixed"}
+	slices.SortStableFunc(r.Failures, func(a, b *Failure) int {
+		return cmp.Or(slices.Index(order, r.Status(a))-slices.Index(order, r.Status(b)),
+			checker.CompareWorst(a.Verdict, b.Verdict), b.Count-a.Count, cmp.Compare(a.Kind, b.Kind))
+	})
+	return r, problems
+}
+
+func (r *Report) add(s *Shard) {
+	r.Shards[s.Index], r.Others = new(*s), r.Others+s.Others
+	r.Tally.Merge(s.Tally)
+	maps.Copy(r.States, s.States)
+	for _, n := range s.Nights {
+		i := slices.IndexFunc(r.Nights, func(o Night) bool { return o.Number == n.Number })
+		if i < 0 {
+			r.Nights = append(r.Nights, n)
+			continue
+		}
+		sum := &r.Nights[i]
+		sum.Runs, sum.States, sum.Elapsed = sum.Runs+n.Runs, max(sum.States, n.States), max(sum.Elapsed, n.Elapsed)
+		sum.FirstFailure = min(cmp.Or(sum.FirstFailure, n.FirstFailure), cmp.Or(n.FirstFailure, sum.FirstFailure))
+	}
+	for _, own := range s.Failures {
+		f := *own
+		f.ByNight, f.Run.Dir = maps.Clone(f.ByNight), path.Join(s.Dir, f.Run.Dir)
+		if sum := Find(r.Failures, f.Verdict, f.Kind); sum != nil {
+			sum.merge(f)
+		} else {
+			r.Failures = append(r.Failures, &f)
+		}
+	}
+}
+
+// Find returns the failure with the given verdict and kind, or nil.
+func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
+	if i := slices.IndexFunc(all, func(f *Failure) bool { return f.Verdict == v && f.Kind == kind }); i >= 0 {
+		return all[i]
+	}
+	return nil
+}
+
+// merge adds the same failure of another shard. It is fixed only if it is fixed in both.
+func (f *Failure) merge(o Failure) {
+	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
+		f.Found, f.Night, f.Revision = o.Found, o.Night, o.Revision
+	}
+	if o.Fixed == "" && (f.Fixed != "" || f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)) {
+		f.Run, f.Fixed = o.Run, ""
+	}
+	f.Count += o.Count
+	for night, n := range o.ByNight {
+		f.ByNight[night] += n
+	}
+}
+
+// Tonight returns the latest night.
+func (r *Report) Tonight() Night { return r.Nights[len(r.Nights)-1] }
+
+// Elapsed returns the length of all nights.
+func (r *Report) Elapsed() (d time.Duration) {
+	for _, n := range r.Nights {
+		d += n.Elapsed
+	}
+	return d
+}
+
+// Status returns "new" for a failure that appeared tonight, and otherwise "known" or "fixed".
+func (r *Report) Status(f *Failure) string {
+	if f.Fixed != "" {
+		return "fixed"
+	} else if f.Night == r.Tonight().Number {
+		return "new"
+	}
+	return "known"
+}
+
+// Incomplete returns the shards that have not finished the latest night.
+func (r *Report) Incomplete() []*Shard {
+	return slices.DeleteFunc(slices.Clone(r.Shards), func(s *Shard) bool { return s.Status == Finished })
+}
+
+// Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if there were
+// no runs tonight.
+func (r *Report) Found() checker.Verdict {
+	v := checker.OK
+	if r.Others > 0 {
+		return checker.FAIL
+	} else if r.Tonight().Runs == 0 {
+		v = checker.INCONCLUSIVE
+	}
+	for _, f := range r.Failures {
+		if f.Fixed == "" {
+			if v = checker.Worst(v, f.Verdict); f.Run.Differs != "" {
+				v = checker.Worst(v, checker.UNKNOWN)
+			}
+		}
+	}
+	return v
+}
+
+// Verdict is Found, but at best INCONCLUSIVE unless all shards have finished.
+func (r *Report) Verdict() checker.Verdict {
+	if len(r.Incomplete()) > 0 {
+		return checker.Worst(r.Found(), checker.INCONCLUSIVE)
+	}
+	return r.Found()
+}
+
+// JUnit returns the report as test cases: one for each shard, and one for each failure that is not
+// fixed. replay returns the command that repeats a kept run.
+func (r *Report) JUnit(replay func(dir string) string) *harness.JUnit {
+	j := &harness.JUnit{Name: "ordeal nightly"}
+	for _, s := range r.Shards {
+		v, seconds := checker.INCONCLUSIVE, 0.0
+		if s.Status == Finished {
+			v, seconds = checker.OK, s.Tonight().Elapsed.Seconds()
+		}
+		j.Add("shards", fmt.Sprint("shard ", s.Index), seconds, v, s.Status, "")
+	}
+	for _, f := range r.Failures {
+		if f.Fixed == "" {
+			j.Add("failures", f.Kind, 0, f.Verdict, fmt.Sprintf("%s, %d runs: %s", r.Status(f), f.Count, f.Run.Reason), replay(f.Run.Dir))
+		}
+	}
+	return j
+}

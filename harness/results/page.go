@@ -1,0 +1,137 @@
+package results
+
+import (
+	_ "embed"
+	"fmt"
+	"html/template"
+	"io"
+	"io/fs"
+	"net/url"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/checker/report"
+	"ordeal/harness"
+)
+
+var (
+	//go:embed page.html.tmpl
+	pageText string
+	//go:embed page.css
+	pageCSS string
+)
+
+var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
+	"css":      func() template.CSS { return template.CSS(report.BaseCSS() + pageCSS) },
+	"class":    func(v checker.Verdict) string { return strings.ToLower(string(v)) },
+	"round":    func(d time.Duration) time.Duration { return d.Round(time.Second) },
+	"clock":    func(t time.Time) string { return t.UTC().Format("2006-01-02 15:04 UTC") },
+	"verdicts": func() []checker.Verdict { return harness.Verdicts },
+}).Parse(pageText))
+
+// Page is the index of a directory: the merged nightly run, if there is one, and a list of runs.
+type Page struct {
+	// Title names the directory.
+	Title string
+	// Nightly is nil if the directory has no shards.
+	Nightly *Report
+	// Problems describes the state files that Nightly leaves out.
+	Problems []error
+	// Replay returns the command that repeats the run in a directory below the page's.
+	Replay func(dir string) string
+	// Served is set for a page that a server shows. It has a filter form, whose values are in
+	// Query, and its links to runs begin with /run/.
+	Served bool
+	Query  url.Values
+
+	fsys fs.FS
+}
+
+// NewPage reads and merges the shards in a directory.
+func NewPage(fsys fs.FS, title string, replay func(dir string) string) *Page {
+	shards, unreadable := FindShards(fsys)
+	merged, problems := Merge(shards...)
+	return &Page{Title: title, Nightly: merged, Problems: append(unreadable, problems...), Replay: replay, fsys: fsys}
+}
+
+// Write lists the runs and renders the page. Unless it is served, the page is a single file that
+// needs only the reports to which it links.
+func (p *Page) Write(w io.Writer) error {
+	all, broken, err := findRuns(p.fsys)
+	if err != nil {
+		return err
+	}
+	found := slices.DeleteFunc(slices.Clone(all), func(r Run) bool { return !r.passes(p.Query) })
+	failures := groupFailures(slices.DeleteFunc(slices.Clone(found), p.inShard))
+	var filters []filter
+	for _, name := range filterNames {
+		filters = append(filters, newFilter(name, all))
+	}
+	return pageTemplate.Execute(w, map[string]any{
+		"P": p, "All": len(all), "Found": len(found), "Broken": broken, "Filters": filters,
+		"Runs": found[:min(len(found), rowsMax)], "Failures": failures[:min(len(failures), rowsMax)],
+	})
+}
+
+// inShard reports whether a run belongs to a shard, whose state has counted it.
+func (p *Page) inShard(r Run) bool {
+	return p.Nightly != nil && slices.ContainsFunc(p.Nightly.Shards, func(s *Shard) bool {
+		return s.Dir == "." || strings.HasPrefix(r.Path, s.Dir+"/")
+	})
+}
+
+// Link returns the address of the most informative file of the run in dir.
+func (p *Page) Link(dir string) string {
+	link := url.URL{Path: dir + "/" + harness.SummaryFile}
+	for _, name := range []string{harness.CrashFile, harness.ReportFile} {
+		if _, err := fs.Stat(p.fsys, dir+"/"+name); err == nil {
+			link.Path = dir + "/" + name
+		}
+	}
+	if p.Served {
+		link.Path = "/run/" + link.Path
+	}
+	return link.String()
+}
+
+// Trend is a bar chart with one value per night.
+type Trend struct {
+	Name string
+	Bars []Bar
+}
+
+// Bar is one night of a Trend. Height is a share of the highest bar, in percent.
+type Bar struct {
+	Height    float64
+	Day, Text string
+}
+
+// Last returns the value of the latest night.
+func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
+
+// Trends returns the charts of the page.
+func (r *Report) Trends() []Trend {
+	trend := func(name string, of func(Night) (float64, any)) Trend {
+		t, most := Trend{Name: name}, 1.0
+		for _, n := range r.Nights {
+			value, text := of(n)
+			t.Bars, most = append(t.Bars, Bar{value, n.Begun.UTC().Format(time.DateOnly), fmt.Sprint(text)}), max(most, value)
+		}
+		for i := range t.Bars {
+			t.Bars[i].Height *= 100 / most
+		}
+		return t
+	}
+	return []Trend{
+		trend("runs", func(n Night) (float64, any) { return float64(n.Runs), n.Runs }),
+		trend("states reached", func(n Night) (float64, any) { return float64(n.States), n.States }),
+		trend("time to the first failure", func(n Night) (float64, any) {
+			if n.FirstFailure == 0 {
+				return 0, "none found"
+			}
+			return n.FirstFailure.Seconds(), n.FirstFailure.Round(time.Second)
+		}),
+	}
+}

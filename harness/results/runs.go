@@ -1,0 +1,175 @@
+package results
+
+import (
+	"cmp"
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/url"
+	"path"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+const (
+	// rowsMax is how many runs a list shows, summaryMax the size limit of a summary in bytes, and depthMax how deep
+	// below the folder a run may lie: shrunk runs are in folders of their own.
+	rowsMax, summaryMax, depthMax = 500, 16 << 20, shardDepthMax + 4
+	shownMax                      = 240
+)
+
+// Run is a run of the folder.
+type Run struct {
+	*harness.Summary
+	// Path is its folder, seen from the one that is served.
+	Path string
+	At   time.Time
+	// HasReport says that there is a page to look at.
+	HasReport bool
+	// Recorded says that it is no run of ours but a history that was judged.
+	Recorded bool
+}
+
+// findRuns returns the runs below a folder, newest first, and the paths of summaries that could not be read.
+func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
+	err = fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
+		switch {
+		case err != nil && name == ".":
+			return err
+		case err != nil:
+			return nil // gone in the meantime, or not ours to read
+		case e.IsDir() && strings.Count(name, "/") >= depthMax:
+			return fs.SkipDir
+		case !e.IsDir() && e.Name() == harness.ReportFile:
+			if run, alone := readPage(dir, path.Dir(name)); alone {
+				runs = append(runs, run)
+			}
+			return nil
+		case e.IsDir() || e.Name() != harness.SummaryFile:
+			return nil
+		}
+		run, err := readRun(dir, path.Dir(name))
+		if err == nil {
+			runs = append(runs, run)
+		} else if !errors.Is(err, fs.ErrNotExist) { // a passing run removes its directory
+			broken = append(broken, name)
+		}
+		return nil
+	})
+	slices.SortStableFunc(runs, func(a, b Run) int { return cmp.Or(b.At.Compare(a.At), cmp.Compare(a.Path, b.Path)) })
+	return runs, broken, err
+}
+
+// readRun reads the run of a folder.
+func readRun(dir fs.FS, name string) (Run, error) {
+	file := path.Join(name, harness.SummaryFile)
+	info, err := fs.Stat(dir, file)
+	if err != nil {
+		return Run{}, err
+	}
+	if info.Size() > summaryMax {
+		return Run{}, fmt.Errorf("its %s has %d bytes, more than a run writes", harness.SummaryFile, info.Size())
+	}
+	b, err := fs.ReadFile(dir, file)
+	if err != nil {
+		return Run{}, err
+	}
+	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
+	if err := json.Unmarshal(b, r.Summary); err != nil {
+		return Run{}, fmt.Errorf("its %s is damaged: %w", harness.SummaryFile, err)
+	}
+	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
+	r.HasReport = err == nil
+	return r, nil
+}
+
+// passes says whether a run matches all filters of a query, and has its search text somewhere.
+func (r Run) passes(q url.Values) bool {
+	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
+	if !strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q")))) {
+		return false
+	}
+	for _, filter := range filterNames {
+		if want := q.Get(filter); want != "" && !slices.Contains(r.values(filter), want) {
+			return false
+		}
+	}
+	return true
+}
+
+// failures is runs that are not OK in the same way.
+type failures struct {
+	// Run is the fastest of them that has a report.
+	Run
+	Times int
+}
+
+// groupFailures counts the ways in which runs are not OK, the worst first, then the most frequent. A shrunk or
+// replayed run is not counted again.
+func groupFailures(all []Run) (groups []failures) {
+	for _, r := range all {
+		if r.Verdict == checker.OK || r.Recorded || path.Base(r.Path) == harness.SmallDir || path.Base(r.Path) == harness.ReplayDir {
+			continue
+		}
+		i := slices.IndexFunc(groups, func(g failures) bool { return g.Verdict == r.Verdict && g.Kind == r.Kind })
+		if i < 0 {
+			groups = append(groups, failures{Run: r, Times: 1})
+			continue
+		}
+		if groups[i].Times++; r.HasReport && (!groups[i].HasReport || r.WallS < groups[i].WallS) {
+			groups[i].Run = r
+		}
+	}
+	slices.SortStableFunc(groups, func(a, b failures) int {
+		return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), cmp.Compare(b.Times, a.Times))
+	})
+	return groups
+}
+
+// Why is the headline of the failure, or the first reason of the verdict, shortened.
+func (r Run) Why() string { return harness.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
+
+// filterNames are the properties by which runs can be filtered.
+var filterNames = []string{"verdict", "workload", "fault", "option"}
+
+// values returns the run's values for a filter, possibly with repetitions.
+func (r Run) values(filter string) (values []string) {
+	switch filter {
+	case "verdict":
+		return []string{string(r.Verdict)}
+	case "workload":
+		return []string{r.Workload}
+	case "option":
+		for name, value := range r.Config.Options {
+			values = append(values, name+"="+value)
+		}
+	case "fault":
+		for _, f := range r.Faults {
+			if f.Skipped == "" {
+				values = append(values, f.Kind)
+			}
+		}
+	}
+	return values
+}
+
+// filter is a field of the form, with the number of runs that have each value.
+type filter struct {
+	Name   string
+	Counts map[string]int
+}
+
+func newFilter(name string, all []Run) filter {
+	f := filter{name, map[string]int{}}
+	for _, r := range all {
+		for _, value := range slices.Compact(slices.Sorted(slices.Values(r.values(name)))) {
+			f.Counts[value]++
+		}
+	}
+	return f
+}

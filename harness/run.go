@@ -1,0 +1,260 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"os"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/nemesis"
+	"ordeal/workloads"
+	"ordeal/world/sim"
+)
+
+const (
+	// StartMax is how long a system may take to become ready.
+	StartMax = 60 * time.Second
+	// scheduleStream separates the schedule's random numbers from others of the same seed.
+	scheduleStream = 1
+)
+
+// Run performs one run in this process and writes its directory. An error means that the run could
+// not be performed; a fault of the system under test is reported in the summary.
+func Run(c Config) (*Summary, error) {
+	return new(Driver).Run(context.Background(), c.withDefaults())
+}
+
+// Execute performs a run on behalf of an Executor. Unlike Run, it applies no defaults and expects
+// that c.Out exists, and it leaves summary.json to the Driver.
+func Execute(c Config) (_ *Summary, err error) {
+	defer RecoverInternal(&err)
+	s := NewSession(c)
+	defer func() { err = errors.Join(err, s.Close()) }()
+	if err := s.Prepare(); err != nil {
+		return nil, err
+	}
+	s.Play()
+	return s.Finish()
+}
+
+// Prepare checks the configuration, creates the world, starts the system and generates the fault
+// schedule. No time passes in a simulated world. Close must be called even if Prepare fails.
+func (s *Session) Prepare() (err error) {
+	if err := cmp.Or(s.checkSystem(), s.check()); err != nil {
+		return Usagef("%w", err)
+	}
+	s.Load, _ = workloads.ByName(s.Workload) // check has reported the error
+	if s.Level, err = s.promised(s.Load); err != nil {
+		return Usagef("%w", err)
+	}
+	if s.Wall {
+		err = s.openWall()
+	} else {
+		err = s.openSimulation()
+	}
+	if err != nil {
+		return err
+	}
+	defer s.recoverPanic()
+	s.room.Out, s.room.Workload = s.Out, s.Load
+	switch err := s.System.Start(s.room); {
+	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
+		return Usagef("%w", err)
+	case err != nil:
+		s.inconclusive(notStarted + err.Error())
+		return nil
+	}
+	if s.Target == nil {
+		s.Target = targetOf(s.System, s.room)
+	}
+	if err := s.generateSchedule(); err != nil {
+		return Usagef("%w", err)
+	}
+	// The schedule is written first, so that a run that kills its process can be repeated.
+	return s.writeFile(ScheduleFile, s.Schedule.String())
+}
+
+// openSimulation creates the simulated world.
+func (s *Session) openSimulation() error {
+	cfg := sim.Config{Seed: WorldSeed(s.Seed, s.SecondSeed), Net: s.Net, Disk: s.Disk}
+	if v, ok := s.System.(Verifier); ok {
+		v.Configure(s, &cfg)
+	}
+	closeTrace := func() error { return nil }
+	if s.Trace != "" {
+		f, err := os.Create(s.Trace)
+		if err != nil {
+			return Usagef("trace: %w", err)
+		}
+		trace := sim.NewRecorder(f)
+		cfg.OnEvent, closeTrace = trace.Record, func() error { return errors.Join(trace.Flush(), f.Close()) }
+	}
+	s.Sim = sim.New(cfg)
+	s.Stage, s.room = Simulated(s.Sim), newRoom(s.Sim, s.Seed, s.Clients)
+	s.close = func() error {
+		defer s.Sim.Close() // errors of simulated disks do not matter, since nothing reads them again
+		return closeTrace()
+	}
+	return nil
+}
+
+// generateSchedule parses the configured schedule, or generates one from the seed.
+func (s *Session) generateSchedule() (err error) {
+	families, _ := nemesis.ParseFamilies(s.Nemesis) // check has reported the error
+	if s.Stores == 0 {
+		s.Stores = s.stores()
+	}
+	if s.Config.Schedule != "" {
+		s.Schedule, err = nemesis.ParseSchedule(s.Config.Schedule)
+	} else {
+		err = s.generate(families)
+	}
+	if err == nil && s.More.Scheduled != nil {
+		return s.More.Scheduled(families)
+	}
+	return err
+}
+
+func (s *Session) generate(families []nemesis.Family) error {
+	opts := s.FaultOptions
+	if opts == nil {
+		opts = new(nemesis.OptionsFor(s.Target))
+		opts.Lease = s.Load.Lease
+	}
+	for _, f := range families {
+		if why := f.Unavailable(s.Stores, *opts); why != "" {
+			s.Unavailable = append(s.Unavailable, why)
+		}
+	}
+	// A system that sets FaultOptions may support the faults with another seed.
+	if len(families) > 0 && len(s.Unavailable) == len(families) && s.FaultOptions == nil {
+		return fmt.Errorf("the system supports none of the requested faults: %s", strings.Join(s.Unavailable, "; "))
+	}
+	s.Plan = nemesis.DrawPlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
+	s.Schedule = s.Plan.Schedule
+	return nil
+}
+
+// NewSession returns a run that has not begun.
+func NewSession(c Config) *Session {
+	return &Session{
+		Config: c, asked: c, Places: usual, Keys: workloads.NewKeySet(), verdict: checker.OK, began: startWall(),
+		FaultRand: rand.New(rand.NewPCG(c.Seed, scheduleStream)), close: func() error { return nil },
+	}
+}
+
+// stores returns the number of nodes that hold data.
+func (s *Session) stores() (n int) {
+	for _, node := range s.Target.Nodes() {
+		if node.Role == nemesis.RoleStore {
+			n++
+		}
+	}
+	return n
+}
+
+// recoverPanic records a panic. It must be deferred directly.
+func (s *Session) recoverPanic() {
+	if p := recover(); p != nil {
+		s.Notes += s.RecordPanic(p) + "\n"
+	}
+}
+
+// reach tells a Verifier that the run has reached a phase, and reports whether the run continues.
+func (s *Session) reach(p Phase) bool {
+	v, ok := s.System.(Verifier)
+	return !ok || v.Verify(p)
+}
+
+// Play runs the clients, injects the faults, heals the system and reads all keys. It does nothing
+// if the system has not started. A panic ends it and is recorded.
+func (s *Session) Play() {
+	defer s.recoverPanic()
+	if s.Target == nil || s.panicked || !s.reach(Starting) {
+		return
+	}
+	if err := s.awaitReady(); err != nil {
+		s.inconclusive(notStarted + err.Error())
+		return
+	}
+	if _, real := s.System.(nemesis.Target); real {
+		s.ReadFrom = s.Stores
+	}
+	if s.Wall {
+		s.Knobs.Readers = readers(s.Knobs.Readers, s.Clients, s.Stores, s.System)
+		if s.err = s.openJournal(); s.err != nil {
+			return
+		}
+	}
+	s.StartClients()
+	s.reach(ClientsStarted)
+	s.cut = s.InjectFaults(func() bool { return s.unsupported != "" || s.More.Enough != nil && s.More.Enough() })
+	if s.cut || s.Unhealed || !s.reach(FaultsEnded) {
+		s.stop = true
+		return
+	}
+	s.Heal()
+	s.supervise(s.System)
+	s.reach(Healed)
+	if s.Drain(); !s.reach(Drained) {
+		return
+	}
+	s.FinalReads()
+	s.compareReplicas(s.System)
+	s.reach(Quiescent)
+}
+
+// Finish stops the system, checks the history, and writes the history and the report.
+func (s *Session) Finish() (*Summary, error) {
+	if s.unsupported != "" {
+		return nil, Usagef("%s", s.unsupported)
+	}
+	if err := errors.Join(s.err, s.stopSystem()); err != nil {
+		return nil, fmt.Errorf("end the run: %w", err)
+	}
+	result, err := s.JudgeHistory()
+	if err != nil {
+		return nil, fmt.Errorf("check the history: %w", err)
+	}
+	started := len(s.recs) > 0 // otherwise the only reason is that the system did not start
+	if started {
+		s.Add(result)
+	}
+	if s.reach(Checked); started {
+		s.Conclude(s.cut)
+	}
+	s.noteDocumented(s.System)
+	sum := s.Summary()
+	if s.Out == "" || s.FailedOnly && sum.Verdict == checker.OK {
+		return sum, nil
+	}
+	if err := s.write(sum); err != nil {
+		return nil, fmt.Errorf("write run directory %s: %w", s.Out, err)
+	}
+	return sum, nil
+}
+
+// stopSystem stops a Stopper, once.
+func (s *Session) stopSystem() error {
+	system, ok := s.System.(Stopper)
+	if !ok || s.stopped || s.room == nil {
+		return nil
+	}
+	s.stopped = true
+	return system.Stop()
+}
+
+// Close releases the system and the world.
+func (s *Session) Close() error {
+	if s.panicked {
+		// A world that panicked in the middle of an event may panic again.
+		defer func() { _ = recover() }()
+	}
+	s.journal.close()
+	return errors.Join(s.stopSystem(), s.close())
+}

@@ -1,0 +1,144 @@
+package harness_test
+
+import (
+	"encoding/json"
+	"errors"
+	"path/filepath"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// toy is three servers, of which the first takes all writes and tells the others. Whoever is asked answers reads: with
+// stale ones if anyReads, else the first one answers them too.
+type toy struct{ anyReads bool }
+
+type ask struct {
+	Op, Key, Value string
+	Old            workloads.Value
+}
+
+type server struct{ data map[string]string }
+
+func pack(v any) []byte {
+	b, err := json.Marshal(v)
+	if err != nil {
+		panic(err)
+	}
+	return b
+}
+
+func unpack[T any](b []byte) (v T) {
+	if err := json.Unmarshal(b, &v); err != nil {
+		panic(err)
+	}
+	return v
+}
+
+func (s *server) Step(_ world.Time, in []world.Event, out *world.Effects) {
+	for _, ev := range in {
+		q := unpack[ask](ev.Payload)
+		value, found := s.data[q.Key]
+		seen := workloads.Value{Found: found, Value: value}
+		swap := workloads.Swap{Swapped: q.Op == "put" || q.Op == "cas" && q.Old == seen, Seen: &seen}
+		if swap.Swapped {
+			s.data[q.Key] = q.Value
+		}
+		if q.Op == "delete" {
+			delete(s.data, q.Key)
+		}
+		if ev.Kind != world.EventRequest {
+			continue
+		}
+		out.Reply(ev.From, ev.Call, pack(swap))
+		for n := world.NodeID(2); n <= 3 && (swap.Swapped || q.Op == "delete"); n++ {
+			tell := q
+			if q.Op == "cas" {
+				tell.Op = "put"
+			}
+			out.Send(world.Addr{Node: n}, pack(tell))
+		}
+	}
+}
+
+func (toy) Start(room *harness.Testbed) error {
+	for id, name := range []string{"", "first", "second", "third"} {
+		if id == 0 {
+			continue
+		}
+		err := room.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
+			return []world.Actor{&server{data: map[string]string{}}}, nil
+		}})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (t toy) Client(p world.Proc, _ int) workloads.KV { return &kv{p, t.anyReads} }
+
+type kv struct {
+	p        world.Proc
+	anyReads bool
+}
+
+func (k *kv) ask(to world.NodeID, q ask) (workloads.Swap, error) {
+	reply, err := k.p.Call(world.Addr{Node: to}, pack(q), 100*time.Millisecond)
+	if errors.Is(err, world.ErrRefused) {
+		return workloads.Swap{}, workloads.NoEffect(err)
+	}
+	if err != nil {
+		return workloads.Swap{}, err
+	}
+	return unpack[workloads.Swap](reply), nil
+}
+
+func (k *kv) Get(key string) (workloads.Value, error) {
+	to := world.NodeID(1)
+	if k.anyReads {
+		to += world.NodeID(k.p.Rand().IntN(3))
+	}
+	a, err := k.ask(to, ask{Op: "get", Key: key})
+	if err != nil {
+		return workloads.Value{}, err
+	}
+	return *a.Seen, nil
+}
+
+func (k *kv) Put(key, value string) error {
+	_, err := k.ask(1, ask{Op: "put", Key: key, Value: value})
+	return err
+}
+
+func (k *kv) Delete(key string) error {
+	_, err := k.ask(1, ask{Op: "delete", Key: key})
+	return err
+}
+
+func (k *kv) CompareAndSwap(key string, old workloads.Value, value string) (workloads.Swap, error) {
+	return k.ask(1, ask{Op: "cas", Key: key, Value: value, Old: old})
+}
+
+func TestToy(t *testing.T) {
+	t.Parallel()
+	const d = 3 * time.Second
+	out := filepath.Join(t.TempDir(), "run")
+	r, err := harness.Run(harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: d, Out: out})
+	require.NoError(t, err)
+	require.Equal(t, checker.FAIL, r.Verdict, "%v", r.Reasons)
+	t.Log(r.Err(), r.Ops, r.TraceHash)
+	for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.HistoryFile, harness.ScheduleFile} {
+		require.FileExists(t, filepath.Join(out, f))
+	}
+	good, err := harness.Run(harness.Config{System: toy{}, Nemesis: "partition", Duration: d})
+	require.NoError(t, err)
+	require.NoError(t, good.Err())
+	t.Log(good.Ops, good.TraceHash, good.Unavailable)
+}

@@ -1,0 +1,107 @@
+package harness
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"path/filepath"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+)
+
+// barWidth is the width of the progress bar, in characters.
+const barWidth = 16
+
+// search performs the runs that the flags select, prints the results, and shrinks the most
+// frequent of the worst failures.
+func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
+	var tally Tally
+	var failures Failures
+	var unavailable []string // in every run
+	junit := JUnit{Name: d.Name}
+	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Again, 0
+	if d.Executor == nil || planned == 1 {
+		d.OnProgress = func(p Progress) {
+			d.Console.Status(fmt.Sprintf("run %d, %.0f s: %d operations, %d faults  %s", tally.Count()+1, p.VirtualS, p.Ops, p.Faults, p.Fault))
+		}
+	}
+	var printErr error
+	err := d.Each(ctx, d.Configs, func(_ int, s *Summary) bool {
+		if tally.Add(s); tally.Count() == 1 {
+			unavailable = slices.Clone(s.Unavailable)
+		}
+		unavailable = slices.DeleteFunc(unavailable, func(why string) bool { return !slices.Contains(s.Unavailable, why) })
+		if failures.Add(s); s.RunDir != "" {
+			kept++
+		}
+		if d.JUnit != "" {
+			junit.Add(s.Workload, s.Title(), s.WallS, s.Verdict, s.Reason(), s.Replay)
+		}
+		printErr = d.PrintRun(s)
+		d.Console.Status(d.progress(&tally, planned, time.Since(began)))
+		return printErr == nil && !(d.UntilFail && s.Verdict == checker.FAIL)
+	})
+	d.Console.Done()
+	if err = cmp.Or(err, printErr); err != nil && tally.Count() == 0 {
+		return "", err
+	}
+	verdict, notes := tally.Verdict(), d.describeUnavailable(unavailable)
+	if left := planned - tally.Count(); left > 0 && (err != nil || ctx.Err() != nil && !d.UntilFail && d.For == 0) {
+		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
+		notes = append(notes, fmt.Sprintf("%d of %d runs were not finished", left, planned))
+		junit.Add("runs", "unfinished", 0, checker.INCONCLUSIVE, notes[len(notes)-1], "")
+	}
+	if len(failures) == 0 && kept > 0 {
+		notes = append(notes, fmt.Sprintf("reports of %d runs: %s", kept, filepath.Join(d.Out, "*", ReportFile)))
+	}
+	if !d.JSON {
+		d.PrintTally(&tally, time.Since(began), verdict, notes...)
+		failures.Print(d.Stdout)
+	}
+	if d.JUnit != "" {
+		err = cmp.Or(err, junit.Write(d.JUnit))
+	}
+	if err == nil && verdict == checker.FAIL {
+		d.ShrinkAndPrint(ctx, failures[0].Summary)
+	}
+	return verdict, err
+}
+
+// PrintRun passes a summary to OnSummary, and prints it if -json or -v is set.
+func (d *Driver) PrintRun(s *Summary) (err error) {
+	if d.OnSummary != nil {
+		d.OnSummary(s)
+	}
+	if d.JSON {
+		d.Console.Done()
+		return WriteJSON(d.Stdout, s)
+	} else if d.Verbose {
+		d.Console.Done()
+		_, err = fmt.Fprintln(d.Stdout, s)
+	}
+	return err
+}
+
+// progress returns the status line of a search.
+func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
+	share := float64(t.Count()) / float64(planned)
+	if d.For > 0 {
+		share = min(1, max(share, elapsed.Seconds()/d.For.Seconds()))
+	} else if d.UntilFail && !IsSet(d.FlagSet, "seeds") {
+		return t.Headline(elapsed)
+	}
+	bar, left := strings.Repeat("#", int(share*barWidth)), time.Duration(float64(elapsed)*(1-share)/share)
+	return fmt.Sprintf("[%-*s] %s; %v left", barWidth, bar, t.Headline(elapsed), left.Round(time.Second))
+}
+
+// describeUnavailable returns lines about the requested faults that the system does not support.
+func (d *Driver) describeUnavailable(reasons []string) []string {
+	const listedMax = 3
+	if len(reasons) > 0 && !d.Verbose && (d.Nemesis == DefaultNemesis || len(reasons) > listedMax) {
+		return []string{fmt.Sprintf("fault families that are not available: %d (-v gives the reasons)", len(reasons))}
+	}
+	return reasons
+}

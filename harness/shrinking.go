@@ -1,0 +1,154 @@
+package harness
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/harness/shrink"
+	"ordeal/nemesis"
+)
+
+// wallTries is how often a smaller run is attempted in real time. One failure is enough to accept it.
+const wallTries = 3
+
+// Shrink searches for the smallest run that fails in the same way as s, which Run must have
+// returned: fewer faults and clients, a shorter time, and simpler options. It takes at most the
+// budget plus a few runs. It returns the summary of the smaller run, whose files are in SmallDir
+// below those of s, or s itself if it has found none.
+func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (*Summary, error) {
+	if s.Verdict != checker.FAIL {
+		return nil, Usagef("the run ended %s, and only a failed run can be shrunk", s.Verdict)
+	}
+	schedule, err := nemesis.ParseSchedule(s.Schedule)
+	if err != nil {
+		return nil, err
+	}
+	within, cancel := context.WithTimeout(ctx, budget)
+	defer cancel()
+	c := s.Config
+	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
+	search := shrink.Shrinker[Config, Summary]{
+		Run: d.runUntil, With: Config.with, Outcome: (*Summary).outcome, Alike: SameFailure, Passes: d.Passes,
+		Told: func(p shrink.Progress[Config, Summary]) {
+			d.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", p.Made, p.Best.Summary.size()))
+		},
+	}
+	if c.Wall {
+		search.Tries = wallTries
+		search.Run = d.runInTime(time.Duration(s.WallS*float64(time.Second)) - c.Duration)
+	}
+	best, err := search.Shrink(within, shrink.Found[Config, Summary]{Config: c, Summary: s}, shrink.Common{
+		Duration: c.Duration, Clients: c.Clients, Schedule: schedule, SecondSeed: c.SecondSeed, Unhealed: c.Unhealed,
+	})
+	if d.Console.Done(); err != nil || best.Summary == s || ctx.Err() != nil {
+		return s, err
+	}
+	if c = best.Config; s.RunDir != "" {
+		c.Out, c.FailedOnly = filepath.Join(s.RunDir, SmallDir), true
+	}
+	small, err := d.confirm(ctx, within, c, best.Summary)
+	if err == nil && s.RunDir != "" {
+		err = linkSmaller(s.RunDir, small.size())
+	}
+	return small, err
+}
+
+// runUntil performs runs until one fits, and returns its index and summary.
+func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summary) bool) (at int, found *Summary, err error) {
+	err = d.Each(ctx, slices.Values(configs), func(i int, s *Summary) bool {
+		if fits(s) {
+			at, found = i, s
+		}
+		return found == nil
+	})
+	return at, found, err
+}
+
+// runInTime returns runUntil for real time, where a run cannot be canceled. It skips the runs that
+// cannot be performed and confirmed before the deadline, if each takes overhead beyond its duration.
+func (d *Driver) runInTime(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
+	return func(ctx context.Context, configs []Config, fits func(*Summary) bool) (int, *Summary, error) {
+		for i, c := range configs {
+			if end, _ := ctx.Deadline(); time.Until(end) >= 2*c.Duration+overhead {
+				if _, found, err := d.runUntil(ctx, configs[i:i+1], fits); found != nil || err != nil {
+					return i, found, err
+				}
+			}
+		}
+		return 0, nil, nil
+	}
+}
+
+// confirm repeats the smallest run to write its files. In real time the failure may not recur
+// within the budget; the directory then gets the summary of the earlier failure, for replay.
+func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (*Summary, error) {
+	for try := 0; try < wallTries && (try == 0 || budget.Err() == nil); try++ {
+		s, err := d.Run(ctx, c)
+		if err != nil || s.Verdict == checker.FAIL {
+			return s, err
+		}
+		if !c.Wall {
+			return nil, fmt.Errorf("a smaller run failed, but ended %s when it was repeated: the system depends on something "+
+				"other than the seed, such as a clock, a goroutine, map order, or state from an earlier run", s.Verdict)
+		}
+	}
+	if c.Out == "" {
+		return best, nil
+	}
+	return best, errors.Join(RemoveRun(c.Out), os.MkdirAll(c.Out, 0o755), c.writeFile(ScheduleFile, c.Schedule), d.record(c, best))
+}
+
+// ShrinkAndPrint shrinks a failed run for the time of -shrink, and prints the result. It does
+// nothing if that time is 0 or the run has not failed. A failure to shrink is printed too: it must
+// not hide the verdict.
+func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
+	if d.ShrinkFor == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
+		return
+	}
+	d.Console.Line("shrinking %s for at most %v (-shrink=0 skips this)", s.Title(), d.ShrinkFor)
+	small, err := d.Shrink(ctx, s, d.ShrinkFor)
+	switch {
+	case err != nil:
+		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)
+	case small == s:
+		fmt.Fprintln(d.Stdout, "\nno smaller run was found that fails in the same way")
+	default:
+		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", small.size(), s.size())
+		for _, f := range small.Faults {
+			fmt.Fprintln(d.Stdout, Clip(fmt.Sprintf("  %6.3f s  %s: %s", f.AtS, f.Fault, f.Evidence), lineWidth))
+		}
+		Failures{{Summary: small, Count: 1}}.Print(d.Stdout)
+	}
+}
+
+// with returns c with the given values of the settings that all systems have.
+func (c Config) with(common shrink.Common) Config {
+	c.Duration, c.Clients, c.SecondSeed, c.Unhealed = common.Duration, common.Clients, common.SecondSeed, common.Unhealed
+	return c.WithSchedule(common.Schedule.String())
+}
+
+// outcome returns what the shrinker needs to know about a run.
+func (s *Summary) outcome() shrink.Outcome {
+	o := shrink.Outcome{
+		Failed: s.Verdict == checker.FAIL, Kinds: append([]string{s.Kind}, s.Also...),
+		FailedAfter: time.Duration(s.FailedS * float64(time.Second)), Ops: s.Ops.All(),
+	}
+	for _, f := range s.Faults {
+		o.Faults = append(o.Faults, shrink.Fault{Text: f.Fault, TookEffect: f.TookEffect, Late: f.AtS >= s.VirtualS})
+	}
+	return o
+}
+
+// size describes the size of a run.
+func (s *Summary) size() string {
+	return fmt.Sprintf("%s of %s and %s in %v", plural(s.Ops.All(), "operation"), plural(s.Config.Clients, "client"),
+		plural(len(s.Faults), "fault"), s.Config.Duration.Round(time.Millisecond))
+}
+
+func plural(n int, noun string) string { return nemesis.Plural(uint64(n), noun) }

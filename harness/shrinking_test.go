@@ -1,0 +1,143 @@
+package harness_test
+
+import (
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"regexp"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+)
+
+// Stale reads take no fault at all. That the toy loses what it knows in a crash takes one.
+func TestShrink(t *testing.T) {
+	t.Parallel()
+	for name, large := range map[string]harness.Config{
+		"stale reads":   {System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
+		"loses in kill": {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			large.Out = filepath.Join(t.TempDir(), "run")
+			r, err := harness.Run(large)
+			require.NoError(t, err)
+			require.Equal(t, checker.FAIL, r.Verdict)
+
+			found, err := new(harness.Driver).Shrink(t.Context(), r, time.Minute)
+			require.NoError(t, err)
+			t.Logf("%v\n%v\n%v", r, found, found.Err())
+			require.Equal(t, checker.FAIL, found.Verdict)
+			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only without a crash nothing is lost")
+			require.LessOrEqual(t, len(found.Faults), 3)
+			require.Less(t, found.Ops.All(), 100)
+			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
+				require.FileExists(t, filepath.Join(large.Out, harness.SmallDir, f))
+			}
+			again, err := harness.Run(found.Config)
+			require.NoError(t, err)
+			require.Equal(t, found.TraceHash, again.TraceHash)
+		})
+	}
+}
+
+func TestShrinkWantsAFailure(t *testing.T) {
+	t.Parallel()
+	fine := &harness.Summary{Verdict: checker.OK}
+	_, err := new(harness.Driver).Shrink(t.Context(), fine, time.Second)
+	require.EqualError(t, err, "the run ended OK, and only a failed run can be shrunk")
+}
+
+// A system that remembers earlier trials fails once and never again.
+type forgetful struct {
+	toy
+	trials *int
+}
+
+func (f forgetful) Start(room *harness.Testbed) error {
+	if *f.trials++; *f.trials > 2 {
+		return f.toy.Start(room)
+	}
+	panic(io.ErrUnexpectedEOF)
+}
+
+func TestShrinkSaysThatATrialDoesNotRepeat(t *testing.T) {
+	t.Parallel()
+	trial := harness.Config{System: forgetful{trials: new(int)}, Nemesis: "none", Duration: time.Second}
+	r, err := harness.Run(trial)
+	require.NoError(t, err)
+	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
+	require.ErrorContains(t, err, "a smaller run failed, but ended OK when it was repeated")
+}
+
+var (
+	traceHash = regexp.MustCompile(`trace (\w+)`)
+	again     = regexp.MustCompile(`replay: (.*)`)
+)
+
+// What is printed makes the small trial again, word for word.
+func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
+	t.Parallel()
+	run := func(arguments ...string) string {
+		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
+		require.Equal(t, harness.ExitFail, code, text)
+		return text
+	}
+	out := t.TempDir()
+	text := run("-out="+out, "-seeds=2", "-duration=3s", "-shrink=1m")
+	t.Log(text)
+	require.Regexp(t, `shrunk to \d\d operations of 1 client and 1 fault in \d+ms, `+
+		`from \d+ operations of 5 clients and \d+ faults in 3s`, text)
+	require.Equal(t, 1, strings.Count(text, "shrunk to"), "the first only")
+	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.SmallDir, harness.SummaryFile))
+	require.NoError(t, err)
+
+	commands := again.FindAllStringSubmatch(text, -1)
+	require.Len(t, commands, 2)
+	_, flags, _ := strings.Cut(commands[1][1], " -")
+	replayed := run(strings.Fields("-" + flags)...)
+	require.Contains(t, string(small), traceHash.FindStringSubmatch(replayed)[1])
+	require.NotContains(t, replayed, "shrunk to")
+}
+
+// TestLosesData fails, so it is left to another test.
+func TestLosesData(t *testing.T) {
+	if os.Getenv("TOY_LOSES_DATA") == "" {
+		t.Skip("TestTestMakesTheFirstFailureSmaller runs it")
+	}
+	harness.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
+}
+
+func TestTestMakesTheFirstFailureSmaller(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	run := func(pattern, flags string) string {
+		cmd := exec.Command(os.Args[0], "-test.v", "-test.run="+pattern)
+		cmd.Dir, cmd.Env = dir, append(os.Environ(), "TOY_LOSES_DATA=1", harness.FlagsVariable+"="+flags)
+		text, err := cmd.CombinedOutput()
+		require.Error(t, err, "%s", text)
+		return string(text)
+	}
+	text := run("^TestLosesData$", "-duration=3s -shrink=1m")
+	t.Log(text)
+	require.Equal(t, 1, strings.Count(text, "shrunk to"), "the first only")
+	_, text, _ = strings.Cut(text, "shrunk to")
+	words := regexp.MustCompile(`replay: ORDEAL_FLAGS=(.*) go test -run '(.*)'`).FindStringSubmatch(text)
+	require.NotNil(t, words)
+	small, err := os.ReadFile(filepath.Join(dir, "out/TestLosesData/register-1", harness.SmallDir, harness.SummaryFile))
+	require.NoError(t, err)
+	replayed := run(words[2], words[1])
+	require.Contains(t, string(small), traceHash.FindStringSubmatch(replayed)[1])
+	require.NoError(t, filepath.WalkDir(dir, func(path string, _ os.DirEntry, err error) error {
+		require.NotEqual(t, ".go", filepath.Ext(path), "%s would become a part of go test ./...", path)
+		return err
+	}))
+
+	require.Contains(t, run("^TestLosesData$", "-clients=many"), `-clients=many: want a whole number`)
+}

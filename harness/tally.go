@@ -1,0 +1,235 @@
+package harness
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+
+	"ordeal/checker"
+)
+
+const (
+	// failuresPrinted bounds the kinds of failure that are printed.
+	failuresPrinted = 20
+	// headlineMax bounds the description of a failure, and evidenceMax a cell of a table, in characters.
+	headlineMax, evidenceMax = 4 * lineWidth, 50
+)
+
+// Verdicts lists all verdicts in the order in which they are printed.
+var Verdicts = []checker.Verdict{checker.OK, checker.FAIL, checker.UNKNOWN, checker.INCONCLUSIVE}
+
+// FaultCount counts the faults of a family.
+type FaultCount struct {
+	TookEffect int `json:"took_effect"`
+	Applied    int `json:"applied"`
+	Skipped    int `json:"skipped"`
+	// Example is the evidence of a fault that took effect.
+	Example string `json:"example,omitempty"`
+}
+
+// Tally sums up runs. Its size does not grow with their number. The zero value is empty.
+type Tally struct {
+	// Runs counts the runs by workload and verdict.
+	Runs     map[string]map[checker.Verdict]int `json:"runs"`
+	Ops      Ops                                `json:"ops"`
+	VirtualS float64                            `json:"virtual_s"`
+	// Faults are counted by family.
+	Faults map[string]FaultCount `json:"faults"`
+	// Reached is the number of runs that reached each declared state.
+	Reached map[string]int `json:"reached"`
+}
+
+// Add counts a run.
+func (t *Tally) Add(s *Summary) {
+	t.Merge(Tally{Runs: map[string]map[checker.Verdict]int{s.Workload: {s.Verdict: 1}}, Ops: s.Ops, VirtualS: s.VirtualS})
+	for _, f := range s.Faults {
+		switch {
+		case f.Skipped != "":
+			t.addFaults(f.Kind, FaultCount{Skipped: 1})
+		case f.TookEffect:
+			t.addFaults(f.Kind, FaultCount{Applied: 1, TookEffect: 1, Example: f.Evidence})
+		default:
+			t.addFaults(f.Kind, FaultCount{Applied: 1})
+		}
+	}
+	for state, times := range s.Reached {
+		t.Reached[state] += int(min(times, 1))
+	}
+}
+
+// Merge adds the runs of another tally.
+func (t *Tally) Merge(o Tally) {
+	if t.Runs == nil || t.Faults == nil || t.Reached == nil {
+		t.Runs, t.Faults, t.Reached = map[string]map[checker.Verdict]int{}, map[string]FaultCount{}, map[string]int{}
+	}
+	for workload, counts := range o.Runs {
+		if t.Runs[workload] == nil {
+			t.Runs[workload] = map[checker.Verdict]int{}
+		}
+		for v, n := range counts {
+			t.Runs[workload][v] += n
+		}
+	}
+	t.Ops = Ops{t.Ops.OK + o.Ops.OK, t.Ops.Failed + o.Ops.Failed, t.Ops.Unknown + o.Ops.Unknown}
+	t.VirtualS += o.VirtualS
+	for family, n := range o.Faults {
+		t.addFaults(family, n)
+	}
+	for state, runs := range o.Reached {
+		t.Reached[state] += runs
+	}
+}
+
+func (t *Tally) addFaults(family string, n FaultCount) {
+	c := t.Faults[family]
+	t.Faults[family] = FaultCount{c.TookEffect + n.TookEffect, c.Applied + n.Applied, c.Skipped + n.Skipped, cmp.Or(c.Example, n.Example)}
+}
+
+// Count returns the number of runs with the given verdicts, or of all runs if none is given.
+func (t *Tally) Count(verdicts ...checker.Verdict) (runs int) {
+	for _, counts := range t.Runs {
+		for v, n := range counts {
+			if len(verdicts) == 0 || slices.Contains(verdicts, v) {
+				runs += n
+			}
+		}
+	}
+	return runs
+}
+
+// Verdict returns the worst verdict, or INCONCLUSIVE if there are no runs.
+func (t *Tally) Verdict() checker.Verdict {
+	for _, v := range []checker.Verdict{checker.FAIL, checker.UNKNOWN, checker.INCONCLUSIVE, checker.OK} {
+		if t.Count(v) > 0 {
+			return v
+		}
+	}
+	return checker.INCONCLUSIVE
+}
+
+// Headline returns a line such as "12 runs in 3s: 11 OK, 1 FAIL".
+func (t *Tally) Headline(elapsed time.Duration) string {
+	var counts []string
+	for _, v := range Verdicts {
+		if n := t.Count(v); n > 0 {
+			counts = append(counts, fmt.Sprint(n, " ", v))
+		}
+	}
+	return strings.TrimSuffix(fmt.Sprintf("%s in %v: %s", plural(t.Count(), "run"), elapsed.Round(time.Second), strings.Join(counts, ", ")), ": ")
+}
+
+// RarestStates returns the names of the declared states, those that the fewest runs reached first.
+func (t *Tally) RarestStates() []string {
+	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int { return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b)) })
+}
+
+// PrintTally prints a few lines about a series of runs, the notes, and the verdict. With -v, tables
+// of faults and states come first.
+func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Verdict, notes ...string) {
+	w, tables := d.Stdout, tabwriter.NewWriter(io.Discard, 0, 0, 2, ' ', 0)
+	if d.Verbose {
+		tables.Init(w, 0, 0, 2, ' ', 0)
+	}
+	effective, all := 0, 0
+	var idle, unreached []string
+	for i, family := range slices.Sorted(maps.Keys(t.Faults)) {
+		if i == 0 {
+			fmt.Fprintln(tables, "\nfault\ttook effect\tapplied\tskipped\tevidence")
+		}
+		n := t.Faults[family]
+		fmt.Fprintf(tables, "%s\t%d\t%d\t%d\t%s\n", family, n.TookEffect, n.Applied, n.Skipped, Clip(n.Example, evidenceMax))
+		if effective, all = effective+n.TookEffect, all+n.Applied+n.Skipped; n.TookEffect == 0 {
+			idle = append(idle, family)
+		}
+	}
+	for i, state := range t.RarestStates() {
+		if i == 0 {
+			fmt.Fprintln(tables, "\nstate\truns\tdescription")
+		}
+		if fmt.Fprintf(tables, "%s\t%d\t%s\n", state, t.Reached[state], Clip(d.States[state], evidenceMax)); t.Reached[state] == 0 {
+			unreached = append(unreached, state)
+		}
+	}
+	fmt.Fprintln(tables)
+	_ = tables.Flush() // like the other writes to the terminal
+	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s on the runs' clocks\n",
+		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
+	withNames := func(line, label string, names []string) {
+		if len(names) > 0 {
+			line += "; " + label + ": " + strings.Join(names, ", ")
+		}
+		fmt.Fprintln(w, Clip(line, lineWidth))
+	}
+	withNames(fmt.Sprintf("faults: %d of %d took effect", effective, all), "never", idle)
+	if len(t.Reached) > 0 {
+		withNames(fmt.Sprintf("states: %d of %d reached", len(t.Reached)-len(unreached), len(t.Reached)), "never", unreached)
+	}
+	for _, note := range notes {
+		fmt.Fprintln(w, note)
+	}
+	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, verdict))
+}
+
+// Failure is a group of runs with the same verdict and kind. The summary is that of one of them.
+type Failure struct {
+	*Summary
+	Count int
+}
+
+// Failures lists the kinds of failure: the worst verdict first, then the most frequent kind.
+type Failures []Failure
+
+// Add counts a run unless it is OK. The first run of a kind represents the kind.
+func (all *Failures) Add(s *Summary) {
+	if s.Verdict == checker.OK {
+		return
+	}
+	i := slices.IndexFunc(*all, func(f Failure) bool { return f.Verdict == s.Verdict && f.Kind == s.Kind })
+	if i < 0 {
+		i, *all = len(*all), append(*all, Failure{Summary: s})
+	}
+	(*all)[i].Count++
+	slices.SortStableFunc(*all, func(a, b Failure) int { return cmp.Or(checker.CompareWorst(a.Verdict, b.Verdict), b.Count-a.Count) })
+}
+
+// Print prints each kind of failure, and then the replay command and the report of the first.
+func (all Failures) Print(w io.Writer) {
+	for i, f := range all {
+		if i == failuresPrinted {
+			fmt.Fprintf(w, "and %d more kinds\n", len(all)-i)
+			break
+		}
+		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
+		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Coloured(w, f.Verdict), 1))
+		for _, reason := range f.Reasons {
+			if strings.HasPrefix(reason, documentedPrefix) {
+				fmt.Fprintln(w, Wrap(reason, lineWidth, 2))
+			}
+		}
+		annotate(w, f.Summary)
+	}
+	if len(all) == 0 {
+		return
+	}
+	first := all[0]
+	if first.DetectedBy != "" {
+		fmt.Fprintln(w, "detected by:", first.DetectedBy)
+	}
+	fmt.Fprintln(w, "replay:", first.Replay)
+	if first.RunDir != "" {
+		label, file := "report:", filepath.Join(first.RunDir, ReportFile)
+		if _, err := os.Stat(file); err != nil {
+			if _, err := os.Stat(filepath.Join(first.RunDir, CrashFile)); err == nil {
+				label, file = "stacks:", filepath.Join(first.RunDir, CrashFile) // the run's process died
+			}
+		}
+		fmt.Fprintln(w, label, file)
+	}
+}
