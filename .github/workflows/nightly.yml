@@ -1,6 +1,7 @@
 # The searches that are too long for ci.yml. Each shard of "seeds" has its own seeds and uploads its
-# page and its failures. The fuzzing corpus is kept in the cache from night to night; a failing
-# input is uploaded, to be committed to testdata/fuzz with the fix.
+# state and its failures; "merge" combines them into one page, JUnit file and result. The fuzzing
+# corpus is kept in the cache from night to night; a failing input is uploaded, to be committed to
+# testdata/fuzz with the fix.
 name: nightly
 on:
   schedule:
@@ -21,11 +22,31 @@ jobs:
       - uses: actions/setup-go@v5
         with:
           go-version-file: go.mod
-      - run: go run ./cmd/ordeal nightly -for=5h -shard=${{ matrix.shard }}/10
+      - run: go run -buildvcs=true ./cmd/ordeal nightly -for=5h -shard=${{ matrix.shard }}/10
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: nightly-${{ matrix.shard }}
+          name: shard-${{ matrix.shard }}
+          path: out/nightly/shard-${{ matrix.shard }}
+  merge:
+    needs: seeds
+    if: always()
+    runs-on: ubuntu-latest
+    timeout-minutes: 20
+    steps:
+      - uses: actions/checkout@v4
+      - uses: actions/setup-go@v5
+        with:
+          go-version-file: go.mod
+      - uses: actions/download-artifact@v4
+        with:
+          pattern: shard-*
+          path: out/nightly
+      - run: go run -buildvcs=true ./cmd/ordeal nightly -merge
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: nightly
           path: out/nightly
   long-tests:
     runs-on: ubuntu-latest

@@ -71,7 +71,7 @@ func TestCheckReportsTransactions(t *testing.T) {
 func TestCheckDemandsWhatTheRunDid(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
-	require.NoError(t, harness.WriteSummary(dir, harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}))
+	require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	flags.String("reads", "", "")
 	c := checking{flags: flags, files: []string{dir}}

@@ -21,7 +21,8 @@ const deploy, workflows = "../../examples/deploy", "../../.github/workflows"
 // workflow is what these tests read of a workflow of a CI.
 type workflow struct {
 	Jobs map[string]struct {
-		Strategy struct {
+		Needs, If string
+		Strategy  struct {
 			Matrix struct {
 				Shard   []int
 				Include []map[string]string
@@ -50,7 +51,11 @@ func requireTaken(t *testing.T, args []string) {
 	code, stdout, stderr := ordeal(t, t.TempDir(), append(slices.Clone(args), "-h")...)
 	require.Equal(t, harness.ExitOK, code, "%q: %s", args, stderr)
 	require.Contains(t, stdout, "ordeal "+args[0])
-	if args[0] == "nightly" {
+	if slices.Contains(args, "-merge") {
+		code, _, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-out=night")...)
+		require.Equal(t, harness.ExitUsage, code)
+		require.Contains(t, stderr, "there is no nightly.json below night")
+	} else if args[0] == "nightly" {
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
 		require.Equal(t, harness.ExitUnknown, code, "%q: %s", args, stderr)
 		require.Contains(t, stdout, "verdict: INCONCLUSIVE")
@@ -73,8 +78,9 @@ func TestKubernetesManifest(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(deploy, "kubernetes", "nightly.yaml"))
 	require.NoError(t, err)
-	_, job, ok := strings.Cut(string(text), "\n---\n")
-	require.True(t, ok)
+	parts := strings.Split(string(text), "\n---\n")
+	require.Len(t, parts, 3)
+	job, merge := parts[1], parts[2]
 	var m struct {
 		Spec struct {
 			JobTemplate struct {
@@ -110,6 +116,11 @@ func TestKubernetesManifest(t *testing.T) {
 		}
 		requireTaken(t, args)
 	}
+	out := c.Args[len(c.Args)-1]
+	require.NoError(t, yaml.Unmarshal([]byte(merge), &m))
+	args := m.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args
+	require.Equal(t, []string{"nightly", "-merge", out}, args)
+	requireTaken(t, args)
 }
 
 // TestWorkflows: all commands of ordeal in the workflows are taken, for all shards there are, scripts exist, and go test is
@@ -126,7 +137,7 @@ func TestWorkflows(t *testing.T) {
 				require.FileExists(t, filepath.Join("..", "..", m[1]))
 				continue
 			}
-			line, ok := strings.CutPrefix(step.Run, "go run ./cmd/ordeal ")
+			line, ok := strings.CutPrefix(step.Run, "go run -buildvcs=true ./cmd/ordeal ")
 			if !ok {
 				require.True(t, step.Run == "" || strings.HasPrefix(step.Run, "go test "), "job %s: what is checked here is `go run ./cmd/ordeal`, scripts and `go test`, not %q", name, step.Run)
 				continue
@@ -145,7 +156,9 @@ func TestWorkflows(t *testing.T) {
 			requireTaken(t, strings.Fields(strings.ReplaceAll(line, shard, fmt.Sprint(len(shards)-1))))
 		}
 	}
-	require.Equal(t, 1, commands)
+	require.Equal(t, 2, commands)
+	require.Equal(t, "seeds", w.Jobs["merge"].Needs)
+	require.Equal(t, "always()", w.Jobs["merge"].If, "a shard that found a failure has failed its job")
 	require.Equal(t, 2, scripts)
 	require.Equal(t, "bash .ci/run long", w.commands("long-tests"))
 	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
@@ -229,21 +242,11 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 	}
 }
 
-// TestOtherDeployFiles: what is left of deploy/ fits the tree: the Go of the image is that of go.mod, and the YAML
-// can be read.
+// TestOtherDeployFiles verifies that all YAML files can be parsed. TestImage builds the image.
 func TestOtherDeployFiles(t *testing.T) {
 	t.Parallel()
-	image, err := os.ReadFile(filepath.Join(deploy, "Containerfile"))
-	require.NoError(t, err)
-	mod, err := os.ReadFile("../../go.mod")
-	require.NoError(t, err)
-	version := regexp.MustCompile(`(?m)^go (\d+\.\d+)`).FindStringSubmatch(string(mod))[1]
-	require.Contains(t, string(image), "golang:"+version+"\n")
-	command := regexp.MustCompile(`ordeal (run .*?) &&`).FindStringSubmatch(string(image))
-	require.NotNil(t, command)
-	requireTaken(t, strings.Fields(command[1]))
 	read := 0
-	err = filepath.WalkDir(deploy, func(path string, d fs.DirEntry, err error) error {
+	err := filepath.WalkDir(deploy, func(path string, d fs.DirEntry, err error) error {
 		if err != nil || !strings.HasSuffix(path, ".yml") && !strings.HasSuffix(path, ".yaml") {
 			return err
 		}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 
@@ -73,10 +74,19 @@ func TestManifests(t *testing.T) {
 // checkCronJob checks what no type says, and returns the claims that a job uses.
 func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 	job := o.Spec.JobTemplate.Spec
-	require.Equal(t, batchv1.IndexedCompletion, *job.CompletionMode)
 	pod := job.Template.Spec
+	merges := slices.Contains(pod.Containers[0].Args, "-merge")
+	if merges {
+		require.Zero(t, *job.BackoffLimit, "its exit code is the result of the night")
+	} else {
+		require.Equal(t, batchv1.IndexedCompletion, *job.CompletionMode)
+		require.LessOrEqual(t, *job.MaxFailedIndexes, *job.Completions)
+		for _, rule := range job.PodFailurePolicy.Rules {
+			require.NotEqual(t, rule.OnExitCodes == nil, rule.OnPodConditions == nil, "a rule has exactly one requirement")
+			require.True(t, rule.OnExitCodes == nil || slices.IsSorted(rule.OnExitCodes.Values))
+		}
+	}
 	require.Equal(t, corev1.RestartPolicyNever, pod.RestartPolicy, "a pod failure policy and limits for each index ask for it")
-	require.LessOrEqual(t, *job.MaxFailedIndexes, *job.Completions)
 	volumes := map[string]bool{}
 	for _, v := range pod.Volumes {
 		volumes[v.Name] = true
@@ -86,9 +96,9 @@ func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 		for _, m := range c.VolumeMounts {
 			require.True(t, volumes[m.Name], "volume %s is mounted and not there", m.Name)
 		}
-		// A worker for each CPU of the limit, of 1 GiB each, and PD.
+		// There is a worker of 1 GiB for each CPU of the limit, and the driver.
 		cpus, memory := c.Resources.Limits.Cpu().Value(), c.Resources.Limits.Memory().Value()
-		require.GreaterOrEqual(t, memory, (cpus+1)<<30)
+		require.True(t, merges || memory >= (cpus+1)<<30)
 	}
 	return claims
 }

@@ -1,16 +1,21 @@
-# Every night ten machines run seeds of their own for eight hours. Shard i leaves its page, its state and its failures in
-# folder i of the volume, and learns from the others there which seeds came to rare states. A pod that is evicted goes on
-# from there in its successor. A pod that found something fails, and its shard with it, which ends neither the others nor
-# is tried again.
+# Every night, ten pods run their own seeds for eight hours. Shard i keeps its state and its failures
+# in nightly/shard-i on a shared volume. A pod that is evicted or killed is replaced, and its
+# successor resumes from that state. A shard that finds a failure fails its index; the others go on.
+#
+# A Job has no final step, so a second CronJob merges the shards once the first one's deadline has
+# passed. Its exit code is the result of the night, and it writes nightly/index.html and
+# nightly/junit.xml.
+#
+# Push the image of examples/deploy/Containerfile first. This needs Kubernetes 1.29 or later, and a
+# volume on which flock works across nodes, such as NFS 4.
 #
 #   kubectl apply -f examples/deploy/kubernetes/nightly.yaml
-#   kubectl create job --from=cronjob/ordeal-nightly ordeal-now     # not to wait for the night
+#   kubectl create job --from=cronjob/ordeal-nightly ordeal-now     # to start at once
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
   name: ordeal-nightly
 spec:
-  # All pods write to it, each into a folder of its own.
   accessModes: [ReadWriteMany]
   resources:
     requests:
@@ -29,7 +34,7 @@ spec:
       completionMode: Indexed
       completions: 10
       parallelism: 10
-      backoffLimitPerIndex: 0
+      backoffLimitPerIndex: 3
       maxFailedIndexes: 10
       podFailurePolicy:
         rules:
@@ -37,35 +42,70 @@ spec:
             onPodConditions:
               - type: DisruptionTarget
                 status: "True"
-      # Longer than a night, for what the scheduler takes.
+          # These are Ordeal's own exit codes. Another attempt would begin another night.
+          - action: FailIndex
+            onExitCodes: {operator: In, values: [1, 2, 3]}
+      # Ten hours: the night, and time for scheduling and restarts.
       activeDeadlineSeconds: 36000
       ttlSecondsAfterFinished: 172800
       template:
         spec:
           restartPolicy: Never
-          # It ends in order when it is told to; what a run needs to be dropped is a moment.
-          terminationGracePeriodSeconds: 60
           automountServiceAccountToken: false
+          securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
           containers:
             - name: ordeal
               image: registry.example.com/ordeal:latest
-              args: [nightly, -for=8h, -shard=$(SHARD)/10, -out=/nights/$(SHARD)]
+              args: [nightly, -for=8h, -shard=$(SHARD)/10, -out=/data/nightly]
               env:
                 - name: SHARD
                   valueFrom:
                     fieldRef:
                       fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
-              # One worker for each CPU of the limit; a worker stays near 1 GiB at most.
+              # There is one worker for each CPU of the limit, and a worker uses about 1 GiB at most.
               resources:
                 requests: {cpu: "4", memory: 5Gi}
                 limits: {cpu: "4", memory: 5Gi}
               securityContext:
                 allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
                 capabilities: {drop: [ALL]}
               volumeMounts:
-                - name: nights
-                  mountPath: /nights
+                - {name: data, mountPath: /data}
           volumes:
-            - name: nights
-              persistentVolumeClaim:
-                claimName: ordeal-nightly
+            - name: data
+              persistentVolumeClaim: {claimName: ordeal-nightly}
+---
+apiVersion: batch/v1
+kind: CronJob
+metadata:
+  name: ordeal-nightly-merge
+spec:
+  schedule: "5 6 * * *"
+  timeZone: Etc/UTC
+  concurrencyPolicy: Forbid
+  jobTemplate:
+    spec:
+      backoffLimit: 0
+      ttlSecondsAfterFinished: 172800
+      template:
+        spec:
+          restartPolicy: Never
+          automountServiceAccountToken: false
+          securityContext: {runAsNonRoot: true, runAsUser: 65532, fsGroup: 65532}
+          containers:
+            - name: ordeal
+              image: registry.example.com/ordeal:latest
+              args: [nightly, -merge, -out=/data/nightly]
+              resources:
+                requests: {cpu: 100m, memory: 512Mi}
+                limits: {memory: 512Mi}
+              securityContext:
+                allowPrivilegeEscalation: false
+                readOnlyRootFilesystem: true
+                capabilities: {drop: [ALL]}
+              volumeMounts:
+                - {name: data, mountPath: /data}
+          volumes:
+            - name: data
+              persistentVolumeClaim: {claimName: ordeal-nightly}

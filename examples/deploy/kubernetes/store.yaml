@@ -1,5 +1,5 @@
 # A cluster: three members of the placement driver and three stores, on volumes of their own. Push the image first, as
-# examples/deploy/store/Containerfile builds it. It needs Kubernetes 1.31 or later, where the pods of a set can count from 1.
+# examples/deploy/Containerfile builds it. It needs Kubernetes 1.31 or later, where the pods of a set can count from 1.
 #
 #   kubectl apply -f examples/deploy/kubernetes/store.yaml
 #   kubectl exec ordeal-pd-1 -- /ordeal ctl -at=ordeal-pd-1.ordeal-pd:7401 put a 1

@@ -1,5 +1,5 @@
 # Three members of the placement driver and three stores, each a container, which only this machine reaches. Build the image
-# first, as Containerfile says. Then:
+# first, as ../Containerfile describes. Then:
 #
 #   docker compose -f examples/deploy/store/compose.yaml up -d
 #   docker compose -f examples/deploy/store/compose.yaml exec pd1 /ordeal ctl -at=pd1:7401 put a 1

@@ -1,0 +1,138 @@
+package main
+
+import (
+	"archive/tar"
+	"bytes"
+	"crypto/rand"
+	"fmt"
+	"io"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"runtime"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/harness"
+	"ordeal/internal/testutil"
+)
+
+// containerWait bounds the wait for a container, on a busy machine.
+const containerWait = 2 * time.Minute
+
+// docker runs the Docker client and returns its exit code and output.
+func docker(t *testing.T, args ...string) (int, string) {
+	cmd := exec.Command("docker", args...)
+	out, err := cmd.CombinedOutput()
+	require.NotNil(t, cmd.ProcessState, "%v", err)
+	return cmd.ProcessState.ExitCode(), string(out)
+}
+
+// buildImage builds the image of examples/deploy/Containerfile, or skips the test without Docker.
+func buildImage(t *testing.T) (name string) {
+	if out, err := exec.Command("docker", "info", "--format={{.OSType}}").Output(); err != nil || runtime.GOOS != "linux" {
+		t.Skipf("this test needs Linux and a Docker daemon: %v %s", err, out)
+	}
+	dir := t.TempDir()
+	require.NoError(t, os.CopyFS(dir, os.DirFS(deploy)))
+	build := func(env []string, flags ...string) error {
+		cmd := exec.Command("go", slices.Concat([]string{"build", "-buildvcs=false", "-o", filepath.Join(dir, "ordeal")}, flags, []string{"."})...)
+		cmd.Env = append(os.Environ(), env...)
+		if out, err := cmd.CombinedOutput(); err != nil {
+			return fmt.Errorf("%w: %s", err, out)
+		}
+		return nil
+	}
+	// The documented build compiles nearly everything again. Linking the compiled packages statically
+	// is much faster, where the C library allows it.
+	if testutil.Long || build(nil, "-ldflags=-s -w -linkmode=external -extldflags=-static") != nil {
+		require.NoError(t, build([]string{"CGO_ENABLED=0"}, "-trimpath"))
+	}
+	name = "ordeal-test-" + strings.ToLower(rand.Text())
+	code, out := docker(t, "build", "-f", filepath.Join(dir, "Containerfile"), "-t", name, dir)
+	require.Zero(t, code, out)
+	t.Cleanup(func() { docker(t, "rmi", "-f", name) })
+	return name
+}
+
+// deployment is containers of the image on one volume, with the restrictions of the manifests.
+type deployment struct {
+	t             *testing.T
+	image, volume string
+}
+
+func newDeployment(t *testing.T, image string) deployment {
+	d := deployment{t, image, image + "-" + rand.Text()}
+	t.Cleanup(func() { docker(t, "volume", "rm", "-f", d.volume) })
+	return d
+}
+
+// start starts a container and returns its name.
+func (d deployment) start(args string) string {
+	name := d.image + "-" + rand.Text()
+	d.t.Cleanup(func() { docker(d.t, "rm", "-f", name) })
+	code, out := docker(d.t, append([]string{"run", "-d", "--name", name, "--network=none", "--read-only", "--cap-drop=ALL",
+		"-e", "GOMAXPROCS=1", "-v", d.volume + ":/data", d.image}, strings.Fields(args)...)...)
+	require.Zero(d.t, code, out)
+	return name
+}
+
+// wait requires the exit code of a container, and returns its output.
+func (d deployment) wait(name string, want int) string {
+	d.t.Helper()
+	_, code := docker(d.t, "wait", name)
+	_, logs := docker(d.t, "logs", name)
+	require.Equal(d.t, fmt.Sprint(want), strings.TrimSpace(code), logs)
+	return logs
+}
+
+// read returns a file of the volume, or "" if it does not exist.
+func (d deployment) read(container, file string) string {
+	out, _ := exec.Command("docker", "cp", container+":/data/"+file, "-").Output()
+	archive := tar.NewReader(bytes.NewReader(out))
+	_, _ = archive.Next()
+	text, _ := io.ReadAll(archive)
+	return string(text)
+}
+
+func TestImage(t *testing.T) {
+	t.Parallel()
+	image := buildImage(t)
+	t.Run("runs and replays without Go or sources", func(t *testing.T) {
+		t.Parallel()
+		d := newDeployment(t, image)
+		out := d.wait(d.start("run -v -workload=register -seeds=1 -duration=2s -nemesis=crash-at"), harness.ExitOK)
+		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
+		require.Contains(t, d.wait(d.start("replay out/register-1"), harness.ExitOK), "the traces agree")
+		require.Contains(t, d.wait(d.start("run -bug=stale-read"), harness.ExitUsage), "needs Go and Ordeal's source tree")
+	})
+	t.Run("three shards give one result", func(t *testing.T) {
+		t.Parallel()
+		d := newDeployment(t, image)
+		shard := func(i int, more string) string {
+			return d.start(fmt.Sprintf("nightly -out=nightly -shard=%d/3 -seed=1 -workload=register -nemesis=none -duration=100ms %s", i, more))
+		}
+		victim, first, last := shard(1, ""), shard(0, "-runs=1"), shard(2, "-runs=1")
+		d.wait(first, harness.ExitOK)
+		d.wait(last, harness.ExitOK)
+		require.Eventually(t, func() bool { return d.read(victim, "nightly/shard-1/nightly.json") != "" }, containerWait, 100*time.Millisecond)
+		require.Contains(t, d.wait(shard(1, ""), harness.ExitUsage), "shard 1 is already running")
+
+		code, out := docker(t, "kill", victim)
+		require.Zero(t, code, out)
+		d.wait(victim, 128+9)
+		require.Contains(t, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitUnknown), "2 of 3 shards finished; shard 1: died")
+		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
+
+		d.wait(shard(1, "-runs=1"), harness.ExitOK)
+		require.Regexp(t, `night 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitOK))
+		page := d.read(victim, "nightly/index.html")
+		require.Contains(t, page, `<span class="badge ok">OK</span> Night 1`)
+		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))
+		require.Contains(t, d.read(victim, "nightly/junit.xml"), `tests="3" failures="0" skipped="0"`)
+	})
+}
