@@ -105,7 +105,7 @@ func TestImage(t *testing.T) {
 	t.Run("runs and replays without Go or sources", func(t *testing.T) {
 		t.Parallel()
 		d := newDeployment(t, image)
-		out := d.wait(d.start("run -v -workload=register -seeds=1 -duration=2s -nemesis=crash-at"), harness.ExitOK)
+		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at"), harness.ExitOK)
 		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
 		require.Contains(t, d.wait(d.start("replay out/register-1"), harness.ExitOK), "the traces agree")
 		require.Contains(t, d.wait(d.start("run -bug=stale-read"), harness.ExitUsage), "needs Go and Ordeal's source tree")

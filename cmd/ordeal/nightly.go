@@ -36,7 +36,8 @@ func nightlyMain(args []string) int {
 	_, system, joined := strings.Cut(args[i], "=")
 	args = slices.Delete(slices.Clone(args), i, i+1)
 	if !joined && i < len(args) {
-		system, args = args[i], slices.Delete(args, i, i+1)
+		system = args[i]
+		args = slices.Delete(args, i, i+1)
 	}
 	d, err := systemDriver(system, append([]string{"nightly"}, args...))
 	if err != nil {
