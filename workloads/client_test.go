@@ -75,10 +75,11 @@ type forgetfulCaller struct {
 	cluster *simCluster
 }
 
-func (f forgetfulCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+func (f forgetfulCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	req := wire.Wrap(&ordealpb.Request{}, call)
 	read := req.GetGet() != nil || req.GetBatchGet() != nil || req.GetScan() != nil
 	if read || f.Rand().Float64() >= f.cluster.forget {
-		return f.Caller.CallStore(to, req, timeout)
+		return f.Caller.CallStore(to, call, timeout)
 	}
 	f.Sleep(time.Millisecond)
 	resp := wire.Failure(req, nil, "") // without an error, it is an acknowledgment

@@ -1,4 +1,5 @@
-// Package simrpc runs package system/tikvrpc in a simulated world, in the place of gRPC and goroutines.
+// Package simrpc runs packages system/kvclient/multiplex and system/tikvrpc in a simulated world, in
+// place of gRPC and goroutines.
 //
 // An App is an application whose clients share one connection to each node, as the goroutines of a program share a
 // client.Client. A connection keeps the order of its messages and loses none, until it breaks. It stands still while its link
@@ -13,9 +14,9 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/ordealpb"
-	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
-	"ordeal/system/tikvrpc"
+	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 	"ordeal/world/sim"
 )
@@ -65,14 +66,10 @@ func (a *App) upTo(d time.Duration) time.Duration { return time.Duration(a.rand.
 // Caller returns the world of a client that runs in p.
 func (a *App) Caller(p world.Proc) kvclient.Caller { return &caller{kvclient.ProcCaller(p), a} }
 
-// caller is a front.Transport.
+// caller sends the calls of one client over the connections of its App.
 type caller struct {
 	kvclient.Caller
 	app *App
-}
-
-func (c *caller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
-	return tikvrpc.CallStore(c, c.app.cfg.ClusterID, to, req, timeout)
 }
 
 // connect returns the connection to a node, and what is left of timeout.
@@ -99,14 +96,14 @@ type pending struct {
 	proc world.Proc
 	done bool
 	// batched is the answer to a call on the stream.
-	batched *tikvpb.BatchCommandsResponse_Response
+	batched proto.Message
 	err     error
 }
 
 func (a *App) newPending() *pending { return &pending{w: a.w, proc: a.w.Current()} }
 
-// Answered implements front.Caller.
-func (p *pending) Answered(resp *tikvpb.BatchCommandsResponse_Response, err error) {
+// Answered implements multiplex.Caller.
+func (p *pending) Answered(resp proto.Message, err error) {
 	if !p.done {
 		p.batched, p.err, p.done = resp, err, true
 		p.w.Wake(p.proc)
@@ -122,12 +119,19 @@ func (p *pending) wait(timeout time.Duration) error {
 	return p.err
 }
 
-func (c *caller) CallBatched(to world.Addr, call *tikvpb.BatchCommandsRequest_Request, timeout time.Duration) (
-	*tikvpb.BatchCommandsResponse_Response, error,
-) {
+// CallStore implements kvclient.Caller.
+func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	call.GetContext().ClusterId = c.app.cfg.ClusterID
 	conn, timeout, err := c.app.connect(to.Node, timeout)
 	if err != nil {
 		return nil, err
+	}
+	if multiplex.Unary(call) {
+		body := wire.KindOf(call).Response.New().Interface()
+		err := conn.invoke(call, body, timeout, func(got proto.Message, then func(proto.Message, error)) {
+			conn.store.Start(conn.ctx, got.(wire.Call), func(resp proto.Message) { then(resp, nil) })
+		})
+		return multiplex.Result(call, body), err
 	}
 	p := c.app.newPending()
 	id, err := conn.calls.Add(call, p)
@@ -137,22 +141,12 @@ func (c *caller) CallBatched(to world.Addr, call *tikvpb.BatchCommandsRequest_Re
 	conn.up.notify()
 	c.app.w.Park(timeout)
 	conn.calls.GiveUp(id)
-	return p.batched, p.err
-}
-
-func (c *caller) CallAlone(to world.Addr, _ string, call, answer proto.Message, timeout time.Duration) (string, error) {
-	conn, timeout, err := c.app.connect(to.Node, timeout)
-	if err != nil {
-		return "", err
-	}
-	return "", conn.invoke(call, answer, timeout, func(got proto.Message, then func(proto.Message, error)) {
-		conn.store.Start(conn.ctx, got.(tikvrpc.Request), func(resp proto.Message) { then(resp, nil) })
-	})
+	return multiplex.Result(call, p.batched), p.err
 }
 
 // must panics if a message that sound code has written can't be read.
 func must(err error) {
 	if err != nil {
-		panic(fmt.Sprintf("simfront: %v", err))
+		panic(fmt.Sprintf("simrpc: %v", err))
 	}
 }

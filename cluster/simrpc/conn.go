@@ -11,6 +11,7 @@ import (
 
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient/multiplex"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
@@ -22,10 +23,10 @@ type conn struct {
 	up, down pipe
 
 	// The client's end.
-	calls tikvrpc.Calls
+	calls multiplex.Calls
 	alone []*pending
 
-	// The server's end, in one life of its node. It is a front.Stream.
+	// The server's end, in one life of its node.
 	life    uint64
 	ctx     context.Context
 	cancel  context.CancelFunc
@@ -60,17 +61,15 @@ func (c *conn) sendCalls() {
 		c.toServer(func() {
 			batch := &tikvpb.BatchCommandsRequest{}
 			must(proto.Unmarshal(m, batch))
-			must(c.store.StartBatch(c.ctx, batch, c))
+			for i, id := range batch.GetRequestIds() {
+				c.open++
+				c.store.StartBatched(c.ctx, batch.GetRequests()[i], nil, func(resp proto.Message) {
+					c.answers = append(c.answers, tikvrpc.Answer{ID: id, Response: resp})
+					c.down.notify()
+				})
+			}
 		})
 	}
-}
-
-func (c *conn) Admit(context.Context) bool                      { c.open++; return true }
-func (c *conn) Forbids(context.Context, tikvrpc.Request) string { return "" }
-
-func (c *conn) Put(a tikvrpc.Answer) {
-	c.answers = append(c.answers, a)
-	c.down.notify()
 }
 
 func (c *conn) sendAnswers() {

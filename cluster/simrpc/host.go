@@ -9,11 +9,12 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
 
-// host is the front.Host of the server's end of a connection.
+// host is the tikvrpc.Host of the server's end of a connection.
 type host struct{ *conn }
 
 // worker is a proc that stands for one goroutine after the other. There are as many as have run at one time.
@@ -88,6 +89,6 @@ func (h host) Sleep(d time.Duration)         { h.app.w.Current().Sleep(d) }
 func (h host) ClusterID() uint64             { return h.app.cfg.ClusterID }
 func (h host) IsOtherCluster(id uint64) bool { return id != 0 && id != h.ClusterID() }
 
-func (h host) Scan(_ context.Context, _ tikvrpc.Request, scan func() proto.Message) proto.Message {
+func (h host) Scan(_ context.Context, _ wire.Call, scan func() proto.Message) proto.Message {
 	return scan()
 }

@@ -7,7 +7,7 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
-	"ordeal/system/tikvrpc"
+	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 )
 
@@ -16,7 +16,7 @@ const roundMax = 2 * time.Second
 
 // timestamps asks one member of PD, in one round after the other.
 type timestamps struct {
-	tikvrpc.Timestamps[[]*pending]
+	multiplex.Timestamps[[]*pending]
 	asking bool
 }
 

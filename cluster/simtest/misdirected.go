@@ -5,10 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/cluster/invariants"
-	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
@@ -16,6 +13,7 @@ import (
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/wire"
 	"ordeal/nemesis"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -34,17 +32,17 @@ const (
 
 // misdirected is a request that no store may execute.
 type misdirected struct {
-	why string
-	req *ordealpb.Request
+	why  string
+	call wire.Call
 }
 
 // misdirections returns requests that r's leader must refuse.
 func misdirections(r nemesis.Region) (all []misdirected) {
 	now := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version}
 	inside := append(append([]byte{}, r.Start...), 0)
-	refuse := func(why string, reqs ...*ordealpb.Request) {
-		for _, req := range reqs {
-			all = append(all, misdirected{why, req})
+	refuse := func(why string, calls ...wire.Call) {
+		for _, call := range calls {
+			all = append(all, misdirected{why, call})
 		}
 	}
 	if len(r.End) > 0 {
@@ -76,31 +74,27 @@ func misdirections(r nemesis.Region) (all []misdirected) {
 }
 
 // naming returns requests of all kinds for key, together with inside if they take two keys.
-func naming(ctx *kvrpcpb.Context, inside, key []byte) []*ordealpb.Request {
-	return []*ordealpb.Request{
-		{Body: &ordealpb.Request_Get{Get: &kvrpcpb.RawGetRequest{Context: ctx, Key: key}}},
-		{Body: &ordealpb.Request_BatchGet{BatchGet: &kvrpcpb.RawBatchGetRequest{Context: ctx,
-			Keys: [][]byte{inside, key}}}},
-		{Body: &ordealpb.Request_Put{Put: &kvrpcpb.RawPutRequest{Context: ctx, Key: key}}},
-		{Body: &ordealpb.Request_BatchPut{BatchPut: &kvrpcpb.RawBatchPutRequest{Context: ctx,
-			Pairs: []*kvrpcpb.KvPair{{Key: inside}, {Key: key}}}}},
-		{Body: &ordealpb.Request_Delete{Delete: &kvrpcpb.RawDeleteRequest{Context: ctx, Key: key}}},
-		{Body: &ordealpb.Request_Cas{Cas: &kvrpcpb.RawCASRequest{Context: ctx, Key: key, PreviousNotExist: true}}},
+func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
+	return []wire.Call{
+		&kvrpcpb.RawGetRequest{Context: ctx, Key: key},
+		&kvrpcpb.RawBatchGetRequest{Context: ctx, Keys: [][]byte{inside, key}},
+		&kvrpcpb.RawPutRequest{Context: ctx, Key: key},
+		&kvrpcpb.RawBatchPutRequest{Context: ctx, Pairs: []*kvrpcpb.KvPair{{Key: inside}, {Key: key}}},
+		&kvrpcpb.RawDeleteRequest{Context: ctx, Key: key},
+		&kvrpcpb.RawCASRequest{Context: ctx, Key: key, PreviousNotExist: true},
 	}
 }
 
 // ranging returns requests of all kinds for [start, end). A scan need only begin in the region, so a reverse one
 // begins at the end.
-func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []*ordealpb.Request {
+func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	from, to := start, end
 	if back {
 		from, to = end, start
 	}
-	return []*ordealpb.Request{
-		{Body: &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: from, EndKey: to,
-			Limit: 1, Reverse: back}}},
-		{Body: &ordealpb.Request_DeleteRange{DeleteRange: &kvrpcpb.RawDeleteRangeRequest{Context: ctx,
-			StartKey: start, EndKey: end}}},
+	return []wire.Call{
+		&kvrpcpb.RawScanRequest{Context: ctx, StartKey: from, EndKey: to, Limit: 1, Reverse: back},
+		&kvrpcpb.RawDeleteRangeRequest{Context: ctx, StartKey: start, EndKey: end},
 	}
 }
 
@@ -111,7 +105,7 @@ func misdirectedOrders(r nemesis.Region) (all []misdirected) {
 		&metapb.RegionEpoch{ConfVer: r.ConfVer - 1, Version: r.Version}
 	order := func(epoch *metapb.RegionEpoch, why string, a *ordealpb.AdminRequest) {
 		a.Context = contextOf(r, epoch)
-		all = append(all, misdirected{why, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: a}}})
+		all = append(all, misdirected{why, a})
 	}
 	split := func(key []byte) *ordealpb.AdminRequest {
 		req := &ordealpb.SplitRequest{SplitKeys: [][]byte{key}}
@@ -156,30 +150,15 @@ func contextOf(r nemesis.Region, epoch *metapb.RegionEpoch) *kvrpcpb.Context {
 	return ctx
 }
 
-// refused says whether a store has rejected a request.
-func refused(resp *ordealpb.Response) bool {
-	m := resp.ProtoReflect()
-	kind := m.WhichOneof(m.Descriptor().Oneofs().ByName("body"))
-	if kind == nil || resp.GetError() != "" {
-		return true
-	}
-	answer := m.Get(kind).Message().Interface()
-	if a, ok := answer.(interface{ GetError() string }); ok && a.GetError() != "" {
-		return true
-	}
-	return answer.(interface{ GetRegionError() *errorpb.Error }).GetRegionError() != nil
-}
-
 // misdirect sends regions' leaders requests that they must refuse. No answer is no proof that a request was executed.
 func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
 		for _, m := range misdirections(r) {
-			reply, err := p.Call(world.Addr{Node: r.Leader}, wire.Marshal(m.req), misdirectedTimeout)
+			resp, err := kvclient.ProcCaller(p).CallStore(world.Addr{Node: r.Leader}, m.call, misdirectedTimeout)
 			if err != nil {
 				continue
 			}
-			resp := &ordealpb.Response{}
-			if proto.Unmarshal(reply, resp) == nil && !refused(resp) {
+			if regionErr, invalid, ok := wire.Errors(m.call, resp); ok && regionErr == nil && invalid == "" {
 				inv.Misdirected(r.Leader, r.ID, m.why)
 			}
 		}

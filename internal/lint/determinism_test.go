@@ -26,7 +26,7 @@ import (
 var besideTheSimulation = []struct{ pkg, why string }{
 	{"world/real", "it is the real world"},
 	{"system/server/...", "it serves real clients, in the process of a real node"},
-	{"system/client", "applications live in the real world"},
+	{"system/client/...", "applications live in the real world"},
 	{"cmd/...", "commands are used by people, outside of a run"},
 	{"harness/nightly", "it schedules runs and never takes part in one"},
 	{"harness/results", "it reads the files of runs that have ended"},

@@ -40,7 +40,7 @@ var foreign = []struct {
 			"the jitter is for any Raft on that library"},
 	{"github.com/cockroachdb/pebble", []string{"internal/engine"},
 		"the engine is the only door to the disk, so that there is one place that decides what is durable"},
-	{"google.golang.org/grpc", []string{"system/server", "system/client"},
+	{"google.golang.org/grpc", []string{"system/server", "system/client/..."},
 		"our own nodes talk in frames; gRPC is for clients"},
 	{"go.etcd.io/gofail", []string{"system/store", "cluster", "cluster/simtest/..."},
 		"the store declares failpoints, and only the simulation enables them"},

@@ -80,11 +80,11 @@ func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
 // busyCaller refuses nine of ten requests to stores with ServerIsBusy.
 type busyCaller struct{ kvclient.Caller }
 
-func (c busyCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
+func (c busyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	if c.Rand().IntN(10) > 0 {
-		return wire.Failure(req, region.ServerIsBusy("injected"), ""), nil
+		return wire.Failure(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy("injected"), ""), nil
 	}
-	return c.Caller.CallStore(to, req, timeout)
+	return c.Caller.CallStore(to, call, timeout)
 }
 
 // fill writes every key, and returns what is there.

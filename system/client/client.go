@@ -28,6 +28,7 @@ import (
 	"fmt"
 	"time"
 
+	"ordeal/system/client/internal/transport"
 	"ordeal/system/kvclient"
 )
 
@@ -64,7 +65,7 @@ type Options struct {
 
 // Client is a client of one cluster.
 type Client struct {
-	net     *network
+	net     *transport.Network
 	timeout time.Duration
 	// idle are sessions that nobody uses; open has an element for each that somebody does.
 	idle chan *session
@@ -73,8 +74,8 @@ type Client struct {
 
 // session is one call at a time, with what it has learnt about regions.
 type session struct {
-	kv   *kvclient.Client
-	proc *proc
+	kv     *kvclient.Client
+	caller *transport.Caller
 	// pdMembers is the version of the list of PD's members that kv has.
 	pdMembers int
 }
@@ -91,16 +92,14 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	if o.CallsMax <= 0 {
 		o.CallsMax = CallsMaxDefault
 	}
-	c := &Client{
-		net: newNetwork(pdMembers, o.TLS), timeout: o.Timeout,
+	return &Client{
+		net: transport.New(pdMembers, o.ClusterID, o.TLS), timeout: o.Timeout,
 		idle: make(chan *session, o.CallsMax), open: make(chan struct{}, o.CallsMax),
-	}
-	c.net.clusterID.Store(o.ClusterID)
-	return c, nil
+	}, nil
 }
 
 // Close ends all calls and connections.
-func (c *Client) Close() error { return c.net.close() }
+func (c *Client) Close() error { return c.net.Close() }
 
 // do runs f with a session of its own.
 func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
@@ -115,12 +114,18 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 		return fmt.Errorf("%w: %w", ErrNotDone, context.Cause(ctx))
 	}
 	defer func() { <-c.open }()
-	c.net.look()
+	c.net.RefreshMembers()
+	pdMembers, version := c.net.PDMembers()
 	var s *session
 	select {
 	case s = <-c.idle:
 	default:
-		s = c.net.session()
+		s = &session{caller: c.net.NewCaller(), pdMembers: version}
+		s.kv = kvclient.NewCaller(s.caller, pdMembers, kvclient.Options{WriteTimeout: transport.Forever})
+	}
+	if version != s.pdMembers {
+		s.kv.UsePD(pdMembers)
+		s.pdMembers = version
 	}
 	err := s.run(ctx, f)
 	c.idle <- s // there is room for all that are open
@@ -133,12 +138,8 @@ func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error
 	if ctx.Err() != nil || left <= 0 {
 		return fmt.Errorf("%w: %w", ErrNotDone, context.DeadlineExceeded)
 	}
-	s.proc.begin(ctx)
+	s.caller.Begin(ctx)
 	s.kv.Within(left)
-	if pdMembers, version := s.proc.net.pdMembers(); version != s.pdMembers {
-		s.kv.UsePD(pdMembers)
-		s.pdMembers = version
-	}
 	err := f(s.kv)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", err, ctx.Err())

@@ -2,14 +2,9 @@ package client
 
 import (
 	"context"
-	"sync"
-
-	"google.golang.org/grpc"
 
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/pdpb"
 	"ordeal/system/kvclient"
-	"ordeal/system/tikvrpc"
 )
 
 // Write gives a key a value in a transaction, or deletes it.
@@ -45,42 +40,4 @@ func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Valu
 		}
 		return t.Commit(writes)
 	})
-}
-
-// timestamps asks one member of PD for timestamps, in one round after the other.
-type timestamps struct {
-	// asking is held during a request.
-	asking sync.Mutex
-
-	mu     sync.Mutex
-	rounds tikvrpc.Timestamps[chan struct{}]
-}
-
-// take fills in an answer with one timestamp.
-func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
-	t.mu.Lock()
-	r, before := t.rounds.Join()
-	if before == 0 {
-		r.Waiting = make(chan struct{})
-		go t.ask(conn, header)
-	}
-	t.mu.Unlock()
-	select {
-	case <-r.Waiting:
-		return r.Share(before, into)
-	case <-ctx.Done():
-		return ctx.Err()
-	}
-}
-
-func (t *timestamps) ask(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
-	t.asking.Lock()
-	defer t.asking.Unlock()
-	t.mu.Lock()
-	r, req := t.rounds.Begin(header)
-	t.mu.Unlock()
-	ctx, cancel := context.WithTimeout(context.Background(), membersMax)
-	defer cancel()
-	r.Err = conn.Invoke(ctx, "/pdpb.PD/Tso", req, &r.Resp)
-	close(r.Waiting)
 }

@@ -76,31 +76,19 @@ func cuts(r *metapb.Region, keys [][]byte) bool {
 // ChangePeer adds or removes one peer of r, which must still be at the given epoch, and returns the changed region, or
 // nil if the leader did not return it.
 func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) (*metapb.Region, error) {
-	resp, err := c.changeRegion(r, func() *ordealpb.AdminRequest {
-		body := &ordealpb.ChangePeerRequest{ChangeType: change, Peer: peer}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: body}}
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%s of %s to or from %s: %w", change, region.FormatPeer(peer), region.Format(r), err)
-	}
-	if regions := resp.GetAdmin().GetRegions(); len(regions) > 0 {
-		return regions[0], nil
-	}
-	return nil, nil
+	body := &ordealpb.AdminRequest_ChangePeer{ChangePeer: &ordealpb.ChangePeerRequest{ChangeType: change, Peer: peer}}
+	what := fmt.Sprintf("%s of %s to or from %s", change, region.FormatPeer(peer), region.Format(r))
+	return c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
 }
 
 // Merge makes source part of target, a neighbour with its peers on the same stores; both must still be at the epochs
 // that they have here. No error means that source is frozen for the merge. If target changes first, the merge is rolled
 // back. The regions that PD knows show the outcome.
 func (c *Client) Merge(source, target *metapb.Region) error {
-	_, err := c.changeRegion(source, func() *ordealpb.AdminRequest {
-		body := &ordealpb.MergeRequest{Target: target}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Merge{Merge: body}}
-	})
-	if err != nil {
-		return fmt.Errorf("merge of %s into %s: %w", region.Format(source), region.Format(target), err)
-	}
-	return nil
+	body := &ordealpb.AdminRequest_Merge{Merge: &ordealpb.MergeRequest{Target: target}}
+	what := fmt.Sprintf("merge of %s into %s", region.Format(source), region.Format(target))
+	_, err := c.changeRegion(source, what, &ordealpb.AdminRequest{Body: body})
+	return err
 }
 
 // ChangePeers makes several changes of r's peers at once, through a joint configuration: every decision meanwhile needs
@@ -126,42 +114,25 @@ func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
 }
 
 func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, what string) (*metapb.Region, error) {
-	resp, err := c.changeRegion(r, func() *ordealpb.AdminRequest {
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: body}}
-	})
-	if err != nil {
-		return nil, fmt.Errorf("%s in %s: %w", what, region.Format(r), err)
-	}
-	if regions := resp.GetAdmin().GetRegions(); len(regions) > 0 {
-		return regions[0], nil
-	}
-	return nil, nil
+	req := &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: body}}
+	return c.changeRegion(r, what+" in "+region.Format(r), req)
 }
 
 // TransferLeader asks the leader of r to hand over to another of its peers. No error means that the leader has started
 // the transfer; Status shows whether it succeeds.
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
-	_, err := c.changeRegion(r, func() *ordealpb.AdminRequest {
-		body := &ordealpb.TransferLeaderRequest{Peer: to}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_TransferLeader{TransferLeader: body}}
-	})
-	if err != nil {
-		return fmt.Errorf("leadership of %s to %s: %w", region.Format(r), region.FormatPeer(to), err)
-	}
-	return nil
+	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
+	what := fmt.Sprintf("leadership of %s to %s", region.Format(r), region.FormatPeer(to))
+	_, err := c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
+	return err
 }
 
 // CheckConsistency has r's replicas compare their data. No error means that they have started; a replica with wrong
 // data is replaced.
 func (c *Client) CheckConsistency(r *metapb.Region) error {
-	_, err := c.changeRegion(r, func() *ordealpb.AdminRequest {
-		body := &ordealpb.ConsistencyCheckRequest{}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: body}}
-	})
-	if err != nil {
-		return fmt.Errorf("comparison of the replicas of %s: %w", region.Format(r), err)
-	}
-	return nil
+	body := &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: &ordealpb.ConsistencyCheckRequest{}}
+	_, err := c.changeRegion(r, "comparison of the replicas of "+region.Format(r), &ordealpb.AdminRequest{Body: body})
+	return err
 }
 
 // Status asks one peer of r, leader or not, for its state and its region; the returned region is nil if the peer did
@@ -176,17 +147,22 @@ func (c *Client) Status(r *metapb.Region, peer *metapb.Peer) (*ordealpb.RegionSt
 		return nil, nil, fmt.Errorf("peer %s of %s: %w", region.FormatPeer(peer), region.Format(r),
 			o.failed(ErrNotExecuted, f))
 	}
-	admin := resp.GetAdmin()
-	if len(admin.GetRegions()) == 0 {
-		return admin.GetStatus(), nil, nil
-	}
-	return admin.GetStatus(), admin.GetRegions()[0], nil
+	return resp.GetAdmin().GetStatus(), firstRegion(resp), nil
 }
 
-// changeRegion sends a change meant for r and no other: its peers are tried until one of them leads.
-func (c *Client) changeRegion(r *metapb.Region, body func() *ordealpb.AdminRequest) (*ordealpb.Response, error) {
+// firstRegion returns the first region in an admin response, or nil if there is none.
+func firstRegion(resp *ordealpb.Response) *metapb.Region {
+	if regions := resp.GetAdmin().GetRegions(); len(regions) > 0 {
+		return regions[0]
+	}
+	return nil
+}
+
+// changeRegion sends a change meant for r and no other region, trying its peers until one of them
+// leads. It returns the changed region if the response has it. Errors are prefixed with what.
+func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.AdminRequest) (*metapb.Region, error) {
 	if len(r.GetPeers()) == 0 {
-		return nil, fmt.Errorf("%w: the region has no peers", ErrInvalid)
+		return nil, fmt.Errorf("%s: %w: the region has no peers", what, ErrInvalid)
 	}
 	var leader *metapb.Peer
 	if known := c.cache.find(r.GetStartKey()); known != nil && known.region.GetId() == r.GetId() {
@@ -196,10 +172,13 @@ func (c *Client) changeRegion(r *metapb.Region, body func() *ordealpb.AdminReque
 	o := c.begin(admin, "change of the region", nil)
 	var resp *ordealpb.Response
 	err := o.run(func() (f *failure) {
-		resp, f = o.change(e, body())
+		resp, f = o.change(e, req)
 		return f
 	})
-	return resp, err
+	if err != nil {
+		return nil, fmt.Errorf("%s: %w", what, err)
+	}
+	return firstRegion(resp), nil
 }
 
 // change asks e's leader for a change of its region and remembers what it has become.
@@ -213,5 +192,5 @@ func (o *op) change(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *
 
 func (o *op) askAdmin(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	req.Context = e.context()
-	return o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: req}})
+	return o.ask(e, req)
 }

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 )
 
 // ErrSpansRegions: the pairs of a batch to write do not lie in one region, so they cannot be written together. It comes
@@ -32,13 +33,8 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 	found := map[string][]byte{}
 	o := c.begin(read, "batch get from", keys[0])
 	for rest := keys; len(rest) > 0; {
-		var resp *ordealpb.Response
 		var left [][]byte
-		err := o.run(func() *failure {
-			e, f := o.locate(rest[0])
-			if f != nil {
-				return f
-			}
+		resp, err := o.atKey(rest[0], func(e *entry) wire.Call {
 			get := &kvrpcpb.RawBatchGetRequest{Context: o.context(e)}
 			left = nil
 			for _, k := range rest {
@@ -48,8 +44,7 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 					left = append(left, k)
 				}
 			}
-			resp, f = o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_BatchGet{BatchGet: get}})
-			return f
+			return get
 		})
 		if err != nil {
 			return nil, nil, err
@@ -94,9 +89,7 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			looked = true // the cache may be out of date, so ask PD once
 			return f
 		}
-		resp, f = o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_BatchPut{
-			BatchPut: &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs},
-		}})
+		resp, f = o.ask(e, &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs})
 		return f
 	})
 	return resp.GetServedAt(), err
@@ -109,19 +102,12 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 		return 0, fmt.Errorf("batch put: %w", err)
 	}
 	o := c.begin(write, "batch put from", pairs[0].GetKey())
-	err = o.run(func() *failure {
-		e, f := o.locate(pairs[0].GetKey())
-		if f != nil {
-			return f
-		}
+	_, err = o.atKey(pairs[0].GetKey(), func(e *entry) wire.Call {
 		done = slices.IndexFunc(pairs, func(p *kvrpcpb.KvPair) bool { return !region.Contains(e.region, p.GetKey()) })
 		if done < 0 {
 			done = len(pairs)
 		}
-		_, f = o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_BatchPut{
-			BatchPut: &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs[:done]},
-		}})
-		return f
+		return &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs[:done]}
 	})
 	if err != nil {
 		return 0, err
@@ -141,17 +127,10 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 	}
 	o := c.begin(write, "delete range from", start)
 	for cursor, last := start, false; !last; {
-		var resp *ordealpb.Response
 		var to []byte
-		err := o.run(func() *failure {
-			e, f := o.locate(cursor)
-			if f != nil {
-				return f
-			}
+		resp, err := o.atKey(cursor, func(e *entry) wire.Call {
 			to, last = clip(end, e.region.GetEndKey())
-			del := &kvrpcpb.RawDeleteRangeRequest{Context: e.context(), StartKey: cursor, EndKey: to}
-			resp, f = o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_DeleteRange{DeleteRange: del}})
-			return f
+			return &kvrpcpb.RawDeleteRangeRequest{Context: e.context(), StartKey: cursor, EndKey: to}
 		})
 		if errors.Is(err, ErrNotExecuted) && !bytes.Equal(cursor, start) {
 			return cursor, positions, fmt.Errorf("%w: only keys in front of %s were deleted: %v", ErrOutcomeUnknown,

@@ -12,13 +12,13 @@ import (
 	"ordeal/world"
 )
 
-// Caller is the world that a client lives in: its clock, its randomness, and calls of stores and PD. Calls take messages,
-// so that gRPC encodes them once. Their errors are those of world.Proc.
+// Caller provides a client's clock, randomness and transport. It takes messages rather than bytes,
+// so that each transport encodes a call once, in its own format. Its errors are those of world.Proc.
 type Caller interface {
 	Now() world.Time
 	Rand() *rand.Rand
 	Sleep(time.Duration)
-	CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error)
+	CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error)
 	CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 }
 
@@ -27,26 +27,22 @@ func ProcCaller(p world.Proc) Caller { return procCaller{p} }
 
 type procCaller struct{ world.Proc }
 
-func (c procCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
-	reply, err := c.Call(to, wire.Marshal(req), timeout)
-	if err != nil {
-		return nil, err
-	}
+func (c procCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
 	resp := &ordealpb.Response{}
-	return resp, unreadable(proto.Unmarshal(reply, resp))
+	return resp, c.roundTrip(to, wire.Wrap(&ordealpb.Request{}, call), resp, timeout)
 }
 
 func (c procCaller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
-	reply, err := c.Call(to, wire.Marshal(req), timeout)
-	if err != nil {
-		return nil, err
-	}
 	resp := &ordealpb.PDResponse{}
-	return resp, unreadable(proto.Unmarshal(reply, resp))
+	return resp, c.roundTrip(to, req, resp, timeout)
 }
 
-func unreadable(err error) error {
+func (c procCaller) roundTrip(to world.Addr, req, resp proto.Message, timeout time.Duration) error {
+	reply, err := c.Call(to, wire.Marshal(req), timeout)
 	if err != nil {
+		return err
+	}
+	if err := proto.Unmarshal(reply, resp); err != nil {
 		return fmt.Errorf("unreadable answer: %w", err)
 	}
 	return nil

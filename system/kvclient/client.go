@@ -26,6 +26,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/internal/pdleader"
 	"ordeal/world"
 )
@@ -142,8 +143,8 @@ func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt
 		return nil, false, nil, fmt.Errorf("get: %w", err)
 	}
 	o := c.begin(read, "get", key)
-	resp, err := o.atKey(key, func(ctx *kvrpcpb.Context) *ordealpb.Request {
-		return &ordealpb.Request{Body: &ordealpb.Request_Get{Get: &kvrpcpb.RawGetRequest{Context: ctx, Key: key}}}
+	resp, err := o.atKey(key, func(e *entry) wire.Call {
+		return &kvrpcpb.RawGetRequest{Context: o.context(e), Key: key}
 	})
 	if err != nil {
 		return nil, false, nil, err
@@ -158,9 +159,8 @@ func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 		return nil, fmt.Errorf("put: %w", err)
 	}
 	o := c.begin(write, "put", key)
-	resp, err := o.atKey(key, func(ctx *kvrpcpb.Context) *ordealpb.Request {
-		put := &kvrpcpb.RawPutRequest{Context: ctx, Key: key, Value: value}
-		return &ordealpb.Request{Body: &ordealpb.Request_Put{Put: put}}
+	resp, err := o.atKey(key, func(e *entry) wire.Call {
+		return &kvrpcpb.RawPutRequest{Context: e.context(), Key: key, Value: value}
 	})
 	return resp.GetServedAt(), err
 }
@@ -171,9 +171,8 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 		return nil, fmt.Errorf("delete: %w", err)
 	}
 	o := c.begin(write, "delete", key)
-	resp, err := o.atKey(key, func(ctx *kvrpcpb.Context) *ordealpb.Request {
-		del := &kvrpcpb.RawDeleteRequest{Context: ctx, Key: key}
-		return &ordealpb.Request{Body: &ordealpb.Request_Delete{Delete: del}}
+	resp, err := o.atKey(key, func(e *entry) wire.Call {
+		return &kvrpcpb.RawDeleteRequest{Context: e.context(), Key: key}
 	})
 	return resp.GetServedAt(), err
 }
@@ -206,9 +205,9 @@ func (c *Client) compare(what string, req *kvrpcpb.RawCASRequest) (
 		return false, nil, false, nil, fmt.Errorf("%s: %w", what, err)
 	}
 	o := c.begin(write, what, req.GetKey())
-	resp, err := o.atKey(req.GetKey(), func(ctx *kvrpcpb.Context) *ordealpb.Request {
-		req.Context = ctx
-		return &ordealpb.Request{Body: &ordealpb.Request_Cas{Cas: req}}
+	resp, err := o.atKey(req.GetKey(), func(e *entry) wire.Call {
+		req.Context = e.context()
+		return req
 	})
 	if err != nil {
 		return false, nil, false, nil, err

@@ -9,6 +9,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 )
 
 // SafePoints raises PD's safe points as far as its barriers allow, and returns them. A barrier is set with ttl_seconds, else
@@ -55,16 +56,10 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	if resolve {
 		req.LocksUntil = points.GetTxnSafePoint()
 	}
-	var resp *ordealpb.Response
-	o := c.begin(read, "collect garbage from", from)
-	if err := o.run(func() *failure {
-		e, f := o.locate(from)
-		if f != nil {
-			return f
-		}
-		resp, f = o.askAdmin(e, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req}})
-		return f
-	}); err != nil {
+	resp, err := c.begin(read, "collect garbage from", from).atKey(from, func(e *entry) wire.Call {
+		return &ordealpb.AdminRequest{Context: e.context(), Body: &ordealpb.AdminRequest_CollectGarbage{CollectGarbage: req}}
+	})
+	if err != nil {
 		return nil, false, err
 	}
 	got := resp.GetAdmin()

@@ -63,15 +63,16 @@ func (c *Client) begin(cl class, what string, key []byte) *op {
 	return c.last
 }
 
-// atKey sends what build makes to the leader of the region that holds key, until it is answered or given up.
-func (o *op) atKey(key []byte, build func(*kvrpcpb.Context) *ordealpb.Request) (*ordealpb.Response, error) {
+// atKey sends a call to the region that holds key, until it succeeds or the operation fails. build
+// creates the call of each attempt, for the region as it is known by then.
+func (o *op) atKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response, error) {
 	var resp *ordealpb.Response
 	err := o.run(func() *failure {
 		e, f := o.locate(key)
 		if f != nil {
 			return f
 		}
-		resp, f = o.ask(e, build(o.context(e)))
+		resp, f = o.ask(e, build(e))
 		return f
 	})
 	return resp, err
@@ -205,7 +206,7 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 }
 
 // ask sends one request to the leader as e knows it, or to the replica that context chose.
-func (o *op) ask(e *entry, req *ordealpb.Request) (*ordealpb.Response, *failure) {
+func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	storeID := e.leader.GetStoreId()
 	if o.replica != nil {
 		storeID = o.replica.GetStoreId()
@@ -226,15 +227,15 @@ func (o *op) ask(e *entry, req *ordealpb.Request) (*ordealpb.Response, *failure)
 	if o.class != read {
 		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
 	}
-	resp, err := o.c.p.CallStore(addr, req, timeout)
+	resp, err := o.c.p.CallStore(addr, call, timeout)
 	o.c.heard(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)
 	}
-	regionErr, reason, ok := errorsOf(req, resp)
+	regionErr, reason, ok := wire.Errors(call, resp)
 	switch {
 	case !ok:
-		return fail(malformed, fmt.Errorf("answer %T to request %T", resp.GetBody(), req.GetBody()))
+		return fail(malformed, fmt.Errorf("answer %T to request %T", wire.Inner(resp), call))
 	case regionErr != nil:
 		_, f := fail(regionCause(regionErr, o.c.learnFrom(e, storeID, regionErr)), reasonOf(regionErr))
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
@@ -247,46 +248,6 @@ func (o *op) ask(e *entry, req *ordealpb.Request) (*ordealpb.Response, *failure)
 	}
 	o.c.answeredBy = storeID
 	return resp, nil
-}
-
-// errorsOf finds the two kinds of errors in an answer; ok is false if it does not fit the request.
-func errorsOf(req *ordealpb.Request, resp *ordealpb.Response) (regionErr *errorpb.Error, reason string, ok bool) {
-	switch req.GetBody().(type) {
-	case *ordealpb.Request_Get:
-		r := resp.GetGet()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_Put:
-		r := resp.GetPut()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_Delete:
-		r := resp.GetDelete()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_Cas:
-		r := resp.GetCas()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_BatchPut:
-		r := resp.GetBatchPut()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_DeleteRange:
-		r := resp.GetDeleteRange()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_Scan:
-		r := resp.GetScan()
-		return r.GetRegionError(), resp.GetError(), r != nil
-	case *ordealpb.Request_BatchGet:
-		r := resp.GetBatchGet()
-		return r.GetRegionError(), resp.GetError(), r != nil
-	case *ordealpb.Request_Admin:
-		r := resp.GetAdmin()
-		return r.GetRegionError(), r.GetError(), r != nil
-	case *ordealpb.Request_Txn:
-		if r, ok := wire.Inner(resp.GetTxn()).(interface{ GetRegionError() *errorpb.Error }); ok {
-			return r.GetRegionError(), resp.GetError(), true
-		}
-		return nil, "", false
-	default:
-		panic(fmt.Sprintf("client: request of kind %T", req.GetBody()))
-	}
 }
 
 // learnFrom updates the cache with the regions and the leader in a refusal by store storeID. It reports whether the

@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 )
 
 // ReverseScan reads up to limit pairs of [start, end) against the order of keys, beginning with the last in front of
@@ -15,46 +16,23 @@ func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, [
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("reverse scan: %w", err)
 	}
-	var pairs []*kvrpcpb.KvPair
-	var positions []*ordealpb.ServedAt
 	o := c.begin(read, "reverse scan to", start)
-	for cursor := end; ; {
-		p, err := o.reversePiece(start, cursor, min(limit-len(pairs), region.ScanLimitMax))
-		if err != nil {
-			return nil, nil, fmt.Errorf("%w (in the piece below %s)", err, region.FormatKey(cursor))
-		}
-		pairs = append(pairs, p.pairs...)
-		positions = append(positions, p.position)
-		if p.last || len(pairs) >= limit {
-			return pairs, positions, nil
-		}
-		cursor = p.next
-	}
+	return collect("below", end, limit, func(cursor []byte, limit int) (piece, error) {
+		return o.reversePiece(start, cursor, limit)
+	})
 }
 
 // reversePiece reads from end, which is exclusive, down to start or the border of the region that holds the keys in
 // front of end, whichever comes first.
 func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
 	var p piece
-	err := o.run(func() *failure {
-		e, f := o.locate(before(end))
-		if f != nil {
-			return f
-		}
-		to, last := e.region.GetStartKey(), false
-		if bytes.Compare(to, start) <= 0 {
-			to, last = start, true
-		}
-		resp, f := o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{
-			Context: o.context(e), StartKey: end, EndKey: start, Limit: uint32(limit), Reverse: true,
-		}}})
-		if f != nil {
-			return f
-		}
-		p = piece{pairs: resp.GetScan().GetKvs(), position: resp.GetServedAt(), next: to, last: last, more: resp.GetMore()}
-		return nil
+	resp, err := o.atKey(before(end), func(e *entry) wire.Call {
+		p.next = e.region.GetStartKey()
+		p.last = bytes.Compare(p.next, start) <= 0
+		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: end, EndKey: start, Limit: uint32(limit), Reverse: true}
 	})
-	if err == nil && p.more && len(p.pairs) > 0 {
+	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
+	if resp.GetMore() && len(p.pairs) > 0 {
 		// A key that is not in front of end is a store's mistake, and would have this scan run for ever.
 		if least := p.pairs[len(p.pairs)-1].GetKey(); len(end) == 0 || bytes.Compare(least, end) < 0 {
 			p.next, p.last = least, bytes.Compare(least, start) <= 0

@@ -7,7 +7,6 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 )
 
@@ -25,13 +24,21 @@ func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordea
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("scan: %w", err)
 	}
-	var pairs []*kvrpcpb.KvPair
-	var positions []*ordealpb.ServedAt
 	o := c.begin(read, "scan from", start)
-	for cursor := start; ; {
-		p, err := o.scanPiece(cursor, end, min(limit-len(pairs), region.ScanLimitMax))
+	return collect("from", start, limit, func(cursor []byte, limit int) (piece, error) {
+		return o.scanPiece(cursor, end, limit)
+	})
+}
+
+// collect reads consecutive pieces, starting at cursor, until it has limit pairs or the last piece.
+// Errors use direction to describe where the failed piece lies relative to its cursor.
+func collect(direction string, cursor []byte, limit int, read func(cursor []byte, limit int) (piece, error)) (
+	pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error,
+) {
+	for {
+		p, err := read(cursor, min(limit-len(pairs), region.ScanLimitMax))
 		if err != nil {
-			return nil, nil, fmt.Errorf("%w (in the piece from %s)", err, region.FormatKey(cursor))
+			return nil, nil, fmt.Errorf("%w (in the piece %s %s)", err, direction, region.FormatKey(cursor))
 		}
 		pairs = append(pairs, p.pairs...)
 		positions = append(positions, p.position)
@@ -55,12 +62,12 @@ func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair
 
 // Probe makes a read without a result in the region that begins at start. txn says that the cluster takes transactional calls.
 func (c *Client) Probe(start []byte, txn bool) error {
-	_, err := c.begin(read, "read at", start).atKey(start, func(ctx *kvrpcpb.Context) *ordealpb.Request {
+	o := c.begin(read, "read at", start)
+	_, err := o.atKey(start, func(e *entry) wire.Call {
 		if txn {
-			call := wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, &kvrpcpb.ScanRequest{Context: ctx, Version: latest})
-			return &ordealpb.Request{Body: &ordealpb.Request_Txn{Txn: call}}
+			return &kvrpcpb.ScanRequest{Context: o.context(e), Version: latest}
 		}
-		return &ordealpb.Request{Body: &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: start}}}
+		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: start}
 	})
 	return err
 }
@@ -79,38 +86,29 @@ type piece struct {
 	// next is where the next piece begins; last says that there is none.
 	next []byte
 	last bool
-	// more says that the store stopped before that, at one of its bounds.
-	more bool
 }
 
 // scanPiece reads from start up to end or the border of the region that holds start, whichever comes first.
 func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
 	var p piece
-	err := o.run(func() *failure {
-		e, f := o.locate(start)
-		if f != nil {
-			return f
-		}
+	resp, err := o.atKey(start, func(e *entry) wire.Call {
 		// The store refuses an epoch that is not its own, so if it answers, the region is the one in e. It goes no
 		// further than that.
-		to, last := clip(end, e.region.GetEndKey())
-		resp, f := o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{
-			Context: o.context(e), StartKey: start, EndKey: end, Limit: uint32(limit),
-		}}})
-		if f != nil {
-			return f
-		}
-		p = piece{pairs: resp.GetScan().GetKvs(), position: resp.GetServedAt(), next: to, last: last, more: resp.GetMore()}
-		return nil
+		p.next, p.last = clip(end, e.region.GetEndKey())
+		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: start, EndKey: end, Limit: uint32(limit)}
 	})
-	if err == nil && p.more && len(p.pairs) > 0 {
+	if err != nil {
+		return piece{}, err
+	}
+	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
+	if resp.GetMore() && len(p.pairs) > 0 {
 		// A key that is not in front of start is a store's mistake, and would have this scan run for ever.
 		after := append(bytes.Clone(p.pairs[len(p.pairs)-1].GetKey()), 0)
 		if bytes.Compare(after, start) > 0 {
 			p.next, p.last = after, len(end) > 0 && bytes.Compare(after, end) >= 0
 		}
 	}
-	return p, err
+	return p, nil
 }
 
 // clip returns the smaller of two ends of ranges, where an empty one is the end of the key space, and whether that is

@@ -119,18 +119,18 @@ type faultyCaller struct {
 	cluster *testCluster
 }
 
-func (f faultyCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
-	c := f.cluster
+func (f faultyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	c, req := f.cluster, wire.Wrap(&ordealpb.Request{}, call)
 	chance := func(p float64) bool { return f.Rand().Float64() < p }
 	maybeSend := func() {
 		if chance(0.5) {
-			_, _ = f.Caller.CallStore(to, req, timeout)
+			_, _ = f.Caller.CallStore(to, call, timeout)
 		}
 	}
 	if chance(c.faults.disturb) {
 		c.disturb(f.proc)
 	}
-	switch ctx := wire.Context(req); {
+	switch ctx := call.GetContext(); {
 	case chance(c.faults.busy):
 		return wire.Failure(req, region.ServerIsBusy("injected"), ""), nil
 	case ctx.GetReplicaRead() && chance(c.faults.notReady):
@@ -145,11 +145,11 @@ func (f faultyCaller) CallStore(to world.Addr, req *ordealpb.Request, timeout ti
 	case chance(c.faults.late):
 		f.Sleep(timeout)
 		c.World.Go(cluster.ProbeNode, "late request", func(p world.Proc) {
-			_, _ = kvclient.ProcCaller(p).CallStore(to, req, timeout)
+			_, _ = kvclient.ProcCaller(p).CallStore(to, call, timeout)
 		})
 		return nil, world.ErrTimeout
 	}
-	return f.Caller.CallStore(to, req, timeout)
+	return f.Caller.CallStore(to, call, timeout)
 }
 
 // CallPD limits scans to two regions, so that the client has to request further pages.

@@ -14,7 +14,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
-	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
 	"ordeal/system/mvcc"
 )
@@ -88,7 +87,7 @@ type part struct {
 }
 
 // builder makes such a call.
-type builder func(part) proto.Message
+type builder func(part) wire.Call
 
 // ask sends the call that build makes for those of keys that lie in the region of the first. Commands may be repeated, since
 // a second one changes nothing, but only the leader takes them.
@@ -112,8 +111,7 @@ func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]
 		if command {
 			t.o.replica, p.ctx = nil, e.context()
 		}
-		call := wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, build(p))
-		p.Response, f = t.o.ask(e, &ordealpb.Request{Body: &ordealpb.Request_Txn{Txn: call}})
+		p.Response, f = t.o.ask(e, build(p))
 		t.o.unsure = command && f != nil && (t.o.unsure || policy[f.cause][write] == unknown)
 		return f
 	})
@@ -161,7 +159,7 @@ var ErrConflict = errors.New("another transaction was faster")
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
 	for rest := slices.Clone(keys); len(rest) > 0; {
-		p, others, err := t.ask(rest, false, func(p part) proto.Message {
+		p, others, err := t.ask(rest, false, func(p part) wire.Call {
 			if p.ctx.ResolvedLocks = t.passed; len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.read}
 			}
@@ -211,7 +209,7 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 // scanPart reads the beginning of what Scan would read, from one region. next is where the rest begins; last says that there
 // is none.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	p, _, err := t.ask([][]byte{start}, false, func(p part) proto.Message {
+	p, _, err := t.ask([][]byte{start}, false, func(p part) wire.Call {
 		p.ctx.ResolvedLocks = t.passed
 		return &kvrpcpb.ScanRequest{
 			Context: p.ctx, StartKey: start, EndKey: end, Version: t.read, Limit: uint32(min(limit, math.MaxUint32)),
@@ -264,7 +262,7 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err
 	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
 		return true, false, t.endLocks(l.GetLockVersion(), is.GetCommitVersion(), [][]byte{l.GetKey()})
 	}
-	return true, false, t.command([][]byte{l.GetKey()}, func(p part) proto.Message {
+	return true, false, t.command([][]byte{l.GetKey()}, func(p part) wire.Call {
 		return &kvrpcpb.PessimisticRollbackRequest{
 			Context: p.ctx, StartVersion: l.GetLockVersion(), ForUpdateTs: l.GetLockForUpdateTs(), Keys: p.keys,
 		}
@@ -275,7 +273,7 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err
 // the answer is that the primary is not locked yet. With latest as now the transaction ends for good, also if it has taken
 // pessimistic locks only; else it may take them again.
 func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.CheckTxnStatusResponse, err error) {
-	err = t.command([][]byte{l.GetPrimaryLock()}, func(p part) proto.Message {
+	err = t.command([][]byte{l.GetPrimaryLock()}, func(p part) wire.Call {
 		return &kvrpcpb.CheckTxnStatusRequest{
 			Context: p.ctx, PrimaryKey: l.GetPrimaryLock(), LockTs: l.GetLockVersion(), CallerStartTs: reader, CurrentTs: now,
 			RollbackIfNotExist:       l.GetLockVersion()>>logicalBits+l.GetLockTtl() < now>>logicalBits,
@@ -293,7 +291,7 @@ func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.Check
 
 // endLocks ends the locks of a transaction, as it has ended: at its commit timestamp, 0 for a rollback.
 func (t *Txn) endLocks(start, commit uint64, keys [][]byte) error {
-	return t.command(keys, func(p part) proto.Message {
+	return t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}
 	}, nil)
 }

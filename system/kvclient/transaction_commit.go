@@ -9,6 +9,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
 )
 
 // Lock locks keys before the transaction knows what it writes (a pessimistic transaction). It comes before reads: they see
@@ -19,7 +20,7 @@ func (t *Txn) Lock(keys ...[]byte) error {
 	if t.forUpdate, err = t.timestamp(); err != nil {
 		return notCommitted(err)
 	}
-	err = t.write(keys, func(p part) proto.Message {
+	err = t.write(keys, func(p part) wire.Call {
 		return &kvrpcpb.PessimisticLockRequest{
 			Context: p.ctx, Mutations: mutations(kvrpcpb.Op_PessimisticLock, p.keys), PrimaryLock: t.primary, StartVersion: t.start,
 			LockTtl: t.ttl(), ForUpdateTs: t.forUpdate, MinCommitTs: t.forUpdate + 1,
@@ -104,7 +105,7 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	}
 	t.primary = keys[0]
 	slices.Reverse(keys) // TiKV's clients lock in any order: rules must hold even if the primary comes last
-	err := t.write(keys, func(p part) proto.Message {
+	err := t.write(keys, func(p part) wire.Call {
 		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.start, LockTtl: t.ttl(),
 			MinCommitTs: max(t.start, t.forUpdate) + 1, ForUpdateTs: t.forUpdate}
 		for _, k := range p.keys {
@@ -142,7 +143,7 @@ func (t *Txn) commitPrimary() (at uint64, err error) {
 var errReadLater = errors.New("a key was read at a later timestamp")
 
 func (t *Txn) commitAt(at uint64, keys [][]byte) error {
-	return t.command(keys, func(p part) proto.Message {
+	return t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.CommitRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys, CommitVersion: at}
 	}, func(answer proto.Message) error {
 		switch e := answer.(*kvrpcpb.CommitResponse).GetError(); {
@@ -162,7 +163,7 @@ func (t *Txn) giveUp(err error, keys [][]byte) error {
 	}
 	// If this fails, whoever meets the locks does it, but not before they expire. So it has some time even if there is none left.
 	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
-	_ = t.command(keys, func(p part) proto.Message {
+	_ = t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys}
 	}, nil)
 	return notCommitted(err)

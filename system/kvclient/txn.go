@@ -6,11 +6,10 @@ import (
 	"math"
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/mvcc"
 )
 
@@ -160,7 +159,7 @@ func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*or
 	x := &Txn{o: t.c.begin(read, "delete range from", start)}
 	for last := false; !last; {
 		var to []byte
-		if err := x.command([][]byte{start}, func(p part) proto.Message {
+		if err := x.command([][]byte{start}, func(p part) wire.Call {
 			if to = nil; len(p.region.GetEndKey()) > 0 {
 				to = mvcc.Decode(p.region.GetEndKey())
 			}

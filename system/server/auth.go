@@ -15,8 +15,8 @@ import (
 	"google.golang.org/grpc/status"
 
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/mvcc"
-	"ordeal/system/tikvrpc"
 	"ordeal/world/secure"
 )
 
@@ -42,7 +42,7 @@ func permitted(has, needs secure.Role) error {
 }
 
 // needs is the role that a call needs.
-func needs(req tikvrpc.Request) secure.Role {
+func needs(req wire.Call) secure.Role {
 	switch req.(type) {
 	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawGetKeyTTLRequest,
 		*kvrpcpb.RawChecksumRequest:

@@ -39,7 +39,7 @@ func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PD
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.AskMember(p, id, req) })
 }
 
-// leader asks the member that leads, and looks for it as long as it takes, within front.LeaderMax.
+// leader asks the member that leads, and looks for it as long as it takes, within tikvrpc.LeaderMax.
 func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		resp, at, err := tikvrpc.AskLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)

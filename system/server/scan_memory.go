@@ -9,6 +9,8 @@ import (
 	"google.golang.org/grpc/peer"
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/tikvrpc"
 )
 
@@ -37,15 +39,15 @@ type scans struct {
 
 func newScans() *scans { return &scans{running: make(chan struct{}, scansMax)} }
 
-// Scan executes a scan when there is room for it, and refuses it if there is none within front.CallMax.
-func (s *scans) Scan(ctx context.Context, req tikvrpc.Request, scan func() proto.Message) proto.Message {
+// Scan executes a scan when there is room for it, and refuses it if there is none within tikvrpc.CallMax.
+func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= fewKeys {
 		return scan()
 	}
 	who, _ := peer.FromContext(ctx)
 	c := who.Addr.(connAddr).conn
 	if !s.admit(ctx, c) {
-		return tikvrpc.Busy(req, "too many scans wait, or their answers are not read")
+		return wire.Reject(req, region.ServerIsBusy("too many scans wait, or their answers are not read"), "")
 	}
 	defer func() { <-s.running }()
 	resp := scan()

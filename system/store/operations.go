@@ -35,7 +35,7 @@ func grows(body *ordealpb.Request) bool {
 
 // check says what is wrong with a data request, whatever its region.
 func check(body *ordealpb.Request) error {
-	if r, ok := wire.Body(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
+	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
 		return fmt.Errorf("there is no column family %q, only the default one", r.GetCf())
 	}
 	if body.GetPut().GetTtl() != 0 || len(body.GetBatchPut().GetTtls()) > 0 || body.GetCas().GetTtl() != 0 {

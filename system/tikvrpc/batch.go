@@ -2,7 +2,6 @@ package tikvrpc
 
 import (
 	"context"
-	"fmt"
 
 	"google.golang.org/protobuf/proto"
 
@@ -20,22 +19,10 @@ const (
 	usualSizeMax = 64 << 10
 )
 
-// Stream is a store's end of a stream of calls (BatchCommands).
-type Stream interface {
-	// Admit waits for room for one more call. It returns false if ctx ends before.
-	Admit(ctx context.Context) bool
-	// Forbids says why the client may not make a call, "" if it may.
-	Forbids(ctx context.Context, req Request) string
-	// Put gets one answer for each call that was admitted. It must not block.
-	Put(Answer)
-}
-
-// Answer is the answer to one call of a stream.
+// Answer is the response to the call with an ID on a stream.
 type Answer struct {
-	id   uint64
-	resp *tikvpb.BatchCommandsResponse_Response
-	// hold is nil for most.
-	hold *Hold
+	ID       uint64
+	Response proto.Message
 }
 
 // Hold counts an answer as unread until Release is called, which may be done twice. The end of the call does it, unless Keep
@@ -51,45 +38,26 @@ type HeldAnswer struct {
 	Hold *Hold
 }
 
-// StartBatch starts the calls of one message. It fails, and starts none, if the message is invalid.
-func (s *Store) StartBatch(ctx context.Context, batch *tikvpb.BatchCommandsRequest, to Stream) error {
-	if len(batch.GetRequests()) != len(batch.GetRequestIds()) {
-		return fmt.Errorf("%d requests with %d ids: want one for each", len(batch.GetRequests()), len(batch.GetRequestIds()))
-	}
-	for i, one := range batch.GetRequests() {
-		if !to.Admit(ctx) {
-			break
+// StartBatched is like Start for an element of a BatchCommands message. If forbids is not nil and
+// returns a reason, the call is rejected with that reason.
+func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
+	forbids func(wire.Call) string, then func(proto.Message)) {
+	switch call := wire.Inner(one).(type) {
+	case *tikvpb.BatchCommandsEmptyRequest:
+		then(&tikvpb.BatchCommandsEmptyResponse{TestId: call.GetTestId()})
+	case *kvrpcpb.GetHealthFeedbackRequest:
+		then(s.health())
+	case wire.Call:
+		if forbids != nil {
+			if why := forbids(call); why != "" {
+				then(wire.Reject(call, nil, why))
+				return
+			}
 		}
-		s.startOne(ctx, batch.GetRequestIds()[i], one, to)
+		s.Start(ctx, call, then)
+	default:
+		then(wire.Refuse(one, region.Invalid(0, "stores don't have this call")))
 	}
-	return nil
-}
-
-func (s *Store) startOne(ctx context.Context, id uint64, one *tikvpb.BatchCommandsRequest_Request, to Stream) {
-	if e := one.GetEmpty(); e != nil {
-		to.Put(Answer{id, answer(&tikvpb.BatchCommandsEmptyResponse{TestId: e.GetTestId()}), nil})
-		return
-	}
-	if one.GetGetHealthFeedback() != nil {
-		to.Put(Answer{id, answer(s.health()), nil})
-		return
-	}
-	req := command(one)
-	if req == nil {
-		to.Put(Answer{id, wire.Refuse(one, region.Invalid(0, "stores don't have this call")), nil})
-		return
-	}
-	if why := to.Forbids(ctx, req); why != "" {
-		to.Put(Answer{id, answer(Denied(req, why)), nil})
-		return
-	}
-	s.Start(ctx, req, func(resp proto.Message) {
-		if held, ok := resp.(*HeldAnswer); ok {
-			to.Put(Answer{id, answer(held.Message), held.Hold})
-		} else {
-			to.Put(Answer{id, answer(resp), nil})
-		}
-	})
 }
 
 // health answers a client that holds the store for slow, and asks whether it still is. Stores don't rate themselves: a slow one
@@ -121,35 +89,16 @@ func (e *Encoder) Encode(answers []Answer) (m *Encoded, n int) {
 }
 
 func (m *Encoded) add(a Answer) {
+	if held, ok := a.Response.(*HeldAnswer); ok {
+		a.Response, m.Holds = held.Message, append(m.Holds, held.Hold)
+	}
+	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response) // if the call was unknown
+	if !wrapped {
+		resp = wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, a.Response)
+	}
 	m.Bytes = wire.Append(m.Bytes, &tikvpb.BatchCommandsResponse{
-		Responses:      []*tikvpb.BatchCommandsResponse_Response{a.resp},
-		RequestIds:     []uint64{a.id},
-		HealthFeedback: a.resp.GetGetHealthFeedback().GetHealthFeedback(),
+		Responses:      []*tikvpb.BatchCommandsResponse_Response{resp},
+		RequestIds:     []uint64{a.ID},
+		HealthFeedback: resp.GetGetHealthFeedback().GetHealthFeedback(),
 	})
-	if a.hold != nil {
-		m.Holds = append(m.Holds, a.hold)
-	}
-}
-
-// command is the call in one place of a batch, or nil if stores don't have it.
-func command(one *tikvpb.BatchCommandsRequest_Request) Request {
-	switch c := one.GetCmd().(type) { // the frequent ones, without reflection
-	case *tikvpb.BatchCommandsRequest_Request_RawGet:
-		return c.RawGet
-	case *tikvpb.BatchCommandsRequest_Request_RawPut:
-		return c.RawPut
-	}
-	req, _ := wire.Inner(one).(Request)
-	return req
-}
-
-// answer puts what command was answered with into its place.
-func answer(resp proto.Message) *tikvpb.BatchCommandsResponse_Response {
-	switch r := resp.(type) {
-	case *kvrpcpb.RawGetResponse:
-		return &tikvpb.BatchCommandsResponse_Response{Cmd: &tikvpb.BatchCommandsResponse_Response_RawGet{RawGet: r}}
-	case *kvrpcpb.RawPutResponse:
-		return &tikvpb.BatchCommandsResponse_Response{Cmd: &tikvpb.BatchCommandsResponse_Response_RawPut{RawPut: r}}
-	}
-	return wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, resp)
 }

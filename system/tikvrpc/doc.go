@@ -1,7 +1,7 @@
-// Package tikvrpc is both ends of TiKV's protocol without gRPC, goroutines or clocks. Packages client and system/server run it on
-// real connections, and package cluster/simrpc in simulated runs.
+// Package tikvrpc executes the calls of TiKV's protocol on a store. Store turns each call into
+// requests to the store's actor, and Encoder packs responses into the messages of a stream.
 //
-// At the client, CallStore makes TiKV's call of a request, and Calls packs calls into the messages of a stream, matches the
-// answers, and says what the end of the stream means for each call. At the store, Store executes a call by requests to the
-// store's actor, and Encoder packs the answers.
+// The package has no goroutines, clocks or sockets. Package system/server runs it on gRPC, and
+// package cluster/simrpc in simulated runs. Its counterpart at the client is package
+// system/kvclient/multiplex.
 package tikvrpc

@@ -33,22 +33,22 @@ func FuzzBatch(f *testing.F) {
 			return
 		}
 		for _, one := range batch.GetRequests() {
-			req := command(one)
-			if req == nil {
+			req, ok := wire.Inner(one).(wire.Call)
+			if !ok || one.GetGetHealthFeedback() != nil {
 				continue
 			}
-			if answer(Denied(req, "no")) == nil {
+			if m, _ := new(Encoder).Encode([]Answer{{Response: wire.Reject(req, nil, "no")}}); len(m.Bytes) == 0 {
 				t.Fatalf("%T has no answer", req)
 			}
 			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {
 				continue
 			}
 			plain(req.GetContext())
-			read := &ordealpb.Request{}
-			if err := proto.Unmarshal(wire.Marshal(wrap(req)), read); err != nil {
+			sent, read := wire.Wrap(&ordealpb.Request{}, req), &ordealpb.Request{}
+			if err := proto.Unmarshal(wire.Marshal(sent), read); err != nil {
 				t.Fatalf("a store can't read %v: %v", req, err)
 			}
-			if !proto.Equal(read, wrap(req)) {
+			if !proto.Equal(read, sent) {
 				t.Fatalf("%v was read as %v", req, read)
 			}
 		}

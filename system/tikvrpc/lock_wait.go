@@ -28,7 +28,7 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 		wait = min(wait, time.Duration(ms)*time.Millisecond)
 	}
 	for end := s.Host.Now().Add(wait); ; {
-		got := s.wait(ctx, wrap(req)).GetTxn().GetPessimisticLock()
+		got := s.wait(ctx, req).GetTxn().GetPessimisticLock()
 		if len(got.GetErrors()) == 0 || got.GetErrors()[0].GetLocked() == nil {
 			return got
 		}
@@ -87,10 +87,10 @@ func waitFor(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
 func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, met *kvrpcpb.LockInfo) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPause)
-		now := s.wait(ctx, wrap(&kvrpcpb.ScanLockRequest{
+		now := s.wait(ctx, &kvrpcpb.ScanLockRequest{
 			Context: req.GetContext(), StartKey: met.GetKey(), MaxVersion: met.GetLockVersion(), Limit: 1,
 			EndKey: append(bytes.Clone(met.GetKey()), 0),
-		})).GetTxn().GetScanLock()
+		}).GetTxn().GetScanLock()
 		if len(now.GetLocks()) == 0 {
 			return true // or the region has changed, as the next attempt shows
 		}

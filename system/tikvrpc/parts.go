@@ -8,8 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/kvrpcpb"
-	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 )
 
 // This file has the calls that the store executes in parts. Each part has a moment of its own.
@@ -24,7 +24,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 	next := proto.Clone(req).(*kvrpcpb.RawScanRequest)
 	size := 0
 	for next.Limit > 0 {
-		resp := s.wait(ctx, wrap(next))
+		resp := s.wait(ctx, next)
 		got := resp.GetScan()
 		if resp.GetError() != "" {
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(), resp.GetError())}
@@ -66,7 +66,7 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 	if len(req.GetKeys()) == 0 {
 		return &kvrpcpb.RawBatchGetResponse{}
 	}
-	resp := s.wait(ctx, wrap(req))
+	resp := s.wait(ctx, req)
 	if resp.GetError() == "" {
 		return resp.GetBatchGet()
 	}
@@ -91,9 +91,9 @@ func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequ
 	if n := len(req.GetKeys()); n > region.BatchKeysMax {
 		return &kvrpcpb.RawBatchDeleteResponse{Error: region.CheckBatchGet(req.GetKeys()).Error()}
 	}
-	var each []*ordealpb.Request
+	var each []wire.Call
 	for _, k := range req.GetKeys() {
-		each = append(each, wrap(&kvrpcpb.RawDeleteRequest{Context: req.GetContext(), Key: k, Cf: req.GetCf()}))
+		each = append(each, &kvrpcpb.RawDeleteRequest{Context: req.GetContext(), Key: k, Cf: req.GetCf()})
 	}
 	all := &kvrpcpb.RawBatchDeleteResponse{}
 	for _, resp := range s.waitAll(ctx, each...) {
@@ -122,7 +122,7 @@ func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *
 			Context: req.GetContext(), StartKey: r.GetStartKey(), EndKey: r.GetEndKey(), Limit: checksumPairs,
 		}
 		for more := true; more && ctx.Err() == nil; {
-			resp := s.wait(ctx, wrap(next))
+			resp := s.wait(ctx, next)
 			got := resp.GetScan()
 			if resp.GetError() != "" || got.GetRegionError() != nil {
 				return &kvrpcpb.RawChecksumResponse{Error: resp.GetError(), RegionError: got.GetRegionError()}

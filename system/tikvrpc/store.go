@@ -36,7 +36,7 @@ type Host interface {
 	// AskPD asks the member that leads.
 	AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 	// Scan executes a read whose answer may be large, when there is memory for it. It may return a *HeldAnswer.
-	Scan(ctx context.Context, req Request, scan func() proto.Message) proto.Message
+	Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message
 }
 
 // Store executes TiKV's calls by requests to the actor of one store.
@@ -47,14 +47,8 @@ type Store struct {
 	Answered func(call string, took time.Duration, reason string)
 }
 
-// Request is any call of a store.
-type Request interface {
-	proto.Message
-	GetContext() *kvrpcpb.Context
-}
-
 // Start has the store execute a call. then gets the answer, once, and must not block. The answer may be a *HeldAnswer.
-func (s *Store) Start(ctx context.Context, req Request, then func(proto.Message)) {
+func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Message)) {
 	if s.Answered != nil {
 		began, answer := s.Host.Now(), then
 		then = func(resp proto.Message) {
@@ -76,7 +70,7 @@ func (s *Store) Start(ctx context.Context, req Request, then func(proto.Message)
 		s.Host.Go(func() { then(s.checksum(ctx, r)) })
 	case *kvrpcpb.RawGetKeyTTLRequest:
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
-		s.ask(ctx, wrap(get), func(resp *ordealpb.Response) {
+		s.ask(ctx, get, func(resp *ordealpb.Response) {
 			got := resp.GetGet() // what is there does not expire
 			then(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
 		})
@@ -84,19 +78,19 @@ func (s *Store) Start(ctx context.Context, req Request, then func(proto.Message)
 		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
 			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire
 		}
-		s.ask(ctx, wrap(r), func(resp *ordealpb.Response) { then(unwrap(resp)) })
+		s.ask(ctx, r, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
 	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
 		*kvrpcpb.PessimisticRollbackRequest:
 		s.Host.Go(func() { then(s.inParts(ctx, req)) })
 	default:
-		s.ask(ctx, wrap(req), func(resp *ordealpb.Response) { then(unwrap(resp)) })
+		s.ask(ctx, req, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
 	}
 }
 
 // ask sends one request to the store's actor. then gets an answer of the request's kind, once, and must not
 // block.
-func (s *Store) ask(ctx context.Context, req *ordealpb.Request, then func(*ordealpb.Response)) {
-	about := wire.Context(req)
+func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
+	req, about := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a wrong address for its store. For this reason it asks PD again.
 		wrong := region.StoreNotMatch(about.GetPeer().GetStoreId(), 0)
@@ -136,15 +130,15 @@ func plain(c *kvrpcpb.Context) {
 }
 
 // wait is ask for those who can wait.
-func (s *Store) wait(ctx context.Context, req *ordealpb.Request) *ordealpb.Response {
+func (s *Store) wait(ctx context.Context, call wire.Call) *ordealpb.Response {
 	if err := ctx.Err(); err != nil { // the client has gone, and needs no further part
-		return wire.Failure(req, region.ServerIsBusy(err.Error()), "")
+		return wire.Failure(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy(err.Error()), "")
 	}
-	return s.waitAll(ctx, req)[0]
+	return s.waitAll(ctx, call)[0]
 }
 
 // waitAll sends requests at the same time, and returns their answers, which come within CallMax.
-func (s *Store) waitAll(ctx context.Context, reqs ...*ordealpb.Request) []*ordealpb.Response {
+func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
 	answers := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {
 		for i, req := range reqs {

@@ -15,6 +15,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/region"
 	"ordeal/internal/proto/tikvpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/mvcc"
 )
 
@@ -23,7 +24,7 @@ import (
 // before and after a commit.
 
 // inParts executes such a call.
-func (s *Store) inParts(ctx context.Context, req Request) proto.Message {
+func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
 		all, next := &kvrpcpb.ScanResponse{}, proto.CloneOf(r)
@@ -58,16 +59,16 @@ func (s *Store) inParts(ctx context.Context, req Request) proto.Message {
 	case *kvrpcpb.PessimisticRollbackRequest:
 		return s.pessimisticRollback(ctx, r)
 	}
-	panic(fmt.Sprintf("front: %T has no parts", req))
+	panic(fmt.Sprintf("tikvrpc: %T has no parts", req))
 }
 
 // eachPart asks for one part after the other. take gets each, and the key from which on there is more, for which it changes
 // req; it returns false if it has enough.
-func (s *Store) eachPart(ctx context.Context, req Request,
+func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	take func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	for size := 0; ; {
-		resp := s.wait(ctx, wrap(req))
-		if err := unwrap(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
+		resp := s.wait(ctx, req)
+		if err := wire.Inner(resp).(interface{ GetRegionError() *errorpb.Error }).GetRegionError(); err != nil {
 			return err
 		}
 		if size += proto.Size(resp); size > scanBytesMax {
@@ -104,16 +105,16 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 // resolveLock ends the locks of some transactions: those of keys, or all in the region.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	if len(req.GetKeys()) > 0 {
-		return s.wait(ctx, wrap(req)).GetTxn().GetResolveLock()
+		return s.wait(ctx, req).GetTxn().GetResolveLock()
 	}
 	ends := append(req.GetTxnInfos(), &kvrpcpb.TxnInfo{Txn: req.GetStartVersion(), Status: req.GetCommitVersion()})
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: math.MaxUint64}
 	return &kvrpcpb.ResolveLockResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		for _, end := range ends {
 			err := s.forTxn(locks, end.GetTxn(), func(keys [][]byte) *errorpb.Error {
-				return s.wait(ctx, wrap(&kvrpcpb.ResolveLockRequest{
+				return s.wait(ctx, &kvrpcpb.ResolveLockRequest{
 					Context: req.GetContext(), StartVersion: end.GetTxn(), CommitVersion: end.GetStatus(), Keys: keys,
-				})).GetTxn().GetResolveLock().GetRegionError()
+				}).GetTxn().GetResolveLock().GetRegionError()
 			})
 			if err != nil {
 				return err
@@ -132,9 +133,9 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 		}
 		split.SplitKeys = append(split.SplitKeys, key)
 	}
-	resp := s.wait(ctx, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: &ordealpb.AdminRequest{
+	resp := s.wait(ctx, &ordealpb.AdminRequest{
 		Context: req.GetContext(), Body: &ordealpb.AdminRequest_Split{Split: split},
-	}}}).GetAdmin()
+	}).GetAdmin()
 	answer := &kvrpcpb.SplitRegionResponse{RegionError: resp.GetRegionError(), Regions: resp.GetRegions()}
 	if resp.GetError() != "" {
 		answer.RegionError = region.Invalid(req.GetContext().GetRegionId(), resp.GetError())
@@ -144,14 +145,14 @@ func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest
 
 func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	if len(req.GetKeys()) > 0 {
-		return s.wait(ctx, wrap(req)).GetTxn().GetPessimisticRollback()
+		return s.wait(ctx, req).GetTxn().GetPessimisticRollback()
 	}
 	all := &kvrpcpb.ScanLockRequest{Context: req.GetContext(), MaxVersion: req.GetStartVersion()}
 	return &kvrpcpb.PessimisticRollbackResponse{RegionError: s.eachLock(ctx, all, func(locks []*kvrpcpb.LockInfo) *errorpb.Error {
 		return s.forTxn(locks, req.GetStartVersion(), func(keys [][]byte) *errorpb.Error {
-			return s.wait(ctx, wrap(&kvrpcpb.PessimisticRollbackRequest{
+			return s.wait(ctx, &kvrpcpb.PessimisticRollbackRequest{
 				Context: req.GetContext(), StartVersion: req.GetStartVersion(), ForUpdateTs: req.GetForUpdateTs(), Keys: keys,
-			})).GetTxn().GetPessimisticRollback().GetRegionError()
+			}).GetTxn().GetPessimisticRollback().GetRegionError()
 		})
 	})}
 }

@@ -5,10 +5,8 @@ import (
 
 	"google.golang.org/protobuf/encoding/protowire"
 	"google.golang.org/protobuf/proto"
-	"google.golang.org/protobuf/reflect/protoreflect"
 
 	"ordeal/internal/proto/errorpb"
-	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/tikvpb"
 )
 
@@ -21,65 +19,11 @@ const (
 	coprocessorRegionError = 2
 )
 
-// cmd is the name of the oneof with these places.
-const cmd = "cmd"
-
-// Inner returns the call or the answer in such a message, nil if it is of a kind that is not known.
-func Inner(place proto.Message) proto.Message {
-	switch p := place.(type) { // the most frequent kinds, without reflection
-	case *tikvpb.BatchCommandsRequest_Request:
-		if c := p.GetPrewrite(); c != nil {
-			return c
-		} else if c := p.GetCommit(); c != nil {
-			return c
-		}
-	case *tikvpb.BatchCommandsResponse_Response:
-		if a := p.GetPrewrite(); a != nil {
-			return a
-		} else if a := p.GetCommit(); a != nil {
-			return a
-		}
-	}
-	m := place.ProtoReflect()
-	f := m.WhichOneof(m.Descriptor().Oneofs().ByName(cmd))
-	if f == nil {
-		return nil
-	}
-	return m.Get(f).Message().Interface()
-}
-
-// Wrap puts a call or an answer into its place, which is empty, and returns that.
-func Wrap[M proto.Message](place M, inner proto.Message) M {
-	switch in := inner.(type) { // the most frequent kinds, without reflection
-	case *kvrpcpb.PrewriteRequest:
-		any(place).(*tikvpb.BatchCommandsRequest_Request).Cmd = &tikvpb.BatchCommandsRequest_Request_Prewrite{Prewrite: in}
-		return place
-	case *kvrpcpb.CommitRequest:
-		any(place).(*tikvpb.BatchCommandsRequest_Request).Cmd = &tikvpb.BatchCommandsRequest_Request_Commit{Commit: in}
-		return place
-	case *kvrpcpb.PrewriteResponse:
-		any(place).(*tikvpb.BatchCommandsResponse_Response).Cmd = &tikvpb.BatchCommandsResponse_Response_Prewrite{Prewrite: in}
-		return place
-	case *kvrpcpb.CommitResponse:
-		any(place).(*tikvpb.BatchCommandsResponse_Response).Cmd = &tikvpb.BatchCommandsResponse_Response_Commit{Commit: in}
-		return place
-	}
-	m := place.ProtoReflect()
-	places := m.Descriptor().Oneofs().ByName(cmd).Fields()
-	for i := range places.Len() {
-		if f := places.Get(i); f.Message() == inner.ProtoReflect().Descriptor() {
-			m.Set(f, protoreflect.ValueOfMessage(inner.ProtoReflect()))
-			return place
-		}
-	}
-	panic(fmt.Sprintf("wire: a batch has no place for %T", inner))
-}
-
 // Refuse answers a call with an error, even if its kind is not known.
 func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikvpb.BatchCommandsResponse_Response {
 	m := call.ProtoReflect()
 	number, _, _ := protowire.ConsumeTag(m.GetUnknown())
-	if f := m.WhichOneof(m.Descriptor().Oneofs().ByName(cmd)); f != nil {
+	if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil {
 		number = f.Number()
 	}
 	answer := &tikvpb.BatchCommandsResponse_Response{}

@@ -1,4 +1,6 @@
-package client
+// Package transport carries the calls of a client.Client over gRPC. A Network holds the connections,
+// and each concurrent operation uses them through a Caller of its own.
+package transport
 
 import (
 	"crypto/tls"
@@ -15,7 +17,6 @@ import (
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/system/internal/pdleader"
-	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -28,8 +29,8 @@ const (
 	firstPDNode world.NodeID = 1 << 62
 )
 
-// network holds the connections of a Client, one for each node.
-type network struct {
+// Network holds the connections of a client, one for each node. It is safe for concurrent use.
+type Network struct {
 	begin   time.Time
 	options []grpc.DialOption
 	// looks are questions about the PD members that are under way.
@@ -47,12 +48,14 @@ type network struct {
 	members members
 }
 
-func newNetwork(pdMembers []string, secure *tls.Config) *network {
+// New returns a Network for the cluster with these PD members. If clusterID is 0, the first
+// response from PD sets it. secure may be nil. Connections are opened on first use.
+func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	creds := insecure.NewCredentials()
 	if secure != nil {
 		creds = credentials.NewTLS(secure)
 	}
-	n := &network{
+	n := &Network{
 		begin: time.Now(), at: map[world.NodeID]string{}, conns: map[string]*grpc.ClientConn{},
 		streams: map[*grpc.ClientConn]*stream{}, timestamps: map[world.NodeID]*timestamps{},
 		options: []grpc.DialOption{
@@ -61,6 +64,7 @@ func newNetwork(pdMembers []string, secure *tls.Config) *network {
 			grpc.WithKeepaliveParams(keepalive.ClientParameters{Time: aliveEvery, Timeout: aliveMax}),
 		},
 	}
+	n.clusterID.Store(clusterID)
 	for _, at := range pdMembers {
 		n.members.given = append(n.members.given, n.pdMember(at))
 	}
@@ -68,17 +72,10 @@ func newNetwork(pdMembers []string, secure *tls.Config) *network {
 	return n
 }
 
-// session returns one that knows nothing yet.
-func (n *network) session() *session {
-	p := newProc(n)
-	pdMembers, version := n.pdMembers()
-	return &session{proc: p, kv: kvclient.NewCaller(p, pdMembers, kvclient.Options{WriteTimeout: longAgo}), pdMembers: version}
-}
-
 var errClosed = errors.New("the client is closed")
 
 // conn returns the connection to a node, which connects by itself.
-func (n *network) conn(id world.NodeID) (*grpc.ClientConn, error) {
+func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	at := n.at[id]
@@ -100,7 +97,7 @@ func (n *network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 }
 
 // stream returns the stream to a store, a new one if the last one has ended.
-func (n *network) stream(id world.NodeID) (*stream, error) {
+func (n *Network) stream(id world.NodeID) (*stream, error) {
 	conn, err := n.conn(id)
 	if err != nil {
 		return nil, err
@@ -116,7 +113,7 @@ func (n *network) stream(id world.NodeID) (*stream, error) {
 	return s, nil
 }
 
-func (n *network) timestampsOf(id world.NodeID) *timestamps {
+func (n *Network) timestampsOf(id world.NodeID) *timestamps {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.timestamps[id] == nil {
@@ -126,7 +123,7 @@ func (n *network) timestampsOf(id world.NodeID) *timestamps {
 }
 
 // place notes where clients reach a store, and puts the form of address into it that package system/kvclient reads.
-func (n *network) place(s *metapb.Store) {
+func (n *Network) place(s *metapb.Store) {
 	if s == nil {
 		return
 	}
@@ -137,7 +134,8 @@ func (n *network) place(s *metapb.Store) {
 	s.Address = world.Addr{Node: id}.String()
 }
 
-func (n *network) close() error {
+// Close closes all connections, which ends their calls.
+func (n *Network) Close() error {
 	defer n.looks.Wait() // closed connections end them
 	n.mu.Lock()
 	defer n.mu.Unlock()

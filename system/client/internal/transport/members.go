@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -32,8 +32,8 @@ type members struct {
 	asked atomic.Int64
 }
 
-// look asks who the members are, if that was long ago. It does not wait for the answer.
-func (n *network) look() {
+// RefreshMembers queries the list of PD members in the background, unless it did so recently.
+func (n *Network) RefreshMembers() {
 	now, last := int64(time.Since(n.begin)), n.members.asked.Load()
 	if last != 0 && time.Duration(now-last) < membersEvery || !n.members.asked.CompareAndSwap(last, now) {
 		return
@@ -46,7 +46,7 @@ func (n *network) look() {
 }
 
 // ask asks one member after the other until one answers.
-func (n *network) ask() {
+func (n *Network) ask() {
 	n.mu.Lock()
 	finder := n.members.finder
 	n.mu.Unlock()
@@ -70,7 +70,7 @@ func (n *network) ask() {
 
 // learn puts the one that has answered first, then the others, and at last those that the client was given: it may reach
 // members at other addresses than they think.
-func (n *network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
+func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	next := []world.Addr{answered}
@@ -93,7 +93,7 @@ func (n *network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 }
 
 // pdMember returns the node that stands for an address of PD. n.mu must be held.
-func (n *network) pdMember(at string) world.Addr {
+func (n *Network) pdMember(at string) world.Addr {
 	id := firstPDNode
 	for ; n.at[id] != "" && n.at[id] != at; id++ {
 	}
@@ -101,8 +101,8 @@ func (n *network) pdMember(at string) world.Addr {
 	return world.Addr{Node: id}
 }
 
-// pdMembers are the members to ask, and the version of that list.
-func (n *network) pdMembers() ([]world.Addr, int) {
+// PDMembers returns the PD members to call, and the version of that list.
+func (n *Network) PDMembers() ([]world.Addr, int) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	return n.members.finder.Members(), n.members.version

@@ -1,11 +1,13 @@
-package tikvrpc
+package multiplex
 
 import (
 	"io"
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/world"
 )
@@ -13,7 +15,7 @@ import (
 // ends are the errors with which a call has ended.
 type ends []error
 
-func (e *ends) Answered(_ *tikvpb.BatchCommandsResponse_Response, err error) { *e = append(*e, err) }
+func (e *ends) Answered(_ proto.Message, err error) { *e = append(*e, err) }
 
 // TestEndOfStream: each call ends once, and is refused only if the store can't have started it.
 func TestEndOfStream(t *testing.T) {
@@ -22,7 +24,7 @@ func TestEndOfStream(t *testing.T) {
 		var c Calls
 		var answered, givenUp, sent, unsent ends
 		add := func(e *ends) uint64 {
-			id, err := c.Add(&tikvpb.BatchCommandsRequest_Request{}, e)
+			id, err := c.Add(&kvrpcpb.RawPutRequest{}, e)
 			require.NoError(t, err)
 			return id
 		}
@@ -39,7 +41,7 @@ func TestEndOfStream(t *testing.T) {
 		require.ErrorIs(t, sent[0], want)
 		require.ErrorIs(t, unsent[0], world.ErrRefused)
 		require.Empty(t, c.Take())
-		_, err := c.Add(&tikvpb.BatchCommandsRequest_Request{}, &unsent)
+		_, err := c.Add(&kvrpcpb.RawPutRequest{}, &unsent)
 		require.ErrorIs(t, err, world.ErrRefused)
 	}
 }

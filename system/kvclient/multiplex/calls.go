@@ -1,9 +1,11 @@
-package tikvrpc
+package multiplex
 
 import (
 	"fmt"
 	"maps"
 	"slices"
+
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/tikvpb"
 	"ordeal/internal/proto/wire"
@@ -34,7 +36,7 @@ type Calls struct {
 // Caller waits for the end of a call.
 type Caller interface {
 	// Answered is called once, and must not block. Its errors are those of package world.
-	Answered(*tikvpb.BatchCommandsResponse_Response, error)
+	Answered(resp proto.Message, err error)
 }
 
 // waiter is a call without an answer. It is sent when the stream's rounds are beyond round.
@@ -44,7 +46,7 @@ type waiter struct {
 }
 
 // Add queues a call, or refuses it with world.ErrRefused.
-func (c *Calls) Add(call *tikvpb.BatchCommandsRequest_Request, from Caller) (id uint64, err error) {
+func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	if c.err != nil {
 		return 0, fmt.Errorf("%w: %w", world.ErrRefused, c.err)
 	}
@@ -60,7 +62,7 @@ func (c *Calls) Add(call *tikvpb.BatchCommandsRequest_Request, from Caller) (id 
 	c.lastID++
 	last := &c.unsent[len(c.unsent)-1]
 	*last = wire.Append(*last, &tikvpb.BatchCommandsRequest{
-		Requests:   []*tikvpb.BatchCommandsRequest_Request{call},
+		Requests:   []*tikvpb.BatchCommandsRequest_Request{wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)},
 		RequestIds: []uint64{c.lastID},
 	})
 	c.waiting[c.lastID] = waiter{from, c.rounds}
@@ -82,7 +84,7 @@ func (c *Calls) Take() [][]byte {
 func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 	ids, answers := batch.GetRequestIds(), batch.GetResponses()
 	for i := range min(len(ids), len(answers)) {
-		c.answer(ids[i], answers[i], nil)
+		c.answer(ids[i], wire.Inner(answers[i]), nil)
 	}
 }
 
@@ -105,7 +107,7 @@ func (c *Calls) End(err error, notStarted bool) {
 func (c *Calls) Ended() bool { return c.err != nil }
 
 // answer ends a call, unless it has ended.
-func (c *Calls) answer(id uint64, resp *tikvpb.BatchCommandsResponse_Response, err error) {
+func (c *Calls) answer(id uint64, resp proto.Message, err error) {
 	if w, ok := c.waiting[id]; ok {
 		delete(c.waiting, id)
 		w.Answered(resp, err)

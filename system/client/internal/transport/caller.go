@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"cmp"
@@ -14,19 +14,19 @@ import (
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/stats"
 	"google.golang.org/grpc/status"
-	"google.golang.org/protobuf/proto"
 
+	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
-	"ordeal/system/tikvrpc"
+	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 )
 
-// proc is the world that package system/kvclient lives in, whose rules about errors this package takes over. It sends
-// requests by gRPC, as everybody may.
-type proc struct {
-	net  *network
+// Caller implements kvclient.Caller over gRPC, for one operation at a time.
+type Caller struct {
+	net  *Network
 	rand *rand.Rand
 	ctx  context.Context
 	// over says that the call's context was seen to have ended. No time is left then.
@@ -36,37 +36,41 @@ type proc struct {
 	answer answers
 }
 
-var _ kvclient.Caller = (*proc)(nil)
+var _ kvclient.Caller = (*Caller)(nil)
 
-func newProc(n *network) *proc {
-	return &proc{net: n, rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), timer: time.NewTimer(longAgo),
+// NewCaller returns a Caller that uses the connections of n.
+func (n *Network) NewCaller() *Caller {
+	return &Caller{net: n, rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), timer: time.NewTimer(Forever),
 		answer: make(answers, 1)}
 }
 
-// begin starts a call.
-func (p *proc) begin(ctx context.Context) { p.ctx, p.over = ctx, false }
+// Begin starts an operation. ctx bounds it, and must have a deadline.
+func (p *Caller) Begin(ctx context.Context) { p.ctx, p.over = ctx, false }
 
 const (
-	// longAgo is more than any call may take.
-	longAgo = 1000 * time.Hour
+	// Forever is more than any call may take.
+	Forever = 1000 * time.Hour
 	// overBy is how much later than its deadline it is at least for a call that is over.
 	overBy = 10 * time.Millisecond
 )
 
-func (p *proc) Now() world.Time {
+// Now implements kvclient.Caller.
+func (p *Caller) Now() world.Time {
 	now := world.Time(time.Since(p.net.begin))
 	switch end, _ := p.ctx.Deadline(); {
 	case p.over && errors.Is(p.ctx.Err(), context.DeadlineExceeded):
 		return max(now, world.Time(end.Sub(p.net.begin)).Add(overBy))
 	case p.over:
-		return now.Add(longAgo)
+		return now.Add(Forever)
 	}
 	return now
 }
 
-func (p *proc) Rand() *rand.Rand { return p.rand }
+// Rand implements kvclient.Caller.
+func (p *Caller) Rand() *rand.Rand { return p.rand }
 
-func (p *proc) Sleep(d time.Duration) {
+// Sleep implements kvclient.Caller. It returns early if the operation's context ends.
+func (p *Caller) Sleep(d time.Duration) {
 	t := time.NewTimer(d)
 	defer t.Stop()
 	select {
@@ -77,7 +81,7 @@ func (p *proc) Sleep(d time.Duration) {
 }
 
 // call runs ask with a connection to a node, and makes its error one of package world.
-func (p *proc) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
+func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
 	var sent atomic.Bool
@@ -106,28 +110,33 @@ func refuses(err error) bool {
 	return false
 }
 
-func (p *proc) CallStore(to world.Addr, req *ordealpb.Request, timeout time.Duration) (*ordealpb.Response, error) {
-	if end, _ := p.ctx.Deadline(); req.GetScan() != nil {
-		// Scans wait in line at a store. If all gave up after the usual timeout and came again, none would end.
+// CallStore implements kvclient.Caller.
+func (p *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
+	call.GetContext().ClusterId = p.net.clusterID.Load()
+	if !multiplex.Unary(call) {
+		body, err := p.callBatched(to, call, timeout)
+		return multiplex.Result(call, body), err
+	}
+	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
+		// Scans queue at a store. If all of them timed out early and were retried, none would finish.
+		end, _ := p.ctx.Deadline()
 		timeout = max(timeout, time.Until(end)/2)
 	}
-	return tikvrpc.CallStore(p, p.net.clusterID.Load(), to, req, timeout)
-}
-
-// CallAlone implements front.Transport.
-func (p *proc) CallAlone(to world.Addr, method string, call, answer proto.Message, timeout time.Duration) (invalid string, err error) {
-	err = p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
-		err := conn.Invoke(ctx, method, call, answer)
-		if refuses(err) {
-			invalid = cmp.Or(status.Convert(err).Message(), err.Error())
+	kind := wire.KindOf(call)
+	body := kind.Response.New().Interface()
+	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
+		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body)
+		if refuses(err) { // no store would accept the call, so it must not be retried
+			body = wire.Reject(call, nil, cmp.Or(status.Convert(err).Message(), err.Error()))
 			return nil
 		}
 		return err
 	})
-	return invalid, err
+	return multiplex.Result(call, body), err
 }
 
-func (p *proc) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+// CallPD implements kvclient.Caller for regions, stores and timestamps.
+func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
 	resp, header := &ordealpb.PDResponse{}, &pdpb.RequestHeader{ClusterId: p.net.clusterID.Load()}
 	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) (err error) {
 		var answered **pdpb.ResponseHeader

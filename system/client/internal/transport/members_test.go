@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"testing"
@@ -10,23 +10,23 @@ import (
 
 func TestMembersAreLearned(t *testing.T) {
 	t.Parallel()
-	n := newNetwork([]string{"a:1", "b:1"}, nil)
-	t.Cleanup(func() { require.NoError(t, n.close()) })
+	n := New([]string{"a:1", "b:1"}, 0, nil)
+	t.Cleanup(func() { require.NoError(t, n.Close()) })
 	names := func() (all []string) {
-		known, _ := n.pdMembers()
+		known, _ := n.PDMembers()
 		for _, at := range known {
 			all = append(all, n.at[at.Node])
 		}
 		return all
 	}
-	given, _ := n.pdMembers()
+	given, _ := n.PDMembers()
 	answer := &pdpb.GetMembersResponse{Members: []*pdpb.Member{
 		{ClientUrls: []string{"http://b:1"}}, {ClientUrls: []string{"https://c:1"}},
 	}}
 	n.learn(given[1], answer)
 	require.Equal(t, []string{"b:1", "c:1", "a:1"}, names(), "the one that answers comes first")
-	_, version := n.pdMembers()
+	_, version := n.PDMembers()
 	n.learn(given[1], answer)
-	_, again := n.pdMembers()
+	_, again := n.PDMembers()
 	require.Equal(t, version, again)
 }

@@ -1,4 +1,4 @@
-package client
+package transport
 
 import (
 	"context"
@@ -13,7 +13,8 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/tikvpb"
-	"ordeal/system/tikvrpc"
+	"ordeal/internal/proto/wire"
+	"ordeal/system/kvclient/multiplex"
 	"ordeal/world"
 )
 
@@ -24,19 +25,19 @@ type stream struct {
 	notify chan struct{}
 
 	mu    sync.Mutex
-	calls tikvrpc.Calls
+	calls multiplex.Calls
 }
 
 // answers is where a caller waits. It has room for the one answer.
 type answers chan batchAnswer
 
-// Answered implements front.Caller.
-func (a answers) Answered(resp *tikvpb.BatchCommandsResponse_Response, err error) {
+// Answered implements multiplex.Caller.
+func (a answers) Answered(resp proto.Message, err error) {
 	a <- batchAnswer{resp, err}
 }
 
 type batchAnswer struct {
-	resp *tikvpb.BatchCommandsResponse_Response
+	resp proto.Message
 	err  error
 }
 
@@ -44,10 +45,8 @@ func newStream() *stream {
 	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
 }
 
-// CallBatched implements front.Transport.
-func (p *proc) CallBatched(to world.Addr, req *tikvpb.BatchCommandsRequest_Request, timeout time.Duration) (
-	*tikvpb.BatchCommandsResponse_Response, error,
-) {
+// callBatched sends a call on the stream to a store, and waits for the response.
+func (p *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
 	s, err := p.net.stream(to.Node)
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", world.ErrRefused, err)
@@ -66,7 +65,7 @@ func (p *proc) CallBatched(to world.Addr, req *tikvpb.BatchCommandsRequest_Reque
 			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
 		}
 	}
-	id, err := s.add(req, p.answer)
+	id, err := s.add(call, p.answer)
 	if err != nil {
 		return nil, err
 	}
@@ -85,7 +84,7 @@ func (p *proc) CallBatched(to world.Addr, req *tikvpb.BatchCommandsRequest_Reque
 }
 
 // add queues a call.
-func (s *stream) add(call *tikvpb.BatchCommandsRequest_Request, answer answers) (id uint64, err error) {
+func (s *stream) add(call wire.Call, answer answers) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, err = s.calls.Add(call, answer)

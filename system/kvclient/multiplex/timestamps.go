@@ -1,4 +1,4 @@
-package tikvrpc
+package multiplex
 
 import "ordeal/internal/proto/pdpb"
 

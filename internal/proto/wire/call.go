@@ -1,0 +1,120 @@
+package wire
+
+import (
+	"cmp"
+	"fmt"
+
+	"google.golang.org/protobuf/proto"
+	"google.golang.org/protobuf/reflect/protoreflect"
+	"google.golang.org/protobuf/reflect/protoregistry"
+
+	"ordeal/internal/proto/errorpb"
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/tikvpb"
+)
+
+// Call is a request of any kind to a store: a call of TiKV's protocol, or an ordealpb.AdminRequest.
+type Call interface {
+	proto.Message
+	GetContext() *kvrpcpb.Context
+}
+
+// Kind describes one kind of Call.
+type Kind struct {
+	// Method is the name of the gRPC method in the service tikvpb.Tikv. It is empty for admin
+	// requests, which gRPC does not carry.
+	Method         string
+	Call, Response protoreflect.MessageType
+}
+
+// Kinds lists the kinds of calls: admin requests, and the unary methods in tikvpb.proto.
+var Kinds = listKinds()
+
+func listKinds() []Kind {
+	typeOf := func(d protoreflect.MessageDescriptor) protoreflect.MessageType {
+		t, err := protoregistry.GlobalTypes.FindMessageByName(d.FullName())
+		if err != nil {
+			panic(fmt.Sprintf("wire: find message %s: %v", d.FullName(), err))
+		}
+		return t
+	}
+	kinds := []Kind{{
+		Call:     (&ordealpb.AdminRequest{}).ProtoReflect().Type(),
+		Response: (&ordealpb.AdminResponse{}).ProtoReflect().Type(),
+	}}
+	file := (&tikvpb.BatchCommandsRequest{}).ProtoReflect().Descriptor().ParentFile()
+	methods := file.Services().ByName("Tikv").Methods()
+	for i := range methods.Len() {
+		if m := methods.Get(i); !m.IsStreamingClient() {
+			kinds = append(kinds, Kind{string(m.Name()), typeOf(m.Input()), typeOf(m.Output())})
+		}
+	}
+	return kinds
+}
+
+// KindOf returns the kind of a call. It panics if Kinds does not list the call.
+func KindOf(call Call) Kind {
+	t := call.ProtoReflect().Type()
+	for _, k := range Kinds {
+		if k.Call == t {
+			return k
+		}
+	}
+	panic(fmt.Sprintf("wire: unknown call %T", call))
+}
+
+// Context returns the context of the call in req, or nil if there is none.
+func Context(req *ordealpb.Request) *kvrpcpb.Context {
+	if call, ok := Inner(req).(Call); ok {
+		return call.GetContext()
+	}
+	return nil
+}
+
+// Reject returns a response to call that carries an error: the region error err, or the reason why
+// the call is invalid. A response without a field for that reason reports it as a region error.
+func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
+	resp := KindOf(call).Response.New()
+	fields := resp.Descriptor().Fields()
+	if f := fields.ByName("error"); f != nil && f.Kind() == protoreflect.StringKind {
+		resp.Set(f, protoreflect.ValueOfString(invalid))
+	} else if invalid != "" {
+		err = region.Invalid(call.GetContext().GetRegionId(), invalid)
+	}
+	if err != nil {
+		resp.Set(fields.ByName("region_error"), protoreflect.ValueOfMessage(err.ProtoReflect()))
+	}
+	return resp.Interface()
+}
+
+// Failure is like Reject for a call in its envelope. It accepts any request, even an empty one.
+func Failure(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealpb.Response {
+	switch b := req.GetBody().(type) {
+	case nil:
+		return &ordealpb.Response{Error: invalid}
+	case *ordealpb.Request_Scan, *ordealpb.Request_BatchGet:
+		return Wrap(&ordealpb.Response{Error: invalid}, Reject(Inner(req).(Call), err, ""))
+	case *ordealpb.Request_Txn:
+		if invalid != "" {
+			err = region.Invalid(Context(req).GetRegionId(), invalid)
+		}
+		return Wrap(&ordealpb.Response{}, Refuse(b.Txn, err))
+	}
+	return Wrap(&ordealpb.Response{}, Reject(Inner(req).(Call), err, invalid))
+}
+
+// Errors returns the region error in resp and the reason why the call was invalid. ok is false if
+// resp is not a response to that kind of call.
+func Errors(call Call, resp *ordealpb.Response) (err *errorpb.Error, invalid string, ok bool) {
+	body := Inner(resp)
+	if body == nil || body.ProtoReflect().Type() != KindOf(call).Response {
+		return nil, "", false
+	}
+	if b, ok := body.(interface{ GetError() string }); ok {
+		invalid = b.GetError()
+	}
+	err = body.(interface{ GetRegionError() *errorpb.Error }).GetRegionError()
+	return err, cmp.Or(invalid, resp.GetError()), true
+}

@@ -1,0 +1,53 @@
+package wire_test
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
+)
+
+// TestKinds checks that each call that reaches a store's actor fits into its envelope, and that both
+// kinds of errors can be read back from the response.
+func TestKinds(t *testing.T) {
+	t.Parallel()
+	for _, kind := range wire.Kinds {
+		call := kind.Call.New().Interface().(wire.Call)
+		require.Equal(t, kind.Method, wire.KindOf(call).Method)
+		require.IsType(t, kind.Response.New().Interface(), wire.Reject(call, nil, "bad"))
+		switch kind.Method {
+		case "SplitRegion", "RawGetKeyTTL", "RawChecksum": // the server translates these into other calls
+			require.Panics(t, func() { wire.Wrap(&ordealpb.Request{}, call) })
+			continue
+		}
+		req := wire.Wrap(&ordealpb.Request{}, call)
+		require.Same(t, call, wire.Inner(req))
+
+		err, invalid, ok := wire.Errors(call, wire.Failure(req, region.ServerIsBusy("busy"), ""))
+		require.True(t, ok, "%T", call)
+		require.NotNil(t, err.GetServerIsBusy(), "%T", call)
+		require.Empty(t, invalid, "%T", call)
+
+		err, invalid, ok = wire.Errors(call, wire.Failure(req, nil, "bad"))
+		require.True(t, ok, "%T", call)
+		require.Equal(t, "bad", invalid+err.GetMessage(), "%T", call)
+		require.Equal(t, req.GetTxn() != nil, err != nil, "%T", call)
+	}
+}
+
+func TestErrorsRejectsOtherResponses(t *testing.T) {
+	t.Parallel()
+	for _, resp := range []*ordealpb.Response{
+		nil,
+		wire.Failure(&ordealpb.Request{}, nil, "empty"),
+		wire.Wrap(&ordealpb.Response{}, &kvrpcpb.RawDeleteResponse{}),
+		wire.Wrap(&ordealpb.Response{}, &kvrpcpb.CommitResponse{}),
+	} {
+		_, _, ok := wire.Errors(&kvrpcpb.RawPutRequest{}, resp)
+		require.False(t, ok, "%v", resp)
+	}
+}
