@@ -54,13 +54,18 @@ func (h host) Wait(n int, start func(done func())) {
 	}
 }
 
-func (h host) AskStore(to world.Addr, request []byte, timeout time.Duration, then func([]byte, error)) {
+// Start encodes the request, unlike a real server: the trace hash covers the bytes of all messages.
+func (h host) Start(to world.Addr, request any, timeout time.Duration, then func(any, error)) {
+	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
 		if h.app.w.Life(h.node) != h.life { // procs outlive their node
 			then(nil, fmt.Errorf("%w: the server is gone", world.ErrRefused))
 			return
 		}
-		then(h.app.w.Current().Call(to, request, timeout))
+		reply, err := h.app.w.Current().Call(to, payload, timeout)
+		resp := &ordealpb.Response{}
+		must(proto.Unmarshal(reply, resp))
+		then(resp, err)
 	})
 }
 

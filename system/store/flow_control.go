@@ -3,8 +3,6 @@ package store
 import (
 	"time"
 
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/event"
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/ordealpb"
@@ -103,13 +101,9 @@ func (s *operations) ignore(ev *world.Event) {
 	s.recordState(stateDiskStalled, 0, 0)
 	switch ev.Kind {
 	case world.EventRequest:
-		body := &ordealpb.Request{}
-		if err := proto.Unmarshal(ev.Payload, body); err != nil {
-			s.replyUnreadable(ev)
-			return
+		if req, ok := s.decode(ev); ok {
+			s.replyError(&req, nil, region.BusyFor("the disk is behind", storeBackoff))
 		}
-		req := request{from: ev.From, call: ev.Call, body: body}
-		s.replyError(&req, nil, region.BusyFor("the disk is behind", storeBackoff))
 	case world.EventTimer:
 		s.out.After(s.cfg.TickInterval, tokenTick)
 	}

@@ -27,8 +27,9 @@ type Host interface {
 	Now() time.Time
 	ClusterID() uint64
 	IsOtherCluster(id uint64) bool
-	// AskStore is world.Proc.Call without waiting. then is called once, and must not block.
-	AskStore(to world.Addr, request []byte, timeout time.Duration, then func(reply []byte, err error))
+	// Start sends an *ordealpb.Request to the store's actor without waiting. then is called once, with
+	// an *ordealpb.Response or an error of world.Proc.Call, and must not block.
+	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
 	Go(func())
 	Sleep(time.Duration)
 	// Wait calls start, and returns when done was called n times.
@@ -87,8 +88,9 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 	}
 }
 
-// ask sends one request to the store's actor. then gets an answer of the request's kind, once, and must not
-// block.
+// ask passes one call to the store's actor, by reference. The caller may modify call again only
+// after a response without a region error. then is called once, with a response of the call's kind,
+// and must not block. The response to a put is shared, and must not be modified.
 func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
 	req, about := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
@@ -106,27 +108,22 @@ func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Res
 		limit = min(limit, end.Sub(s.Host.Now()))
 	}
 	plain(about)
-	s.Host.AskStore(world.Addr{Node: s.Node}, wire.Marshal(req), limit, func(reply []byte, err error) {
+	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
-			then(wire.Failure(req, withoutAnswer(err), ""))
-			return
+			reply = wire.Failure(req, withoutAnswer(err), "")
 		}
-		resp := &ordealpb.Response{}
-		if err := proto.Unmarshal(reply, resp); err != nil || resp.GetBody() == nil {
-			then(wire.Failure(req, nil, "the request is unreadable"))
-			return
-		}
-		then(resp)
+		then(reply.(*ordealpb.Response))
 	})
 }
 
-// plain clears the fields of a request context that the store does not use.
+// plain clears the fields of a request context that the store does not use. It does not write to a
+// context that is already plain: the parts of a call share one, and the store may be reading it.
 func plain(c *kvrpcpb.Context) {
-	if c == nil {
-		return
+	if c.GetMaxExecutionDurationMs()|c.GetTerm()|c.GetClusterId() != 0 || c.GetResourceGroupTag() != nil ||
+		len(c.ProtoReflect().GetUnknown()) > 0 {
+		c.MaxExecutionDurationMs, c.Term, c.ResourceGroupTag, c.ClusterId = 0, 0, nil, 0
+		c.ProtoReflect().SetUnknown(nil)
 	}
-	c.MaxExecutionDurationMs, c.Term, c.ResourceGroupTag, c.ClusterId = 0, 0, nil, 0
-	c.ProtoReflect().SetUnknown(nil)
 }
 
 // wait is ask for those who can wait.

@@ -102,7 +102,7 @@ type call struct {
 	// done has room for the one outcome, so that whoever completes the call never waits.
 	done chan callResult
 	// then gets the outcome instead of done, unless it is nil; only local calls have it.
-	then func(reply []byte, err error)
+	then func(reply any, err error)
 	// id and abandoned are guarded by the lock of the link, or of the table of local calls; id is 0 while the call is
 	// queued.
 	id        uint32
@@ -113,7 +113,9 @@ type call struct {
 
 type callResult struct {
 	reply []byte
-	err   error
+	// message replaces reply in a call by World.Start.
+	message any
+	err     error
 }
 
 // run writes what is queued until the set ends.

@@ -7,39 +7,40 @@ import (
 	"ordeal/world"
 )
 
-// Start calls an actor of a node of this process and returns at once, so that one goroutine can have many calls under
-// way. then gets the outcome, once, as Proc.Call would return it. It runs on a goroutine of the world, or before Start
-// returns, and must neither block nor call the world.
+// Start calls an actor of a node of this process and returns at once, so that one goroutine can have
+// many calls under way. request and reply are passed by reference, as Event.Message and
+// Reply.Message. The actor may still read request after a call has failed.
 //
-// Calls that are under way when the node or the world ends are reset.
-func (w *World) Start(to world.Addr, request []byte, timeout time.Duration, then func(reply []byte, err error)) {
-	refuse := func(why string) {
-		w.refused.Add(1)
-		then(nil, fmt.Errorf("%w: %s", world.ErrRefused, why))
-	}
-	f := frame{kind: frameRequest, toActor: to.Actor, payload: request}
-	if f.size() > w.cfg.FrameBytesMax {
-		refuse(fmt.Sprintf("a request of %d bytes exceeds FrameBytesMax, %d", f.size(), w.cfg.FrameBytesMax))
-		return
-	}
+// then is called once, with the errors of Proc.Call. It runs on a goroutine of the world, or before
+// Start returns, and must neither block nor call the world. Calls that are under way when the node
+// or the world ends are reset.
+func (w *World) Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error)) {
 	l, _ := w.localLife(to.Node)
 	c := &call{then: then, due: w.Now().Add(timeout)}
+	if err := w.postLocal(l, to, c, world.Event{From: world.Addr{Node: to.Node}, Message: request}); err != nil {
+		then(nil, err)
+	}
+}
+
+// postLocal opens c and delivers e as its request to an actor of l, which is nil if the node is down.
+// Unless it returns an error, c ends with a call of c.end.
+func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event) error {
 	if l == nil || !l.local.begin(c) {
-		refuse(fmt.Sprintf("node %d is down, or not in this process", to.Node))
-		return
+		w.refused.Add(1)
+		return fmt.Errorf("%w: node %d is down", world.ErrRefused, to.Node)
 	}
-	e := world.Event{
-		Kind: world.EventRequest, From: world.Addr{Node: to.Node}, Call: localConn<<32 | world.CallID(c.id), Payload: request,
-	}
+	e.Kind, e.Call = world.EventRequest, localConn<<32|world.CallID(c.id)
 	if !l.post(to.Actor, e) && l.local.take(c.id) != nil {
-		refuse(fmt.Sprintf("actor %s is not there or its inbox is full", to))
+		w.refused.Add(1)
+		return fmt.Errorf("%w: actor %s is not there or its inbox is full", world.ErrRefused, to)
 	}
+	return nil
 }
 
 // end hands the outcome of a local call to whoever waits for it.
 func (c *call) end(r callResult) {
 	if c.then != nil {
-		c.then(r.reply, r.err)
+		c.then(r.message, r.err)
 		return
 	}
 	c.done <- r

@@ -12,27 +12,30 @@ import (
 
 func TestStartEndsOnceAsACallWould(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{FrameBytesMax: 1 << 10})
+	w := newWorld(t, Config{})
 	silent := stepper(func(world.Time, []world.Event, *world.Effects) {})
-	addNode(t, w, 1, nil, always(stepper(echo)), always(silent))
+	byReference := stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
+		for _, e := range in {
+			out.ReplyMessage(e.From, e.Call, e.Message)
+		}
+	})
+	addNode(t, w, 1, nil, always(byReference), always(silent))
 	ends := make(chan string, 10)
 	start := func(to world.Addr, request string, timeout time.Duration) {
-		w.Start(to, []byte(request), timeout, func(reply []byte, err error) { ends <- fmt.Sprintf("%s %v", reply, err) })
+		w.Start(to, &request, timeout, func(reply any, err error) { ends <- fmt.Sprintf("%t %v", reply == &request, err) })
 	}
 	start(world.Addr{Node: 1}, "a", deadline)
-	require.Equal(t, "a <nil>", await(t, ends))
+	require.Equal(t, "true <nil>", await(t, ends))
 	start(world.Addr{Node: 1, Actor: 1}, "b", time.Millisecond)
-	require.Equal(t, " "+world.ErrTimeout.Error(), await(t, ends))
+	require.Equal(t, "false "+world.ErrTimeout.Error(), await(t, ends))
 	for _, to := range []world.Addr{{Node: 1, Actor: 2}, {Node: 2}} {
 		start(to, "c", deadline)
 		require.Contains(t, await(t, ends), world.ErrRefused.Error())
 	}
-	start(world.Addr{Node: 1}, string(make([]byte, 2<<10)), deadline)
-	require.Contains(t, await(t, ends), "FrameBytesMax")
 
 	start(world.Addr{Node: 1, Actor: 1}, "d", deadline)
 	require.NoError(t, w.Crash(1))
-	require.Equal(t, " "+world.ErrReset.Error(), await(t, ends))
+	require.Equal(t, "false "+world.ErrReset.Error(), await(t, ends))
 	start(world.Addr{Node: 1}, "e", deadline)
 	require.Contains(t, await(t, ends), world.ErrRefused.Error())
 	require.Empty(t, ends)
