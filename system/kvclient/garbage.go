@@ -15,9 +15,7 @@ import (
 // SafePoints raises PD's safe points as far as its barriers allow, and returns them. A barrier is set with ttl_seconds, else
 // deleted. Both may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
-	resp, err := askPD(c, "raise safe points", &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{
-		SafePoints: &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier},
-	}}, (*ordealpb.PDResponse).GetSafePoints)
+	resp, err := askPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
 	return resp.GetGcState(), err
 }
 

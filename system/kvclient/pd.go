@@ -3,10 +3,13 @@ package kvclient
 import (
 	"fmt"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 )
 
@@ -27,8 +30,8 @@ func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) 
 func (c *Client) Regions() ([]*pdpb.Region, error) {
 	var all []*pdpb.Region
 	for next := []byte(nil); ; {
-		req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_ScanRegions{ScanRegions: &pdpb.ScanRegionsRequest{StartKey: next}}}
-		resp, err := askPD(c, "list regions", req, (*ordealpb.PDResponse).GetScanRegions)
+		req := &pdpb.ScanRegionsRequest{StartKey: next}
+		resp, err := askPD[*pdpb.ScanRegionsResponse](c, "list regions", req)
 		if err != nil {
 			return nil, err
 		}
@@ -43,24 +46,24 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 
 // Stores returns all stores that PD knows.
 func (c *Client) Stores() ([]*metapb.Store, error) {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetAllStores{GetAllStores: &pdpb.GetAllStoresRequest{}}}
-	resp, err := askPD(c, "list stores", req, (*ordealpb.PDResponse).GetGetAllStores)
+	req := &pdpb.GetAllStoresRequest{}
+	resp, err := askPD[*pdpb.GetAllStoresResponse](c, "list stores", req)
 	return resp.GetStores(), err
 }
 
 // AllocID returns a unique id from PD. It repeats the request if an answer is lost, which only wastes
 // an id.
 func (c *Client) AllocID() (uint64, error) {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: &pdpb.AllocIDRequest{Count: 1}}}
-	resp, err := askPD(c, "allocate an id", req, (*ordealpb.PDResponse).GetAllocId)
+	req := &pdpb.AllocIDRequest{Count: 1}
+	resp, err := askPD[*pdpb.AllocIDResponse](c, "allocate an id", req)
 	return resp.GetId(), err
 }
 
 // PDMembers returns the ids of PD's members and of its leader, which is 0 if the member that was
 // asked does not know it. Every member answers this.
 func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: &pdpb.GetMembersRequest{}}}
-	resp, err := askPD(c, "list the members of the placement driver", req, (*ordealpb.PDResponse).GetGetMembers)
+	req := &pdpb.GetMembersRequest{}
+	resp, err := askPD[*pdpb.GetMembersResponse](c, "list the members of the placement driver", req)
 	for _, m := range resp.GetMembers() {
 		members = append(members, m.GetMemberId())
 	}
@@ -70,11 +73,8 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 // TransferPDLeader asks PD's leader to transfer leadership to another member. No error means that the
 // transfer has started.
 func (c *Client) TransferPDLeader(member uint64) error {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_TransferPdLeader{
-		TransferPdLeader: &ordealpb.TransferPDLeaderRequest{MemberId: member},
-	}}
-	_, err := askPD(c, fmt.Sprintf("make member %d lead the placement driver", member), req,
-		(*ordealpb.PDResponse).GetTransferPdLeader)
+	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
+	_, err := askPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("make member %d lead the placement driver", member), req)
 	return err
 }
 
@@ -93,8 +93,7 @@ func (c *Client) RemovePDMember(id uint64) error {
 }
 
 func (c *Client) changePD(what string, req *ordealpb.ChangePDMemberRequest) error {
-	_, err := askPD(c, what, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_ChangePdMember{ChangePdMember: req}},
-		(*ordealpb.PDResponse).GetChangePdMember)
+	_, err := askPD[*ordealpb.ChangePDMemberResponse](c, what, req)
 	return err
 }
 
@@ -125,8 +124,8 @@ func (o *op) locate(key []byte) (*entry, *failure) {
 }
 
 func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegion{GetRegion: &pdpb.GetRegionRequest{RegionKey: key}}}
-	got, f := pdCall(o, req, (*ordealpb.PDResponse).GetGetRegion)
+	req := &pdpb.GetRegionRequest{RegionKey: key}
+	got, f := pdCall[*pdpb.GetRegionResponse](o, req)
 	if f != nil {
 		return nil, f
 	}
@@ -158,8 +157,8 @@ func (o *op) address(storeID uint64) (world.Addr, *failure) {
 	if a, ok := o.c.stores[storeID]; ok {
 		return a.addr, nil
 	}
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetStore{GetStore: &pdpb.GetStoreRequest{StoreId: storeID}}}
-	got, f := pdCall(o, req, (*ordealpb.PDResponse).GetGetStore)
+	req := &pdpb.GetStoreRequest{StoreId: storeID}
+	got, f := pdCall[*pdpb.GetStoreResponse](o, req)
 	if f != nil {
 		if f.cause == pdRefused || f.cause == pdRejected && f.notFound {
 			f.cause = storeUnknown
@@ -180,13 +179,13 @@ type pdBody interface {
 	GetHeader() *pdpb.ResponseHeader
 }
 
-// askPD is an operation with a single request to PD.
-func askPD[B pdBody](c *Client, what string, req *ordealpb.PDRequest, body func(*ordealpb.PDResponse) B) (B, error) {
+// askPD is an operation with a single request to PD, whose response has the type B.
+func askPD[B pdBody](c *Client, what string, body proto.Message) (B, error) {
 	var got B
 	o := c.begin(read, what, nil)
 	err := o.run(func() (f *failure) {
-		got, f = pdCall(o, req, body)
-		o.unsure = o.unsure || f != nil && (f.cause == pdSilent || f.deposed) && changesPD(req)
+		got, f = pdCall[B](o, body)
+		o.unsure = o.unsure || f != nil && (f.cause == pdSilent || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
 		return f
 	})
 	return got, err
@@ -200,7 +199,7 @@ func changesPD(req *ordealpb.PDRequest) bool {
 
 // pdCall sends one request to the leader of PD as far as it is known. If that does not answer or does
 // not lead, the next call goes to the leader that it names, or to the next member.
-func pdCall[B pdBody](o *op, req *ordealpb.PDRequest, body func(*ordealpb.PDResponse) B) (got B, f *failure) {
+func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	c := o.c
 	at := c.pd.Leader()
 	defer func() {
@@ -214,7 +213,7 @@ func pdCall[B pdBody](o *op, req *ordealpb.PDRequest, body func(*ordealpb.PDResp
 	fail := func(as cause, err error) *failure {
 		return &failure{cause: as, err: fmt.Errorf("placement driver at %s: %w", at, err)}
 	}
-	req.MembersVersion = c.pd.Changed().GetVersion()
+	req := wire.Wrap(&ordealpb.PDRequest{MembersVersion: c.pd.Changed().GetVersion()}, body)
 	timeout, f := o.callTimeout()
 	if f != nil {
 		return got, f
@@ -235,7 +234,7 @@ func pdCall[B pdBody](o *op, req *ordealpb.PDRequest, body func(*ordealpb.PDResp
 		}
 		return none, f
 	}
-	got = body(resp)
+	got, _ = wire.Inner(resp).(B)
 	switch e := got.GetHeader().GetError(); {
 	case got == none:
 		return none, fail(pdSilent, fmt.Errorf("answer %T to request %T", resp.GetBody(), req.GetBody()))

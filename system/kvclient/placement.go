@@ -8,15 +8,15 @@ import (
 // has none left. cancel undoes that, as long as the store is no tombstone. It ends with ErrNotExecuted where regions
 // would have too few stores.
 func (c *Client) RemoveStore(id uint64, cancel bool) error {
-	req := &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RemoveStore{RemoveStore: &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}}}
-	_, err := askPD(c, "empty the store", req, (*ordealpb.PDResponse).GetRemoveStore)
+	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
+	_, err := askPD[*ordealpb.RemoveStoreResponse](c, "empty the store", req)
 	return err
 }
 
 // Policy changes the scheduling policy of PD, if req has a change, and returns the current one. It
 // ends with ErrNotExecuted if PD refuses.
 func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := askPD(c, "change the policy", &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Policy{Policy: req}}, (*ordealpb.PDResponse).GetPolicy)
+	resp, err := askPD[*ordealpb.PolicyResponse](c, "change the policy", req)
 	return resp.GetPolicy(), err
 }
 
@@ -27,7 +27,7 @@ func (c *Client) Order(req *ordealpb.OperatorRequest) (string, error) {
 	o := c.begin(read, "order an operator", nil)
 	for {
 		o.attempts++
-		resp, f := pdCall(o, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}}, (*ordealpb.PDResponse).GetOperator)
+		resp, f := pdCall[*ordealpb.OperatorResponse](o, req)
 		if f == nil {
 			return resp.GetOperator(), nil
 		}

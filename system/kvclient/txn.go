@@ -48,8 +48,7 @@ func (c *Client) Timestamp() (uint64, error) {
 func (o *op) timestamp() (uint64, error) {
 	var got *pdpb.TsoResponse
 	err := o.run(func() (f *failure) {
-		got, f = pdCall(o, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: 1}}},
-			(*ordealpb.PDResponse).GetTso)
+		got, f = pdCall[*pdpb.TsoResponse](o, &pdpb.TsoRequest{Count: 1})
 		return f
 	})
 	return uint64(got.GetTimestamp().GetPhysical())<<logicalBits + uint64(got.GetTimestamp().GetLogical()), err

@@ -8,7 +8,11 @@ import (
 	"net/http"
 	"strings"
 
+	"google.golang.org/protobuf/proto"
+
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/system/kvclient"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
@@ -63,11 +67,17 @@ func (d *pdService) cancelOrder(r *http.Request) (any, error) {
 	return d.operator(r.Context(), req)
 }
 
-func (d *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}})
-	if err == nil {
-		err = refusedBy(resp.GetOperator().GetHeader())
+// command sends a request to PD's leader. If PD refuses it, the error is a *badRequest.
+func (d *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
+	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {
+		err = refusedBy(body.GetHeader())
 	}
+	return resp, err
+}
+
+func (d *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest) (any, error) {
+	resp, err := d.command(ctx, req)
 	return resp.GetOperator().GetOperator(), err
 }
 
@@ -92,11 +102,7 @@ func (d *pdService) emptyStore(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	req := &ordealpb.RemoveStoreRequest{StoreId: id}
-	resp, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_RemoveStore{RemoveStore: req}})
-	if err == nil {
-		err = refusedBy(resp.GetRemoveStore().GetHeader())
-	}
+	_, err = d.command(r.Context(), &ordealpb.RemoveStoreRequest{StoreId: id})
 	return "the store is being emptied", err
 }
 
@@ -142,10 +148,7 @@ func (d *pdService) pauseScheduler(r *http.Request) (any, error) {
 }
 
 func (d *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Policy{Policy: req}})
-	if err == nil {
-		err = refusedBy(resp.GetPolicy().GetHeader())
-	}
+	resp, err := d.command(ctx, req)
 	return resp.GetPolicy().GetPolicy(), err
 }
 
@@ -155,11 +158,7 @@ func (d *pdService) transferLeader(r *http.Request) (any, error) {
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
 		return nil, &badRequest{http.StatusBadRequest, "there is no member " + r.PathValue("name") + ": want a name like pd-100"}
 	}
-	req := &ordealpb.TransferPDLeaderRequest{MemberId: id}
-	resp, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_TransferPdLeader{TransferPdLeader: req}})
-	if err == nil {
-		err = refusedBy(resp.GetTransferPdLeader().GetHeader())
-	}
+	_, err := d.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
 	return "the transfer has begun", err
 }
 

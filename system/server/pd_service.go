@@ -10,11 +10,13 @@ import (
 	"google.golang.org/grpc"
 	"google.golang.org/grpc/codes"
 	"google.golang.org/grpc/status"
+	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/proto/wire"
 	"ordeal/world"
 	"ordeal/world/secure"
 )
@@ -29,13 +31,14 @@ type pdService struct {
 func newPD(cfg Config) *pdService { return &pdService{cfg: cfg, ask: newAsker(cfg)} }
 
 func (d *pdService) register(r grpc.ServiceRegistrar) {
+	tso := relay[*pdpb.TsoRequest, *pdpb.TsoResponse](d)
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "pdpb.PD",
 		HandlerType: (*any)(nil),
 		Methods: []grpc.MethodDesc{
 			unary("GetMembers", reader(d.getMembers)),
-			unary("IsBootstrapped", reader(d.isBootstrapped)),
-			unary("AllocID", reader(d.allocID)),
+			unary("IsBootstrapped", reader(relay[*pdpb.IsBootstrappedRequest, *pdpb.IsBootstrappedResponse](d))),
+			unary("AllocID", reader(relay[*pdpb.AllocIDRequest, *pdpb.AllocIDResponse](d))),
 			unary("GetStore", reader(d.getStore)),
 			unary("GetAllStores", reader(d.getAllStores)),
 			unary("GetRegion", reader(d.getRegion)),
@@ -52,7 +55,7 @@ func (d *pdService) register(r grpc.ServiceRegistrar) {
 		},
 		Streams: []grpc.StreamDesc{{
 			StreamName: "Tso", ServerStreams: true, ClientStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, d.tso) },
+			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, tso) },
 		}, {
 			StreamName: "QueryRegion", ServerStreams: true, ClientStreams: true,
 			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, d.queryRegion) },
@@ -90,30 +93,31 @@ func (d *pdService) locate(m *pdpb.Member) {
 	}
 }
 
-func (d *pdService) isBootstrapped(ctx context.Context, req *pdpb.IsBootstrappedRequest) (*pdpb.IsBootstrappedResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_IsBootstrapped{IsBootstrapped: req}})
-	return resp.GetIsBootstrapped(), unavailable(err)
+// forward sends a request to PD's leader and returns the response, whose type is R. Its errors are
+// gRPC statuses.
+func forward[R proto.Message](ctx context.Context, d *pdService, req proto.Message) (R, error) {
+	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	got, _ := wire.Inner(resp).(R)
+	return got, unavailable(err)
 }
 
-func (d *pdService) allocID(ctx context.Context, req *pdpb.AllocIDRequest) (*pdpb.AllocIDResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}})
-	return resp.GetAllocId(), unavailable(err)
+// relay returns a handler that only forwards its request.
+func relay[Q, R proto.Message](d *pdService) func(context.Context, Q) (R, error) {
+	return func(ctx context.Context, req Q) (R, error) { return forward[R](ctx, d, req) }
 }
 
 func (d *pdService) getStore(ctx context.Context, req *pdpb.GetStoreRequest) (*pdpb.GetStoreResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetStore{GetStore: req}})
-	got := resp.GetGetStore()
+	got, err := forward[*pdpb.GetStoreResponse](ctx, d, req)
 	forClients(got.GetStore())
-	return got, unavailable(err)
+	return got, err
 }
 
 func (d *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequest) (*pdpb.GetAllStoresResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetAllStores{GetAllStores: req}})
-	got := resp.GetGetAllStores()
+	got, err := forward[*pdpb.GetAllStoresResponse](ctx, d, req)
 	for _, s := range got.GetStores() {
 		forClients(s)
 	}
-	return got, unavailable(err)
+	return got, err
 }
 
 // forClients gives a store the address that clients reach it at, and leaves out what only our own stores have to know.
@@ -131,8 +135,7 @@ func forClients(s *metapb.Store) {
 }
 
 func (d *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegion{GetRegion: req}})
-	return resp.GetGetRegion(), unavailable(err)
+	return forward[*pdpb.GetRegionResponse](ctx, d, req)
 }
 
 // getPrevRegion returns the region in front of the one that holds a key.
@@ -157,18 +160,11 @@ func before(start []byte) []byte {
 }
 
 func (d *pdService) getRegionByID(ctx context.Context, req *pdpb.GetRegionByIDRequest) (*pdpb.GetRegionResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetRegionById{GetRegionById: req}})
-	return resp.GetGetRegionById(), unavailable(err)
+	return forward[*pdpb.GetRegionResponse](ctx, d, req)
 }
 
 func (d *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsRequest) (*pdpb.ScanRegionsResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_ScanRegions{ScanRegions: req}})
-	return resp.GetScanRegions(), unavailable(err)
-}
-
-func (d *pdService) tso(ctx context.Context, req *pdpb.TsoRequest) (*pdpb.TsoResponse, error) {
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: req}})
-	return resp.GetTso(), unavailable(err)
+	return forward[*pdpb.ScanRegionsResponse](ctx, d, req)
 }
 
 // answerEach serves a stream of requests, one after the other, for those who may read.

@@ -11,6 +11,7 @@ import (
 
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/wire"
 	"ordeal/world/secure"
 )
 
@@ -30,8 +31,7 @@ func (d *pdService) askSafePoints(ctx context.Context, req *ordealpb.SafePointsR
 	if err := authorize(ctx, role); err != nil {
 		return nil, err
 	}
-	resp, err := d.ask.leader(ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{SafePoints: req}})
-	return resp.GetSafePoints(), unavailable(err)
+	return forward[*pdpb.GetGCStateResponse](ctx, d, req)
 }
 
 func (d *pdService) getGCState(ctx context.Context, req *pdpb.GetGCStateRequest) (*pdpb.GetGCStateResponse, error) {
@@ -131,9 +131,7 @@ func (d *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
 // showMinResolvedTS shows the timestamp before which no transaction commits any more, of the cluster and, with scope, of each
 // store. It is the safe point of GC: the locks of all transactions from before are resolved. Of later ones nothing is known.
 func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
-	now, err := d.ask.leader(r.Context(), &ordealpb.PDRequest{Body: &ordealpb.PDRequest_SafePoints{
-		SafePoints: &ordealpb.SafePointsRequest{},
-	}})
+	now, err := d.ask.leader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
 	if err != nil {
 		return nil, err
 	}
