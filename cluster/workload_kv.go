@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 
 	"ordeal/checker"
@@ -11,7 +12,8 @@ import (
 )
 
 // KV is a client.Client with the interface of workloads, including all optional parts: workloads talk to any system, and
-// the client must not depend on its tests.
+// the client must not depend on its tests. It ignores contexts: the options of the client limit each
+// call, by the clock of its proc.
 type KV struct {
 	c *kvclient.Client
 	// places are the log positions of the last answer.
@@ -64,31 +66,31 @@ func (k *KV) answered(err error, positions ...*ordealpb.ServedAt) error {
 }
 
 // Get implements workloads.KV.
-func (k *KV) Get(key string) (workloads.Value, error) {
+func (k *KV) Get(_ context.Context, key string) (workloads.Value, error) {
 	value, found, w, err := k.c.Get([]byte(key))
 	return workloads.Value{Found: found, Value: string(value)}, k.answered(err, w)
 }
 
 // Put implements workloads.KV.
-func (k *KV) Put(key, value string) error {
+func (k *KV) Put(_ context.Context, key, value string) error {
 	w, err := k.c.Put([]byte(key), []byte(value))
 	return k.answered(err, w)
 }
 
 // Delete implements workloads.KV.
-func (k *KV) Delete(key string) error {
+func (k *KV) Delete(_ context.Context, key string) error {
 	w, err := k.c.Delete([]byte(key))
 	return k.answered(err, w)
 }
 
 // CompareAndSwap implements workloads.KV.
-func (k *KV) CompareAndSwap(key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (k *KV) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndSwap([]byte(key), []byte(old.Value), !old.Found, []byte(value))
 	return swap(swapped, seen, found), k.answered(err, w)
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
-func (k *KV) CompareAndDelete(key, old string) (workloads.Swap, error) {
+func (k *KV) CompareAndDelete(_ context.Context, key, old string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndDelete([]byte(key), []byte(old))
 	return swap(swapped, seen, found), k.answered(err, w)
 }
@@ -98,7 +100,7 @@ func swap(swapped bool, seen []byte, found bool) workloads.Swap {
 }
 
 // Scan implements workloads.Ranges.
-func (k *KV) Scan(start, end string, limit int, reverse bool) ([]checker.KV, error) {
+func (k *KV) Scan(_ context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error) {
 	scan := k.c.Scan
 	if reverse {
 		scan = k.c.ReverseScan
@@ -117,13 +119,13 @@ func (k *KV) Scan(start, end string, limit int, reverse bool) ([]checker.KV, err
 }
 
 // DeleteRange implements workloads.Ranges.
-func (k *KV) DeleteRange(start, end string) (string, error) {
+func (k *KV) DeleteRange(_ context.Context, start, end string) (string, error) {
 	done, positions, err := k.c.DeleteRange([]byte(start), []byte(end))
 	return string(done), k.answered(err, positions...)
 }
 
 // BatchGet implements workloads.Batches.
-func (k *KV) BatchGet(keys []string) ([]workloads.Value, error) {
+func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, error) {
 	raw := make([][]byte, len(keys))
 	for i, key := range keys {
 		raw[i] = []byte(key)
@@ -137,7 +139,7 @@ func (k *KV) BatchGet(keys []string) ([]workloads.Value, error) {
 }
 
 // BatchPut implements workloads.Batches.
-func (k *KV) BatchPut(pairs []checker.KV) error {
+func (k *KV) BatchPut(_ context.Context, pairs []checker.KV) error {
 	raw := make([]*kvrpcpb.KvPair, len(pairs))
 	for i, p := range pairs {
 		raw[i] = &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)}

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"math/rand/v2"
 	"slices"
@@ -50,7 +51,9 @@ const (
 var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second}
 
 // Transact implements workloads.Transactions.
-func (k *TxnKV) Transact(keys []string, change func([]workloads.Value) []checker.KV) (seen []workloads.Value, err error) {
+func (k *TxnKV) Transact(
+	_ context.Context, keys []string, change func([]workloads.Value) []checker.KV,
+) (seen []workloads.Value, err error) {
 	if k.tried != nil {
 		defer func() { k.tried(k.c.LastOpStats()) }()
 	}
@@ -124,8 +127,8 @@ func inOrder(keys [][]byte, found map[string]string) (values []workloads.Value) 
 }
 
 // Get implements workloads.KV.
-func (k *TxnKV) Get(key string) (workloads.Value, error) {
-	seen, err := k.Transact([]string{key}, nil)
+func (k *TxnKV) Get(ctx context.Context, key string) (workloads.Value, error) {
+	seen, err := k.Transact(ctx, []string{key}, nil)
 	if err != nil {
 		return workloads.Value{}, err
 	}
@@ -133,13 +136,15 @@ func (k *TxnKV) Get(key string) (workloads.Value, error) {
 }
 
 // Put implements workloads.KV.
-func (k *TxnKV) Put(key, value string) error {
-	_, err := k.Transact([]string{key}, func([]workloads.Value) []checker.KV { return []checker.KV{{Key: key, Value: value}} })
+func (k *TxnKV) Put(ctx context.Context, key, value string) error {
+	_, err := k.Transact(ctx, []string{key}, func([]workloads.Value) []checker.KV {
+		return []checker.KV{{Key: key, Value: value}}
+	})
 	return err
 }
 
 // Delete implements workloads.KV.
-func (k *TxnKV) Delete(key string) error {
+func (k *TxnKV) Delete(_ context.Context, key string) error {
 	t, err := k.begin()
 	if err != nil {
 		return workloads.NoEffect(err)
@@ -148,6 +153,6 @@ func (k *TxnKV) Delete(key string) error {
 }
 
 // CompareAndSwap implements workloads.KV.
-func (k *TxnKV) CompareAndSwap(string, workloads.Value, string) (workloads.Swap, error) {
+func (k *TxnKV) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
 	return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
 }

@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -16,10 +17,10 @@ import (
 // hasty answers at once, without any call that lets others have their turn.
 type hasty struct{ err error }
 
-func (h hasty) Get(string) (workloads.Value, error) { return workloads.Value{}, h.err }
-func (h hasty) Put(string, string) error            { return workloads.NoEffect(h.err) }
-func (h hasty) Delete(string) error                 { return workloads.NoEffect(h.err) }
-func (h hasty) CompareAndSwap(string, workloads.Value, string) (workloads.Swap, error) {
+func (h hasty) Get(context.Context, string) (workloads.Value, error) { return workloads.Value{}, h.err }
+func (h hasty) Put(context.Context, string, string) error            { return workloads.NoEffect(h.err) }
+func (h hasty) Delete(context.Context, string) error                 { return workloads.NoEffect(h.err) }
+func (h hasty) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
 	return workloads.Swap{}, workloads.NoEffect(h.err)
 }
 

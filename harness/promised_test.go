@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"errors"
 	"testing"
 	"time"
@@ -28,24 +29,28 @@ type snapshotClient struct {
 	p world.Proc
 }
 
-func (c snapshotClient) Get(key string) (workloads.Value, error) {
+func (c snapshotClient) Get(_ context.Context, key string) (workloads.Value, error) {
 	value, found := c.data[key]
 	return workloads.Value{Found: found, Value: value}, nil
 }
 
-func (c snapshotClient) Put(string, string) error { return workloads.NoEffect(errors.ErrUnsupported) }
+func (c snapshotClient) Put(context.Context, string, string) error {
+	return workloads.NoEffect(errors.ErrUnsupported)
+}
 
-func (c snapshotClient) Delete(string) error { return workloads.NoEffect(errors.ErrUnsupported) }
+func (c snapshotClient) Delete(context.Context, string) error {
+	return workloads.NoEffect(errors.ErrUnsupported)
+}
 
-func (c snapshotClient) CompareAndSwap(string, workloads.Value, string) (workloads.Swap, error) {
+func (c snapshotClient) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
 	return workloads.Swap{}, workloads.NoEffect(errors.ErrUnsupported)
 }
 
-func (c snapshotClient) Transact(keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
+func (c snapshotClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	var seen []workloads.Value
 	before := map[string]workloads.Value{}
 	for _, key := range keys {
-		before[key], _ = c.Get(key)
+		before[key], _ = c.Get(ctx, key)
 		seen = append(seen, before[key])
 	}
 	c.p.Sleep(time.Millisecond)
@@ -54,7 +59,7 @@ func (c snapshotClient) Transact(keys []string, change func([]workloads.Value) [
 	}
 	writes := change(seen)
 	for _, w := range writes {
-		if now, _ := c.Get(w.Key); now != before[w.Key] {
+		if now, _ := c.Get(ctx, w.Key); now != before[w.Key] {
 			return nil, workloads.NoEffect(errors.New("another transaction was faster"))
 		}
 	}

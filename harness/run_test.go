@@ -1,6 +1,7 @@
 package harness_test
 
 import (
+	"context"
 	"encoding/json"
 	"errors"
 	"path/filepath"
@@ -100,7 +101,7 @@ func (k *kv) ask(to world.NodeID, q ask) (workloads.Swap, error) {
 	return unpack[workloads.Swap](reply), nil
 }
 
-func (k *kv) Get(key string) (workloads.Value, error) {
+func (k *kv) Get(_ context.Context, key string) (workloads.Value, error) {
 	to := world.NodeID(1)
 	if k.anyReads {
 		to += world.NodeID(k.p.Rand().IntN(3))
@@ -112,17 +113,17 @@ func (k *kv) Get(key string) (workloads.Value, error) {
 	return *a.Seen, nil
 }
 
-func (k *kv) Put(key, value string) error {
+func (k *kv) Put(_ context.Context, key, value string) error {
 	_, err := k.ask(1, ask{Op: "put", Key: key, Value: value})
 	return err
 }
 
-func (k *kv) Delete(key string) error {
+func (k *kv) Delete(_ context.Context, key string) error {
 	_, err := k.ask(1, ask{Op: "delete", Key: key})
 	return err
 }
 
-func (k *kv) CompareAndSwap(key string, old workloads.Value, value string) (workloads.Swap, error) {
+func (k *kv) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	return k.ask(1, ask{Op: "cas", Key: key, Value: value, Old: old})
 }
 

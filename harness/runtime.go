@@ -32,7 +32,7 @@ func (s simStage) GoBlocking(node world.NodeID, name string, f func(world.Proc, 
 }
 
 // Outside runs f, which waits for something that is not of the world, such as a socket, on behalf of a proc: in wall
-// time the other procs go on meanwhile. Clients of real systems wrap their calls in it. Simulated worlds know no
+// time the other procs go on meanwhile. Package process wraps the requests of clients in it. Simulated worlds know no
 // outside: f then simply runs, and should not wait.
 func Outside(p world.Proc, f func()) {
 	if o, ok := p.(interface{ outside(func()) }); ok {

@@ -1,62 +1,40 @@
 package workloads
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
 )
 
-// Ability stands for an optional interface of a client. Its text describes such a client.
-type Ability string
-
-// The abilities.
-const (
-	CanCompareAndDelete Ability = "that deletes on a condition (CompareAndDeleter)"
-	CanRanges           Ability = "that scans and deletes ranges (Ranges)"
-	CanBatches          Ability = "that reads and writes several keys at once (Batches)"
-	CanTransactions     Ability = "with transactions (Transactions)"
-	CanQueues           Ability = "with queues (Queues)"
-	CanStreams          Ability = "with streams (Streams)"
-	CanWatches          Ability = "with watches (Watches)"
-	CanLocks            Ability = "with locks (Locks)"
-)
-
-// Wrapper is a client that has the methods of all abilities, and passes calls on to a client that may lack some.
-type Wrapper interface {
-	Has(Ability) bool
+// ability is an optional interface of a client that a workload needs.
+type ability struct {
+	// about completes the sentence "the workload needs a client ...".
+	about string
+	has   func(KV) bool
 }
 
-// has says whether a client has an ability.
-func has(kv KV, a Ability) (ok bool) {
-	if w, wraps := kv.(Wrapper); wraps {
-		return w.Has(a)
-	}
-	switch a {
-	case CanCompareAndDelete:
-		_, ok = kv.(CompareAndDeleter)
-	case CanRanges:
-		_, ok = kv.(Ranges)
-	case CanBatches:
-		_, ok = kv.(Batches)
-	case CanTransactions:
-		_, ok = kv.(Transactions)
-	case CanQueues:
-		_, ok = kv.(Queues)
-	case CanStreams:
-		_, ok = kv.(Streams)
-	case CanWatches:
-		_, ok = kv.(Watches)
-	case CanLocks:
-		_, ok = kv.(Locks)
-	}
+var (
+	canRanges       = ability{"that scans and deletes ranges (Ranges)", has[Ranges]}
+	canBatches      = ability{"that reads and writes several keys at once (Batches)", has[Batches]}
+	canTransactions = ability{"with transactions (Transactions)", has[Transactions]}
+	canQueues       = ability{"with queues (Queues)", has[Queues]}
+	canStreams      = ability{"with streams (Streams)", has[Streams]}
+	canWatches      = ability{"with watches (Watches)", has[Watches]}
+	canLocks        = ability{"with locks (Locks)", has[Locks]}
+)
+
+// has reports whether a client implements the interface A.
+func has[A any](kv KV) bool {
+	_, ok := unwrap(kv).(A)
 	return ok
 }
 
 // MissingFeature says why a client can't be used by a workload, "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
 	for _, a := range w.needs {
-		if !has(kv, a) {
-			return fmt.Sprintf("workload %s needs a client %s", w.Name, a)
+		if !a.has(kv) {
+			return fmt.Sprintf("workload %s needs a client %s", w.Name, a.about)
 		}
 	}
 	return ""
@@ -67,16 +45,19 @@ func Supported(kv KV) []string {
 	return namesOf(func(w Workload) bool { return w.MissingFeature(kv) == "" })
 }
 
+// In the interfaces below, the error of a call that changes something is that of a write (see KV).
+// For a real server, "a short wait" is process.ShortWait.
+
 // Queues is what the workload queue needs: queues that deliver each message at least once, in any order.
 type Queues interface {
-	Enqueue(queue, value string) error
+	Enqueue(ctx context.Context, queue, value string) error
 	// Take returns a message, or none after a short wait. A message that is not acknowledged within redeliverAfter is
 	// delivered again.
-	Take(queue string, redeliverAfter time.Duration) (Message, error)
+	Take(ctx context.Context, queue string, redeliverAfter time.Duration) (Message, error)
 	// Acknowledge removes a message for good.
-	Acknowledge(queue string, m Message) error
+	Acknowledge(ctx context.Context, queue string, m Message) error
 	// Backlog counts the messages that are not acknowledged, taken or not.
-	Backlog(queue string) (int, error)
+	Backlog(ctx context.Context, queue string) (int, error)
 }
 
 // Message is what Take returns. The zero value is no message.
@@ -90,9 +71,9 @@ type Message struct {
 // Streams is what the workload stream needs: logs that keep all their records.
 type Streams interface {
 	// Append returns the offset of the new record. Offsets are above 0 and rise; they may have gaps.
-	Append(stream, value string) (offset int64, err error)
+	Append(ctx context.Context, stream, value string) (offset int64, err error)
 	// Read returns the next records behind an offset, at most limit, or none after a short wait.
-	Read(stream string, after int64, limit int) ([]Record, error)
+	Read(ctx context.Context, stream string, after int64, limit int) ([]Record, error)
 }
 
 // Record is a record of a stream at its offset, or a change of a key at its revision.
@@ -104,13 +85,13 @@ type Record struct {
 // Watches is what the workload watch needs.
 type Watches interface {
 	// Change writes a watched key, and returns the revision of the change. Revisions are above 0 and rise.
-	Change(key, value string) (revision int64, err error)
+	Change(ctx context.Context, key, value string) (revision int64, err error)
 	// Watch returns the next changes behind a revision, at most limit, or none after a short wait. The watch stays open
 	// while each call continues where the last one ended, and takes no more from the server than calls ask for.
 	// The error wraps ErrCompacted if the system says that it no longer has the next change.
-	Watch(key string, after int64, limit int) ([]Record, error)
+	Watch(ctx context.Context, key string, after int64, limit int) ([]Record, error)
 	// Compact lets the system forget the changes before a revision. It need not do so.
-	Compact(revision int64) error
+	Compact(ctx context.Context, revision int64) error
 }
 
 // ErrCompacted says that a watch can't go on from its revision.
@@ -121,8 +102,8 @@ var ErrCompacted = errors.New("the revision is compacted")
 // If Lock or Renew succeeds, no other client may get the lock until ttl after the call began, or until Unlock.
 type Locks interface {
 	// Lock takes a lock, or fails after a short wait. The fence rises with each holder; 0 says that there are no fences.
-	Lock(name string, ttl time.Duration) (fence int64, err error)
+	Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error)
 	// Renew extends the lease. It succeeds only if the client has held the lock all the time since Lock.
-	Renew(name string, ttl time.Duration) error
-	Unlock(name string) error
+	Renew(ctx context.Context, name string, ttl time.Duration) error
+	Unlock(ctx context.Context, name string) error
 }

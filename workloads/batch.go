@@ -1,8 +1,8 @@
 package workloads
 
 import (
+	"context"
 	"fmt"
-	"slices"
 	"strings"
 
 	"ordeal/checker"
@@ -104,11 +104,11 @@ func (b *batchClient) step() {
 		b.getGroup(g)
 	case d.in(batchScanPct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, atOnce := b.Ctx.scan(g.prefix, g.end(), limit)
+		pairs, atOnce := b.scan(g.prefix, g.end(), limit, false)
 		b.checkWhole(g, "scan", pairs, limit, atOnce)
 	case d.in(batchReversePct):
 		limit := 1 + b.Rand.IntN(batchLimitMax)
-		pairs, atOnce := b.reverseScan(g.prefix, g.end(), limit)
+		pairs, atOnce := b.scan(g.prefix, g.end(), limit, true)
 		b.checkWhole(g, "reverse scan", pairs, limit, atOnce)
 	case b.Rand.IntN(2) == 0:
 		*last = b.get(g.companion())
@@ -163,7 +163,7 @@ func (b *batchClient) putGroup(g group) {
 	for i, k := range g.all() {
 		pairs = append(pairs, checker.KV{Key: k, Value: value(i)})
 	}
-	b.endAll(ops, b.Client.(Batches).BatchPut(pairs))
+	b.endAll(ops, write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) }))
 }
 
 // deleteGroup deletes the range in which the keys of the group and their companion are the only ones.
@@ -178,7 +178,9 @@ func (b *batchClient) deleteGroup(g group) {
 
 func (b *batchClient) getGroup(g group) {
 	ops := b.beginAll(g.keys(), func(int) checker.Op { return checker.Op{Kind: checker.Get} })
-	values, err := b.Client.(Batches).BatchGet(g.keys())
+	values, err := request(b.Ctx, reading, func(ctx context.Context, kv Batches) ([]Value, error) {
+		return kv.BatchGet(ctx, g.keys())
+	})
 	var pairs []checker.KV
 	for i, v := range values {
 		ops[i].Found, ops[i].Read = v.Found, v.Value
@@ -220,19 +222,4 @@ func (b *batchClient) report(sightings []string) {
 func batchOf(p checker.KV) string {
 	tag, _, _ := strings.Cut(p.Value, ".")
 	return tag
-}
-
-// reverseScan is recorded as a forward scan: if its limit cut it, it says nothing of the keys in front of the last
-// one that it returned. It returns the pairs in ascending order.
-func (c *Ctx) reverseScan(start, end string, limit int) (seen []checker.KV, atOnce bool) {
-	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end})
-	pairs, err := c.Client.(Ranges).Scan(start, end, limit, true)
-	slices.Reverse(pairs)
-	sawPairs(op, pairs)
-	if len(pairs) >= limit {
-		op.Start = pairs[0].Key
-	}
-	c.end(op, err)
-	c.checkScanned("reverse scan", pairs, err)
-	return pairs, c.atomic(err)
 }

@@ -20,12 +20,6 @@ type Hold struct {
 	reads   uint64
 }
 
-// TimeoutSetter is a client whose calls can be given another time limit.
-type TimeoutSetter interface {
-	// Patience limits how long each call waits for its answer from now on; 0 is the usual time.
-	Patience(limit time.Duration)
-}
-
 const (
 	// longPatience is that of clients that are held back: long enough for an answer that is seconds late.
 	longPatience = 4 * time.Second
@@ -65,31 +59,19 @@ func (c *Ctx) isHeld() bool {
 	if h == nil || c.Final != nil { // a held client reads keys, which only workloads without a Final do
 		return false
 	}
-	held := h.held != nil && h.held(c.ID)
-	c.beAsPatient(h, held)
 	switch {
-	case !held:
+	case h.held == nil:
+		c.timeout = 0
 		return false
-	case h.written == "":
+	case !h.held(c.ID):
+		c.timeout = shortPatience
+		return false
+	}
+	if c.timeout = longPatience; h.written == "" {
 		c.Proc.Sleep(holdLook)
-	default:
+	} else {
 		h.reads++
 		c.get(h.written)
 	}
 	return true
-}
-
-// beAsPatient gives the client the time limit that goes with its part.
-func (c *Ctx) beAsPatient(h *Hold, held bool) {
-	limit := time.Duration(0)
-	switch {
-	case held:
-		limit = longPatience
-	case h.held != nil:
-		limit = shortPatience
-	}
-	if p, ok := c.Client.(TimeoutSetter); ok && limit != c.patience {
-		p.Patience(limit)
-		c.patience = limit
-	}
 }

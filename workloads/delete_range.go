@@ -1,12 +1,17 @@
 package workloads
 
-import "errors"
+import (
+	"context"
+	"errors"
+)
 
 // deleteRange deletes the keys of [start, end), and checks that it had no effect if that is what the system says: a range
 // may be deleted in parts, of which one fails. Whether anybody misses the other keys is luck. One report is enough for all
 // clients.
 func (c *Ctx) deleteRange(start, end string) (done string, err error) {
-	done, err = c.Client.(Ranges).DeleteRange(start, end)
+	done, err = request(c, writing, func(ctx context.Context, kv Ranges) (string, error) {
+		return kv.DeleteRange(ctx, start, end)
+	})
 	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.denied {
 		c.Keys.denied = true
 		c.Fail(rejectedDeletions,

@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"errors"
 
 	"ordeal/checker"
@@ -9,7 +10,9 @@ import (
 // ErrNoEffect marks the error of a write that had no effect and never will have one. See NoEffect.
 var ErrNoEffect = errors.New("no effect")
 
-// KV is one client of the system under test, as workloads use it. It belongs to one proc, and its calls block.
+// KV is one client of the system under test. It belongs to one proc, which makes one blocking call
+// at a time. A client of a real server must return by the deadline of the context. In a simulation
+// the context has no deadline: the client limits its calls by the clock of its proc.
 //
 // An error of a write leaves three possibilities, and the verdict depends on telling them apart:
 //
@@ -21,12 +24,12 @@ var ErrNoEffect = errors.New("no effect")
 // A write of unknown outcome must not be sent again behind a workload's back. An error of a read says only that nothing
 // was read.
 type KV interface {
-	Get(key string) (Value, error)
-	Put(key, value string) error
-	Delete(key string) error
+	Get(ctx context.Context, key string) (Value, error)
+	Put(ctx context.Context, key, value string) error
+	Delete(ctx context.Context, key string) error
 	// CompareAndSwap writes value if the key holds what old says, absence included. Who can't do that returns an error
 	// that wraps ErrNoEffect; workloads go on without it.
-	CompareAndSwap(key string, old Value, value string) (Swap, error)
+	CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error)
 }
 
 // Value is what a key holds. The zero value is that of an absent key.
@@ -50,7 +53,7 @@ type Swap struct {
 // CompareAndDeleter deletes a key if it holds old. Without it workloads delete less often: a blind delete of unknown
 // outcome excuses any later absence.
 type CompareAndDeleter interface {
-	CompareAndDelete(key, old string) (Swap, error)
+	CompareAndDelete(ctx context.Context, key, old string) (Swap, error)
 }
 
 // Ranges is what the workloads scan and batch need. What a call reads or writes is one moment, unless Places names
@@ -58,24 +61,27 @@ type CompareAndDeleter interface {
 type Ranges interface {
 	// Scan returns at most limit pairs of [start, end), in ascending order, or, if reverse, the last ones in descending
 	// order. An empty end is the end of the key space.
-	Scan(start, end string, limit int, reverse bool) ([]checker.KV, error)
-	// DeleteRange deletes the keys of [start, end). All those in front of done are deleted, whatever the error says.
-	DeleteRange(start, end string) (done string, err error)
+	Scan(ctx context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error)
+	// DeleteRange deletes the keys of [start, end). If it fails after deleting a part of the range,
+	// all keys before done are deleted. A system that deletes the range atomically may leave done empty.
+	DeleteRange(ctx context.Context, start, end string) (done string, err error)
 }
 
 // Batches is what the workload batch needs beside Ranges.
 type Batches interface {
 	// BatchGet returns what the keys hold, in their order.
-	BatchGet(keys []string) ([]Value, error)
+	BatchGet(ctx context.Context, keys []string) ([]Value, error)
 	// BatchPut writes all pairs at one moment, or none.
-	BatchPut(pairs []checker.KV) error
+	BatchPut(ctx context.Context, pairs []checker.KV) error
 }
 
-// Transactions is what the workload txn needs.
+// Transactions is what the workload txn needs. A system that guarantees less than strict
+// serializability reports its level through harness.Isolated.
 type Transactions interface {
 	// Transact reads keys and writes what change makes of their values, in one transaction. Without change it only reads. It
 	// returns what it read. change may be called several times, but is not told so: all that counts is the last one.
-	Transact(keys []string, change func([]Value) []checker.KV) ([]Value, error)
+	// The error is that of a write; a conflict wraps ErrNoEffect.
+	Transact(ctx context.Context, keys []string, change func([]Value) []checker.KV) ([]Value, error)
 }
 
 // LogPositions returns the log positions at which the last call was answered: one, or several for an answer that was put

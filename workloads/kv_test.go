@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"errors"
 	"math/rand/v2"
 	"testing"
@@ -18,26 +19,26 @@ type small struct {
 	err  error // of the next write, which takes effect all the same
 }
 
-func (s *small) Get(key string) (Value, error) {
+func (s *small) Get(_ context.Context, key string) (Value, error) {
 	v, found := s.data[key]
 	return Value{found, v}, nil
 }
 
-func (s *small) Put(key, value string) error {
+func (s *small) Put(_ context.Context, key, value string) error {
 	s.data[key] = value
 	return s.err
 }
 
-func (s *small) Delete(key string) error {
+func (s *small) Delete(_ context.Context, key string) error {
 	delete(s.data, key)
 	return s.err
 }
 
-func (s *small) CompareAndSwap(key string, old Value, value string) (Swap, error) {
-	if now, _ := s.Get(key); now != old {
+func (s *small) CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error) {
+	if now, _ := s.Get(ctx, key); now != old {
 		return Swap{}, nil
 	}
-	return Swap{Swapped: true}, s.Put(key, value)
+	return Swap{Swapped: true}, s.Put(ctx, key, value)
 }
 
 func newCtx(kv KV) *Ctx {

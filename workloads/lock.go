@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -45,9 +46,10 @@ func finalLock(c *Ctx, name string) bool { return c.holdLock(name, 0, false) }
 
 // holdLock holds a lock for some time. It returns false if it did not get the lock.
 func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
-	client := c.Client.(Locks)
 	op := c.begin(checker.Op{Kind: checker.Acquire, Key: name})
-	fence, err := client.Lock(name, lockTTL)
+	fence, err := request(c, writing, func(ctx context.Context, l Locks) (int64, error) {
+		return l.Lock(ctx, name, lockTTL)
+	})
 	if err == nil && fence != 0 {
 		op.Found, op.Read = true, fmt.Sprint(fence)
 	}
@@ -55,10 +57,11 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	if !c.end(op, NoEffect(err)) {
 		return false
 	}
+	renew := func(ctx context.Context, l Locks) error { return l.Renew(ctx, name, lockTTL) }
 	trusted := op.Invoke.Add(lockTrusted)
 	for end := c.Proc.Now().Add(hold); c.Proc.Now() < end && !c.Stop(); {
 		c.Proc.Sleep(min(lockRenewEvery, end.Sub(c.Proc.Now())))
-		if began := c.Proc.Now(); began < end && client.Renew(name, lockTTL) == nil {
+		if began := c.Proc.Now(); began < end && write(c, renew) == nil {
 			trusted = began.Add(lockTrusted)
 		}
 	}
@@ -67,7 +70,8 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	}
 	release := c.Rec.Begin(checker.Op{Kind: checker.Release, Key: name}, min(trusted, c.Proc.Now()))
 	if !abandon {
-		_ = client.Unlock(name) // if it fails, the lease frees the lock
+		// If this fails, the lease frees the lock.
+		_ = write(c, func(ctx context.Context, l Locks) error { return l.Unlock(ctx, name) })
 	}
 	c.end(release, nil)
 	return true

@@ -125,7 +125,7 @@ func (o *objectClient) change(key string) {
 			break
 		}
 		var swap Swap
-		swap, err = o.Client.CompareAndSwap(key, old, o.changed(old.Value, element))
+		swap, err = o.requestSwap(key, old, o.changed(old.Value, element))
 		if err != nil || swap.Swapped {
 			break
 		}
@@ -140,7 +140,7 @@ func (o *objectClient) change(key string) {
 
 // read reads an object that is to be changed. If that fails, nothing has been changed.
 func (o *objectClient) read(key string) (Value, error) {
-	v, err := o.Client.Get(key)
+	v, err := o.requestGet(key)
 	return v, NoEffect(err)
 }
 

@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -26,23 +27,25 @@ func queues(c *Ctx) {
 			c.work(queue, c.Rand.IntN(100) >= queueDropPct)
 			return
 		}
-		op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: c.newValue(0, 0)})
-		c.end(op, c.Client.(Queues).Enqueue(queue, op.Value))
+		value := c.newValue(0, 0)
+		op := c.begin(checker.Op{Kind: checker.Enqueue, Key: queue, Value: value})
+		c.end(op, write(c, func(ctx context.Context, q Queues) error { return q.Enqueue(ctx, queue, value) }))
 	})
 }
 
 // work takes a message and, if acknowledge is set, acknowledges it. It reports whether it got one.
 func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
-	client := c.Client.(Queues)
 	op := c.begin(checker.Op{Kind: checker.Dequeue, Key: queue})
-	m, err := client.Take(queue, redeliverAfter)
+	m, err := request(c, reading, func(ctx context.Context, q Queues) (Message, error) {
+		return q.Take(ctx, queue, redeliverAfter)
+	})
 	if err == nil {
 		op.Found, op.Read = m.Found, m.Value
 	}
 	// A take removes nothing, so one without an answer had no effect that counts.
 	if c.end(op, NoEffect(err)) && m.Found && acknowledge {
 		ack := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
-		c.end(ack, client.Acknowledge(queue, m))
+		c.end(ack, write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m) }))
 	}
 	return err == nil && m.Found
 }
@@ -56,7 +59,9 @@ func finalQueue(c *Ctx, queue string) bool {
 			continue
 		}
 		op := c.begin(checker.Op{Kind: checker.Drain, Key: queue})
-		left, err := c.Client.(Queues).Backlog(queue)
+		left, err := request(c, reading, func(ctx context.Context, q Queues) (int, error) {
+			return q.Backlog(ctx, queue)
+		})
 		answered := err == nil
 		if answered && left > 0 {
 			err = fmt.Errorf("%d messages are left", left)

@@ -1,7 +1,9 @@
 package workloads
 
 import (
+	"context"
 	"errors"
+	"slices"
 
 	"ordeal/checker"
 )
@@ -94,7 +96,7 @@ func (c *Ctx) endAll(ops []*checker.Op, err error) {
 
 func (c *Ctx) get(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Get, Key: key})
-	v, err := c.Client.Get(key)
+	v, err := c.requestGet(key)
 	if err == nil {
 		c.sawContents(op, v)
 	}
@@ -106,7 +108,7 @@ func (c *Ctx) get(key string) keyState {
 
 func (c *Ctx) put(key, value string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Put, Key: key, Value: short(value)})
-	if !c.end(op, c.Client.Put(key, value)) {
+	if !c.end(op, write(c, func(ctx context.Context, kv KV) error { return kv.Put(ctx, key, value) })) {
 		return keyState{}
 	}
 	return present(value)
@@ -114,7 +116,7 @@ func (c *Ctx) put(key, value string) keyState {
 
 func (c *Ctx) delete(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Delete, Key: key})
-	if !c.end(op, c.Client.Delete(key)) {
+	if !c.end(op, write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })) {
 		return keyState{}
 	}
 	return nothing
@@ -123,17 +125,19 @@ func (c *Ctx) delete(key string) keyState {
 // cas writes value if the key is as expected.
 func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 	op := c.begin(checker.Op{Kind: checker.CAS, Key: key, Value: short(value), Expect: expected(expect)})
-	swap, err := c.Client.CompareAndSwap(key, Value{Found: expect.found, Value: expect.value}, value)
+	swap, err := c.requestSwap(key, Value{Found: expect.found, Value: expect.value}, value)
 	return c.compared(op, swap, err, present(value))
 }
 
 // canCompareAndDelete says whether the client can delete on a condition.
-func (c *Ctx) canCompareAndDelete() bool { return has(c.Client, CanCompareAndDelete) }
+func (c *Ctx) canCompareAndDelete() bool { return has[CompareAndDeleter](c.Client) }
 
 // compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expected(present(expect))})
-	swap, err := c.Client.(CompareAndDeleter).CompareAndDelete(key, expect)
+	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
+		return kv.CompareAndDelete(ctx, key, expect)
+	})
 	return c.compared(op, swap, err, nothing)
 }
 
@@ -163,19 +167,27 @@ func (c *Ctx) compared(op *checker.Op, swap Swap, err error, after keyState) key
 	}
 }
 
-// scan returns what it saw, in the order of keys, and whether that was there at one moment.
-func (c *Ctx) scan(start, end string, limit int) (seen []checker.KV, atOnce bool) {
-	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: limit})
-	pairs, err := c.Client.(Ranges).Scan(start, end, limit, false)
-	sawPairs(op, pairs)
-	c.end(op, err)
-	c.checkScanned("scan", pairs, err)
-	return pairs, c.atomic(err)
-}
-
-// sawPairs records what a scan returned.
-func sawPairs(op *checker.Op, pairs []checker.KV) {
+// scan returns the pairs that it saw, in ascending order, and whether it read them at one moment.
+// A reverse scan is recorded as a forward scan without a limit: if the limit cut it, its range
+// starts at the lowest key that it returned.
+func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, atOnce bool) {
+	what, recorded := "scan", limit
+	if reverse {
+		what, recorded = "reverse scan", 0
+	}
+	op := c.begin(checker.Op{Kind: checker.Scan, Start: start, End: end, Limit: recorded})
+	pairs, err := request(c, reading, func(ctx context.Context, kv Ranges) ([]checker.KV, error) {
+		return kv.Scan(ctx, start, end, limit, reverse)
+	})
+	if reverse {
+		if slices.Reverse(pairs); len(pairs) >= limit {
+			op.Start = pairs[0].Key
+		}
+	}
 	for _, p := range pairs {
 		op.Pairs = append(op.Pairs, checker.KV{Key: p.Key, Value: short(p.Value)})
 	}
+	c.end(op, err)
+	c.checkScanned(what, pairs, err)
+	return pairs, c.atomic(err)
 }

@@ -163,7 +163,7 @@ func (s *scanClient) step() {
 		} else if far := w.bucket + scanWideBuckets; far < int(w.grid) {
 			end = w.grid.key(far, "")
 		}
-		s.Ctx.scan(w.key(0, ""), end, scanWideLimit)
+		s.scan(w.key(0, ""), end, scanWideLimit, false)
 	case d.in(scanRetiredPct) && len(s.Keys.retired) > 0:
 		s.get(s.Keys.retired[s.Rand.IntN(len(s.Keys.retired))])
 	case !s.reads() && d.in(scanSeamPct):
@@ -214,12 +214,7 @@ func (s *scanClient) scanWindow(w *window) {
 	}
 	if from < to {
 		limit := 1 + s.Rand.IntN(scanLimitMax)
-		var pairs []checker.KV
-		if s.Rand.IntN(100) < scanReversePct {
-			pairs, _ = s.reverseScan(from, to, limit)
-		} else {
-			pairs, _ = s.Ctx.scan(from, to, limit)
-		}
+		pairs, _ := s.scan(from, to, limit, s.Rand.IntN(100) < scanReversePct)
 		s.remember(w, pairs)
 	}
 }

@@ -1,6 +1,7 @@
 package workloads_test
 
 import (
+	"context"
 	"errors"
 	"slices"
 	"strings"
@@ -82,7 +83,7 @@ func (c serviceClient) do(f func() error) error {
 	return err
 }
 
-func (c serviceClient) Enqueue(queue, value string) error {
+func (c serviceClient) Enqueue(_ context.Context, queue, value string) error {
 	return c.do(func() error {
 		if !c.strikes("loses messages") {
 			c.queues[queue] = append(c.queues[queue], &queued{value: value})
@@ -91,7 +92,7 @@ func (c serviceClient) Enqueue(queue, value string) error {
 	})
 }
 
-func (c serviceClient) Take(queue string, redeliverAfter time.Duration) (m workloads.Message, err error) {
+func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time.Duration) (m workloads.Message, err error) {
 	err = c.do(func() error {
 		if i := slices.IndexFunc(c.queues[queue], func(q *queued) bool { return q.due <= c.p.Now() }); i >= 0 {
 			q := c.queues[queue][i]
@@ -105,7 +106,7 @@ func (c serviceClient) Take(queue string, redeliverAfter time.Duration) (m workl
 	return m, err
 }
 
-func (c serviceClient) Acknowledge(queue string, m workloads.Message) error {
+func (c serviceClient) Acknowledge(_ context.Context, queue string, m workloads.Message) error {
 	return c.do(func() error {
 		if !c.strikes("forgets acks") {
 			c.queues[queue] = slices.DeleteFunc(c.queues[queue], func(q *queued) bool { return q.value == m.Value })
@@ -114,12 +115,12 @@ func (c serviceClient) Acknowledge(queue string, m workloads.Message) error {
 	})
 }
 
-func (c serviceClient) Backlog(queue string) (n int, err error) {
+func (c serviceClient) Backlog(_ context.Context, queue string) (n int, err error) {
 	err = c.do(func() error { n = len(c.queues[queue]); return nil })
 	return n, err
 }
 
-func (c serviceClient) Append(stream, value string) (offset int64, err error) {
+func (c serviceClient) Append(_ context.Context, stream, value string) (offset int64, err error) {
 	err = c.do(func() error {
 		c.counter++
 		offset = c.counter
@@ -131,7 +132,7 @@ func (c serviceClient) Append(stream, value string) (offset int64, err error) {
 	return offset, err
 }
 
-func (c serviceClient) Read(stream string, after int64, limit int) (records []workloads.Record, err error) {
+func (c serviceClient) Read(_ context.Context, stream string, after int64, limit int) (records []workloads.Record, err error) {
 	err = c.do(func() error {
 		if after < c.compacted-1 && c.bug != "hides compaction" {
 			return workloads.ErrCompacted
@@ -149,21 +150,23 @@ func (c serviceClient) Read(stream string, after int64, limit int) (records []wo
 	return records, err
 }
 
-func (c serviceClient) Change(key, value string) (int64, error) { return c.Append(key, value) }
+func (c serviceClient) Change(ctx context.Context, key, value string) (int64, error) {
+	return c.Append(ctx, key, value)
+}
 
-func (c serviceClient) Watch(key string, after int64, limit int) ([]workloads.Record, error) {
+func (c serviceClient) Watch(ctx context.Context, key string, after int64, limit int) ([]workloads.Record, error) {
 	if c.bug == "falls silent" && after > 100 {
 		c.p.Sleep(100 * time.Millisecond)
 		return nil, nil
 	}
-	return c.Read(key, after, limit)
+	return c.Read(ctx, key, after, limit)
 }
 
-func (c serviceClient) Compact(revision int64) error {
+func (c serviceClient) Compact(_ context.Context, revision int64) error {
 	return c.do(func() error { c.compacted = max(c.compacted, revision); return nil })
 }
 
-func (c serviceClient) Lock(name string, ttl time.Duration) (fence int64, err error) {
+func (c serviceClient) Lock(_ context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	err = c.do(func() error {
 		if c.locks[name].until > c.p.Now() {
 			return errRefused
@@ -177,7 +180,7 @@ func (c serviceClient) Lock(name string, ttl time.Duration) (fence int64, err er
 	return fence, err
 }
 
-func (c serviceClient) Renew(name string, ttl time.Duration) error {
+func (c serviceClient) Renew(_ context.Context, name string, ttl time.Duration) error {
 	return c.do(func() error {
 		if l := c.locks[name]; l.owner != c.id || l.until <= c.p.Now() {
 			return errRefused
@@ -189,7 +192,7 @@ func (c serviceClient) Renew(name string, ttl time.Duration) error {
 	})
 }
 
-func (c serviceClient) Unlock(name string) error {
+func (c serviceClient) Unlock(_ context.Context, name string) error {
 	return c.do(func() error {
 		if c.locks[name].owner == c.id {
 			delete(c.locks, name)
@@ -248,11 +251,11 @@ type backloggedClient struct {
 	until world.Time
 }
 
-func (c backloggedClient) Take(queue string, redeliverAfter time.Duration) (workloads.Message, error) {
+func (c backloggedClient) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	if c.p.Now() < c.until {
 		return workloads.Message{}, c.do(func() error { return nil })
 	}
-	return c.serviceClient.Take(queue, redeliverAfter)
+	return c.serviceClient.Take(ctx, queue, redeliverAfter)
 }
 
 // TestFinalDrainEmptiesALongQueue checks that the final drain continues as long as it gets messages.

@@ -1,6 +1,7 @@
 package workloads
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"time"
@@ -31,29 +32,28 @@ const (
 	catchUpMax = 20 * time.Second
 )
 
-// streamClient produces records for all streams, and consumes one.
-type streamClient struct {
+// streamClient produces records for all streams, and consumes one. A is Streams or Watches.
+type streamClient[A any] struct {
 	*Ctx
 	prefix     string
 	valueBytes int
-	send       func(key, value string) (int64, error)
-	poll       func(key string, after int64, limit int) ([]Record, error)
-	// compact is nil for streams.
-	compact func(int64) error
+	// send and poll are the methods of the client's interface. compact is nil for streams.
+	send    func(to A, ctx context.Context, key, value string) (int64, error)
+	poll    func(to A, ctx context.Context, key string, after int64, limit int) ([]Record, error)
+	compact func(to A, ctx context.Context, revision int64) error
 	// after is the offset of the last record that was consumed, and mark an earlier one.
 	after, mark                  int64
 	slow                         bool
 	phaseEnd, nextSend, nextPoll world.Time
 }
 
-func newStreamClient(c *Ctx) *streamClient {
-	s := c.Client.(Streams)
-	return &streamClient{Ctx: c, prefix: "stream-", send: s.Append, poll: s.Read}
+func newStreamClient(c *Ctx) *streamClient[Streams] {
+	return &streamClient[Streams]{Ctx: c, prefix: "stream-", send: Streams.Append, poll: Streams.Read}
 }
 
-func newWatchClient(c *Ctx) *streamClient {
-	w := c.Client.(Watches)
-	return &streamClient{Ctx: c, prefix: "watch-", valueBytes: watchValueBytes, send: w.Change, poll: w.Watch, compact: w.Compact}
+func newWatchClient(c *Ctx) *streamClient[Watches] {
+	return &streamClient[Watches]{Ctx: c, prefix: "watch-", valueBytes: watchValueBytes,
+		send: Watches.Change, poll: Watches.Watch, compact: Watches.Compact}
 }
 
 func streams(c *Ctx) { newStreamClient(c).run() }
@@ -72,9 +72,9 @@ func finalWatch(c *Ctx, key string) bool {
 	return s.produce(key) && s.catchUp(key)
 }
 
-func (s *streamClient) key(i int) string { return fmt.Sprint(s.prefix, i%streamCount) }
+func (s *streamClient[A]) key(i int) string { return fmt.Sprint(s.prefix, i%streamCount) }
 
-func (s *streamClient) run() {
+func (s *streamClient[A]) run() {
 	mine := s.key(s.ID)
 	sendEvery := time.Second * time.Duration(s.Clients) / streamRate
 	s.slow = s.Rand.IntN(2) == 0
@@ -89,7 +89,9 @@ func (s *streamClient) run() {
 			s.nextSend = now.Add(s.upTo(2 * sendEvery))
 			key := s.key(s.Rand.IntN(streamCount))
 			if s.produce(key) && s.compact != nil && s.upTo(watchCompactEvery) < time.Second/streamRate {
-				_ = s.compact(s.Keys.acked[key]) // watchers must cope with either outcome
+				revision := s.Keys.acked[key]
+				// Watchers must cope with either outcome.
+				_ = write(s.Ctx, func(ctx context.Context, to A) error { return s.compact(to, ctx, revision) })
 			}
 		case s.slow:
 			s.nextPoll = now.Add(streamSlowEvery)
@@ -105,10 +107,12 @@ func (s *streamClient) run() {
 	s.catchUp(mine)
 }
 
-func (s *streamClient) produce(key string) bool {
+func (s *streamClient[A]) produce(key string) bool {
 	value := s.newValue(s.valueBytes, 0)
 	op := s.begin(checker.Op{Kind: checker.Send, Key: key, Value: short(value)})
-	offset, err := s.send(key, value)
+	offset, err := request(s.Ctx, writing, func(ctx context.Context, to A) (int64, error) {
+		return s.send(to, ctx, key, value)
+	})
 	if err == nil {
 		op.Found, op.Read = true, fmt.Sprint(offset)
 		s.Keys.acked[key] = max(s.Keys.acked[key], offset)
@@ -117,9 +121,11 @@ func (s *streamClient) produce(key string) bool {
 }
 
 // consume polls once, and says whether that succeeded. A compacted watch begins anew at the latest change.
-func (s *streamClient) consume(key string, limit int) bool {
+func (s *streamClient[A]) consume(key string, limit int) bool {
 	op := s.begin(checker.Op{Kind: checker.Poll, Key: key, Value: fmt.Sprint(s.after)})
-	records, err := s.poll(key, s.after, limit)
+	records, err := request(s.Ctx, reading, func(ctx context.Context, to A) ([]Record, error) {
+		return s.poll(to, ctx, key, s.after, limit)
+	})
 	switch {
 	case err == nil:
 		for _, r := range records {
@@ -135,7 +141,7 @@ func (s *streamClient) consume(key string, limit int) bool {
 
 // catchUp consumes up to the last acknowledged record. It returns false after an error. A consumer that gets neither the
 // record nor an error is a violation.
-func (s *streamClient) catchUp(key string) bool {
+func (s *streamClient[A]) catchUp(key string) bool {
 	last := s.Keys.acked[key]
 	for since := s.Proc.Now(); s.after < last; s.Proc.Sleep(instantPause) {
 		before := s.after

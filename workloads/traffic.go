@@ -44,7 +44,7 @@ type Workload struct {
 	// busy returns the buckets that clients use first.
 	busy func(Knobs) []int
 	// needs is what the client must have beside KV.
-	needs []Ability
+	needs []ability
 }
 
 // Busy returns the places, in the order of keys, of regions that clients work in first, if there are Knobs.Regions of
@@ -78,7 +78,7 @@ func onKeys() []Workload {
 			Setup:  scanSetup,
 			Client: scan,
 			busy:   windowBuckets,
-			needs:  []Ability{CanRanges},
+			needs:  []ability{canRanges},
 		},
 		{
 			Name:   "churn",
@@ -91,7 +91,7 @@ func onKeys() []Workload {
 			About:  "groups of keys written and deleted together, and read at one moment: no batch is ever torn",
 			Client: batch,
 			busy:   hotBuckets,
-			needs:  []Ability{CanRanges, CanBatches},
+			needs:  []ability{canRanges, canBatches},
 		},
 		{
 			Name:   "append",
@@ -121,7 +121,7 @@ func onKeys() []Workload {
 			Model:        modelAppend,
 			Transactions: true,
 			busy:         hotBuckets,
-			needs:        []Ability{CanTransactions},
+			needs:        []ability{canTransactions},
 		},
 	}
 }
@@ -130,13 +130,13 @@ func onKeys() []Workload {
 func onServices() []Workload {
 	return []Workload{
 		{Name: "queue", About: "messages are enqueued, taken and acknowledged: none is lost, none returns after its acknowledgement",
-			Client: queues, Final: finalQueue, Model: "work-queue", needs: []Ability{CanQueues}},
+			Client: queues, Final: finalQueue, Model: "work-queue", needs: []ability{canQueues}},
 		{Name: "stream", About: "records are appended and read from an offset: none is lost, doubled or out of order",
-			Client: streams, Final: finalStream, Model: "stream", needs: []Ability{CanStreams}},
+			Client: streams, Final: finalStream, Model: "stream", needs: []ability{canStreams}},
 		{Name: "watch", About: "keys are changed and watched from a revision, also slowly: each change comes once, in order",
-			Client: watches, Final: finalWatch, Model: "stream", needs: []Ability{CanWatches}},
+			Client: watches, Final: finalWatch, Model: "stream", needs: []ability{canWatches}},
 		{Name: "lock", About: "locks with leases are taken, renewed and given back: one holder at a time, and fences rise",
-			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []Ability{CanLocks}},
+			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []ability{canLocks}},
 	}
 }
 
@@ -254,8 +254,8 @@ type Ctx struct {
 	// Fail reports what no history shows but must not happen.
 	Fail func(p checker.Property, format string, args ...any)
 
-	// patience is the time limit that the client was given.
-	patience time.Duration
+	// timeout limits each request of a Wrapper; 0 selects its default.
+	timeout time.Duration
 }
 
 // reads says whether this client only reads.

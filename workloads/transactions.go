@@ -1,6 +1,10 @@
 package workloads
 
-import "ordeal/checker"
+import (
+	"context"
+
+	"ordeal/checker"
+)
 
 // accounts does transactions on a few hot lists, which are the statements of accounts: a transfer appends one entry to those
 // of two accounts, a booking to one, and an audit reads several. A checker of lists sees all that can go wrong with them.
@@ -69,7 +73,9 @@ func (c *Ctx) transact(keys []string, appends int) {
 			return writes
 		}
 	}
-	seen, err := c.Client.(Transactions).Transact(keys, change)
+	seen, err := request(c, change != nil, func(ctx context.Context, kv Transactions) ([]Value, error) {
+		return kv.Transact(ctx, keys, change)
+	})
 	if err == nil && len(seen) != len(keys) {
 		c.Fail(completeResponses, "a transaction of %d keys was answered with %d values", len(keys), len(seen))
 		return

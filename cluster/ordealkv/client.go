@@ -63,7 +63,7 @@ func (r rawClient) Close() { _ = r.c.Close() } // it only ends connections
 // txnClient is for a cluster that takes transactions, and refuses raw calls.
 type txnClient struct{ rawClient }
 
-// Transact implements process.Transactions.
+// Transact implements workloads.Transactions.
 func (t txnClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) (seen []workloads.Value, err error) {
 	var raw [][]byte
 	for _, key := range keys {

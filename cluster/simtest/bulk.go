@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -90,11 +91,11 @@ func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *c
 func (r *run) writesBulk(kv workloads.KV, p *checker.KV) error {
 	word := fmt.Sprintf("%20d", r.w.Now())
 	p.Value = strings.Repeat(word, bulkValueBytes/len(word))
-	return kv.Put(p.Key, p.Value)
+	return kv.Put(context.Background(), p.Key, p.Value)
 }
 
 func readsBack(kv workloads.KV, p *checker.KV) error {
-	got, err := kv.Get(p.Key)
+	got, err := kv.Get(context.Background(), p.Key)
 	return mustBe(err, got == workloads.Some(p.Value), "got %d bytes: %.40q", len(got.Value), got.Value)
 }
 
@@ -103,7 +104,7 @@ func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	return func(kv workloads.KV, from *checker.KV) error {
 		ranges, ok := kv.(workloads.Ranges)
 		for i := 0; ok && i < 2; i++ {
-			got, err := ranges.Scan(from.Key, pairs[len(pairs)-1].Key+"\x00", len(pairs)+1, i == 1)
+			got, err := ranges.Scan(context.Background(), from.Key, pairs[len(pairs)-1].Key+"\x00", len(pairs)+1, i == 1)
 			if i == 1 {
 				slices.Reverse(got)
 			}

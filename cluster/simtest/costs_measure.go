@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"time"
 
@@ -122,7 +123,7 @@ func (r *run) measureWrites() {
 		kv, key := r.cluster.KV(p, kvclient.Leader), r.cluster.FirstKey(regions[0])
 		for i := range measuredWrites {
 			sentBefore, writtenBefore := r.bytesSent(), written()
-			if kv.Put(key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
+			if kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
 				return
 			}
 			sent, committed = append(sent, float64(r.bytesSent()-sentBefore)), append(committed, float64(written()-writtenBefore))

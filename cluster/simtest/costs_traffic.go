@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"math"
 	"slices"
@@ -111,11 +112,11 @@ func (r *run) measureSmallOps() {
 		kv := r.cluster.KV(p, kvclient.Leader)
 		for i := range len(regions) + smallOps {
 			key, before, began := r.cluster.FirstKey(regions[i%len(regions)]), r.callsFrom(cluster.SetupNode), p.Now()
-			if kv.Put(key, writtenNow(p)) != nil {
+			if kv.Put(context.Background(), key, writtenNow(p)) != nil {
 				return
 			}
 			written := p.Now()
-			if _, err := kv.Get(key); err != nil {
+			if _, err := kv.Get(context.Background(), key); err != nil {
 				return
 			}
 			if i >= len(regions) {

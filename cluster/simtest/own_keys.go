@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
@@ -61,10 +62,10 @@ func (r *run) useOwnKeys() {
 			var next workloads.Value
 			var err error
 			if key := keys[0]; known[key].Found && rng.IntN(4) > 0 {
-				err = kv.Delete(key)
+				err = kv.Delete(context.Background(), key)
 			} else {
 				next = workloads.Some(fmt.Sprint(n) + strings.Repeat(" ", ownValueBytes[rng.IntN(len(ownValueBytes))]))
-				err = kv.Put(key, next.Value)
+				err = kv.Put(context.Background(), key, next.Value)
 			}
 			if known[keys[0]] = next; err != nil {
 				delete(known, keys[0])
@@ -75,7 +76,7 @@ func (r *run) useOwnKeys() {
 
 // readsOwn reads keys in one transaction, and says whether nothing was wrong.
 func (r *run) readsOwn(kv workloads.Transactions, keys []string, known map[string]workloads.Value) bool {
-	seen, err := kv.Transact(keys, nil)
+	seen, err := kv.Transact(context.Background(), keys, nil)
 	for i := 0; err == nil && i < len(keys); i++ {
 		r.countChecks(checkOwnKeys, 1)
 		if want, sure := known[keys[i]]; sure && seen[i] != want {

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -121,10 +122,10 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 		{"writes", func() error {
 			tries++
 			value = fmt.Sprintf("probe %d of region %d", tries, g.ID)
-			return kv.Put(key, value)
+			return kv.Put(context.Background(), key, value)
 		}},
 		{"reads", func() error {
-			got, err := kv.Get(key)
+			got, err := kv.Get(context.Background(), key)
 			return mustBe(err, got == workloads.Some(value), "wrote %q and read %q (found: %v)", value, got.Value, got.Found)
 		}},
 	}
@@ -150,11 +151,11 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	last := ""
 	return []probeStep{
 		{"scans from its first key", func() error {
-			kvs, err := kv.Scan(first, end, 1, false)
+			kvs, err := kv.Scan(context.Background(), first, end, 1, false)
 			return mustBe(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
 		{"scans back from its end", func() error {
-			kvs, err := kv.Scan(first, end, 1, true)
+			kvs, err := kv.Scan(context.Background(), first, end, 1, true)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
 			}
@@ -165,7 +166,7 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 			if behind == end {
 				return nil
 			}
-			_, err := kv.DeleteRange(behind, end)
+			_, err := kv.DeleteRange(context.Background(), behind, end)
 			return err
 		}},
 	}

@@ -2,6 +2,7 @@ package simtest
 
 import (
 	"cmp"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -174,7 +175,7 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 			for end, i := p.Now().Add(harness.RecoverMax), 0; i < len(regions) && wrong.check == nil; i++ {
 				g, key := regions[i], r.cluster.FirstKey(regions[i])
 				if s.fatal {
-					_ = writer.Put(key, writtenNow(p)) // it is to wait in the store
+					_ = writer.Put(context.Background(), key, writtenNow(p)) // it is to wait in the store
 					break
 				}
 				if err := r.useRegion(p, writer, reader, s, key, end); err != nil {
@@ -196,12 +197,12 @@ func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, 
 	return until(p, end, func() (err error) {
 		switch {
 		case !s.full:
-			err = writer.Put(key, writtenNow(p))
+			err = writer.Put(context.Background(), key, writtenNow(p))
 		case !r.Load.Transactions: // in a transaction a delete takes room too
-			err = writer.Delete(key)
+			err = writer.Delete(context.Background(), key)
 		}
 		if err == nil {
-			_, err = reader.Get(key)
+			_, err = reader.Get(context.Background(), key)
 		}
 		return err
 	})
@@ -214,9 +215,14 @@ func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) fin
 		return finding{}
 	}
 	for _, write := range []probeStep{
-		{"compare-and-swap", func() error { _, err := raw.CompareAndSwap(key, workloads.Value{}, writtenNow(p)); return err }},
-		{"put", func() error { return raw.Put(key, writtenNow(p)) }},
-		{"batch put", func() error { return raw.BatchPut([]checker.KV{{Key: key, Value: writtenNow(p)}}) }},
+		{"compare-and-swap", func() error {
+			_, err := raw.CompareAndSwap(context.Background(), key, workloads.Value{}, writtenNow(p))
+			return err
+		}},
+		{"put", func() error { return raw.Put(context.Background(), key, writtenNow(p)) }},
+		{"batch put", func() error {
+			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: writtenNow(p)}})
+		}},
 	} {
 		if write.do() == nil && slices.ContainsFunc(raw.Places(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
 			return checkReserve.found("it has taken a %s", write.what)

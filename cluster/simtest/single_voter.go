@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"slices"
 	"time"
 
@@ -159,7 +160,7 @@ func (r *run) readWhileAlone(g nemesis.Region, on world.NodeID) {
 			defer func() { reading-- }()
 			kv := r.cluster.KV(p, from)
 			for ; p.Now() < end; p.Sleep(time.Millisecond) {
-				if _, err := kv.Get(key); err == nil {
+				if _, err := kv.Get(context.Background(), key); err == nil {
 					return
 				}
 			}

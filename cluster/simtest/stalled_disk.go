@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"slices"
@@ -129,7 +130,7 @@ func (r *run) writeTo(to []nemesis.Region, times int, limit time.Duration) (fail
 
 // putUntilAnswered writes a key until that succeeds or end has come, with a new value each time.
 func putUntilAnswered(p world.Proc, kv workloads.KV, key string, end world.Time) error {
-	return until(p, end, func() error { return kv.Put(key, writtenNow(p)) })
+	return until(p, end, func() error { return kv.Put(context.Background(), key, writtenNow(p)) })
 }
 
 // writtenNow is a new value: an invariant takes one that is written twice for a repeated write.

@@ -24,17 +24,11 @@ type Adapter interface {
 	Dial(ctx context.Context, n *Node) (Client, error)
 }
 
-// Client asks one node. Only one call is made at a time.
-//
-// The error of a write decides what the verdict rests on. nil: it was done, once. workloads.NoEffect(err): it certainly had
-// no effect and never will, because the connection was refused, or the server said no. Any other error: nobody knows. A
-// write must never be sent again after such an error.
+// Client sends requests to one node. [workloads.KV] specifies what its errors must mean. Each
+// optional interface of package workloads that it implements, such as [workloads.Ranges] or
+// [workloads.Locks], enables a workload.
 type Client interface {
-	Get(ctx context.Context, key string) (workloads.Value, error)
-	Put(ctx context.Context, key, value string) error
-	Delete(ctx context.Context, key string) error
-	// CompareAndSwap writes value if the key holds what old says, absence included.
-	CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error)
+	workloads.KV
 	Close()
 }
 

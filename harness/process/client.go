@@ -3,62 +3,57 @@ package process
 import (
 	"cmp"
 	"context"
-	"sync/atomic"
+	"fmt"
+	"slices"
+	"strings"
 	"time"
 
 	"ordeal/harness"
+	"ordeal/harness/internal/network"
+	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
 )
 
-// client is an adapter's Client as workloads use one: each call waits outside of the world, for a bounded time.
-type client struct {
-	proc    world.Proc
-	adapter Adapter
-	node    *Node
-	timeout time.Duration
-	// patience, if above 0, goes before timeout.
-	patience time.Duration
-	conn     Client
-	// promises is when somebody last heard that something was written.
-	promises *atomic.Int64
-}
-
-// recordAck says that a write was acknowledged just now, and passes its error on.
-func (c *client) recordAck(done bool, err error) error {
-	if done && err == nil {
-		c.promises.Store(time.Now().UnixNano())
-	}
-	return err
-}
-
-// Patience implements workloads.Patient.
-func (c *client) Patience(limit time.Duration) { c.patience = limit }
-
-// Places implements workloads.Places: only the node is known.
-func (c *client) Places() []workloads.LogPosition {
-	if _, native := c.adapter.(Native); native {
-		return nil // its client finds the leader itself
-	}
-	return []workloads.LogPosition{{Store: uint64(c.node.ID)}}
-}
+// ShortWait is how long a call should wait for a message, a record or a lock before it returns without one.
+const ShortWait = 100 * time.Millisecond
 
 // errorPause is how long a client waits after an error, so that a node that is down does not fill the history with
 // refusals.
 const errorPause = 20 * time.Millisecond
 
-// ask makes one call with a deadline of its own.
-func (c *client) ask(f func(context.Context, Client) error) (err error) {
+// client is the workloads.Wrapper around an adapter's Client.
+type client struct {
+	// Client is nil until Dial has succeeded.
+	Client
+	sys  *System
+	proc world.Proc
+	node *Node
+}
+
+var _ workloads.Wrapper = (*client)(nil)
+
+// Unwrap implements workloads.Wrapper.
+func (c *client) Unwrap() workloads.KV { return c.Client }
+
+// Request implements workloads.Wrapper. It dials if necessary, and calls f with a deadline while
+// other procs run.
+func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, error)) (err error) {
 	harness.Outside(c.proc, func() {
-		ctx, cancel := context.WithTimeout(context.Background(), cmp.Or(c.patience, c.timeout))
-		defer cancel()
-		if c.conn == nil {
-			if c.conn, err = c.adapter.Dial(ctx, c.node); err != nil {
-				c.conn, err = nil, workloads.NoEffect(err)
-				return
+		err = within(cmp.Or(timeout, c.sys.cfg.Timeout), func(ctx context.Context) error {
+			if c.Client == nil {
+				conn, err := c.sys.cfg.Adapter.Dial(ctx, c.node)
+				if err != nil {
+					return workloads.NoEffect(err)
+				}
+				c.Client = conn
 			}
-		}
-		err = f(ctx, c.conn)
+			wrote, err := f(ctx)
+			if wrote {
+				c.sys.lastAck.Store(time.Now().UnixNano())
+			}
+			return err
+		})
 	})
 	if err != nil {
 		c.proc.Sleep(errorPause)
@@ -66,27 +61,40 @@ func (c *client) ask(f func(context.Context, Client) error) (err error) {
 	return err
 }
 
-// Get implements workloads.KV.
-func (c *client) Get(key string) (v workloads.Value, err error) {
-	err = c.ask(func(ctx context.Context, to Client) (err error) { v, err = to.Get(ctx, key); return err })
-	return v, err
+// Places implements workloads.LogPositions: only the node is known.
+func (c *client) Places() []workloads.LogPosition {
+	if _, native := c.sys.cfg.Adapter.(Native); native {
+		return nil // its client finds the leader itself
+	}
+	return []workloads.LogPosition{{Store: uint64(c.node.ID)}}
 }
 
-// Put implements workloads.KV.
-func (c *client) Put(key, value string) error {
-	return c.ask(func(ctx context.Context, to Client) error { return c.recordAck(true, to.Put(ctx, key, value)) })
-}
-
-// Delete implements workloads.KV.
-func (c *client) Delete(key string) error {
-	return c.ask(func(ctx context.Context, to Client) error { return c.recordAck(true, to.Delete(ctx, key)) })
-}
-
-// CompareAndSwap implements workloads.KV.
-func (c *client) CompareAndSwap(key string, old workloads.Value, value string) (s workloads.Swap, err error) {
-	err = c.ask(func(ctx context.Context, to Client) (err error) {
-		s, err = to.CompareAndSwap(ctx, key, old, value)
-		return c.recordAck(s.Swapped, err)
-	})
-	return s, err
+// chooseWorkloads resolves -workload=all and refuses a workload that the adapter's client can't run, before anything is
+// built or started. If Dial needs a running node, the trial finds out.
+func (t *test) chooseWorkloads(trial *harness.Config) error {
+	if _, native := t.Adapter.(Native); native || trial.Workload == harness.DefaultWorkload {
+		return nil
+	}
+	net, err := network.NewPlain()
+	if err != nil {
+		return err
+	}
+	defer func() { _ = net.Close() }() // no node was started
+	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: t.Settings, net: net}
+	n.All = []*Node{n}
+	var conn Client
+	if asked(func(ctx context.Context) (err error) { conn, err = t.Adapter.Dial(ctx, n); return err }) != nil {
+		return nil
+	}
+	defer conn.Close()
+	supported := workloads.Supported(conn)
+	if trial.Workload == "all" {
+		trial.Workload = strings.Join(supported, ",")
+	}
+	for _, name := range workloads.Select(trial.Workload) {
+		if !slices.Contains(supported, name) {
+			return fmt.Errorf("-workload=%s: the client of this system can run only %s", name, strings.Join(supported, ", "))
+		}
+	}
+	return nil
 }

@@ -215,11 +215,11 @@ func (s *System) Client(p world.Proc, i int) workloads.KV {
 		return n.Client(p, i)
 	}
 	stores := s.stores()
-	c := &client{proc: p, adapter: s.cfg.Adapter, node: stores[i%len(stores)].Node, timeout: s.cfg.Timeout,
-		promises: &s.lastAck}
-	_ = c.ask(func(context.Context, Client) error { return nil }) // the first call says it too
-	if native && c.conn != nil && s.workload.MissingFeature(c) != "" {
-		c.conn.Close()
+	c := &client{sys: s, proc: p, node: stores[i%len(stores)].Node}
+	// An empty request dials. If that fails, the next request tries again and reports the error.
+	_ = c.Request(0, func(context.Context) (bool, error) { return false, nil })
+	if native && c.Client != nil && s.workload.MissingFeature(c) != "" {
+		c.Close()
 		return n.Client(p, i)
 	}
 	return c

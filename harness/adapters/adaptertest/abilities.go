@@ -25,28 +25,30 @@ func abilities(t *testing.T, c, other process.Client) {
 			return err
 		})
 	}
-	if r, ok := c.(process.Ranges); ok {
+	if r, ok := c.(workloads.Ranges); ok {
 		try(func(ctx context.Context, name string) error { return scans(ctx, t, c, r, name) })
 	}
-	if q, ok := c.(process.Queues); ok {
+	if q, ok := c.(workloads.Queues); ok {
 		try(func(ctx context.Context, name string) error { return redelivers(ctx, t, q, name) })
 	}
-	if s, ok := c.(process.Streams); ok {
+	if s, ok := c.(workloads.Streams); ok {
 		try(func(ctx context.Context, name string) error {
-			return delivers(ctx, t, s.Append, other.(process.Streams).Read, name)
+			return delivers(ctx, t, s.Append, other.(workloads.Streams).Read, name)
 		})
 	}
-	if w, ok := c.(process.Watches); ok {
+	if w, ok := c.(workloads.Watches); ok {
 		try(func(ctx context.Context, name string) error {
-			return delivers(ctx, t, w.Change, other.(process.Watches).Watch, name)
+			return delivers(ctx, t, w.Change, other.(workloads.Watches).Watch, name)
 		})
 	}
-	if l, ok := c.(process.Locks); ok {
-		try(func(ctx context.Context, name string) error { return excludes(ctx, t, l, other.(process.Locks), name) })
+	if l, ok := c.(workloads.Locks); ok {
+		try(func(ctx context.Context, name string) error {
+			return excludes(ctx, t, l, other.(workloads.Locks), name)
+		})
 	}
 }
 
-func scans(ctx context.Context, t *testing.T, c process.Client, r process.Ranges, name string) error {
+func scans(ctx context.Context, t *testing.T, c process.Client, r workloads.Ranges, name string) error {
 	var pairs []checker.KV
 	for _, suffix := range []string{"/a", "/b", "/c", "/d"} {
 		pairs = append(pairs, checker.KV{Key: name + suffix, Value: suffix})
@@ -54,7 +56,7 @@ func scans(ctx context.Context, t *testing.T, c process.Client, r process.Ranges
 			return err
 		}
 	}
-	if err := r.DeleteRange(ctx, name+"/b", name+"/c"); err != nil {
+	if _, err := r.DeleteRange(ctx, name+"/b", name+"/c"); err != nil {
 		return err
 	}
 	up, err := r.Scan(ctx, name+"/", name+"/d", 4, false)
@@ -67,7 +69,7 @@ func scans(ctx context.Context, t *testing.T, c process.Client, r process.Ranges
 }
 
 // redelivers takes a message twice, since it is not acknowledged at first.
-func redelivers(ctx context.Context, t *testing.T, q process.Queues, name string) error {
+func redelivers(ctx context.Context, t *testing.T, q workloads.Queues, name string) error {
 	err := q.Enqueue(ctx, name, "job")
 	var m workloads.Message
 	for taken := 0; err == nil && taken < 2; time.Sleep(pollEvery) {
@@ -106,7 +108,7 @@ func delivers(ctx context.Context, t *testing.T, send func(context.Context, stri
 }
 
 // excludes passes a lock from one client to another.
-func excludes(ctx context.Context, t *testing.T, first, second process.Locks, name string) error {
+func excludes(ctx context.Context, t *testing.T, first, second workloads.Locks, name string) error {
 	const ttl = 3 * time.Second
 	began := time.Now()
 	fence, err := first.Lock(ctx, name, ttl)

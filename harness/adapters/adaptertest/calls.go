@@ -66,12 +66,12 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 		func() error { return expect(key, workloads.Value{}) },
 		func() error { return swaps(ctx, t, c, key) },
 		func() error { return expect(key, workloads.Some("three")) })
-	if d, ok := c.(process.CompareAndDeleter); ok {
+	if d, ok := c.(workloads.CompareAndDeleter); ok {
 		steps = append(steps,
 			func() error { return deletes(ctx, t, d, key) },
 			func() error { return expect(key, workloads.Value{}) })
 	}
-	if x, ok := c.(process.Transactions); ok {
+	if x, ok := c.(workloads.Transactions); ok {
 		steps = append(steps, func() error { return transacts(ctx, t, x, key) })
 	}
 	for _, step := range steps {
@@ -83,7 +83,7 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 }
 
 // transacts writes two keys at once, from what they held.
-func transacts(ctx context.Context, t *testing.T, c process.Transactions, key string) error {
+func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key string) error {
 	keys := []string{key + "/a", key + "/b"}
 	longer := func(old []workloads.Value) (writes []checker.KV) {
 		for i, k := range keys {
@@ -131,7 +131,7 @@ func swaps(ctx context.Context, t *testing.T, c process.Client, key string) erro
 	return nil
 }
 
-func deletes(ctx context.Context, t *testing.T, c process.CompareAndDeleter, key string) error {
+func deletes(ctx context.Context, t *testing.T, c workloads.CompareAndDeleter, key string) error {
 	for _, step := range []struct {
 		old    string
 		swaps  bool

@@ -25,7 +25,7 @@ type heldLock struct {
 // lockWait is how long a client stays in the queue of a lock. It includes a write and two reads.
 const lockWait = 5 * process.ShortWait
 
-// Lock implements process.Locks. The fence is the revision at which the client was first in the queue.
+// Lock implements workloads.Locks. The fence is the revision at which the client was first in the queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	var granted lease
 	if err := c.call(ctx, "lease/grant", lease{TTL: int64((ttl + time.Second - 1) / time.Second)}, &granted); err != nil {
@@ -46,7 +46,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	return a.Header.Revision, nil
 }
 
-// Renew implements process.Locks. A successful keep-alive proves nothing: it does not go through Raft, so a deposed
+// Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through Raft, so a deposed
 // leader may answer it, and since pull request 20589 it succeeds for a lease whose revocation is committed. A
 // linearizable read must then find the lock's key, in the same term.
 func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
@@ -77,7 +77,7 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 	return nil
 }
 
-// Unlock implements process.Locks. The lease ends by itself.
+// Unlock implements workloads.Locks. The lease ends by itself.
 func (c *client) Unlock(ctx context.Context, _ string) error {
 	return c.call(ctx, "lock/unlock", keyOnly{Key: c.held.key}, nil)
 }

@@ -21,7 +21,7 @@ func rangeOf(start, end string) keyRange {
 	return keyRange{keyOnly: keyOnly{Key: []byte(cmp.Or(start, unbounded))}, End: []byte(cmp.Or(end, unbounded))}
 }
 
-// Scan implements process.Ranges.
+// Scan implements workloads.Ranges.
 func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse bool) (pairs []checker.KV, err error) {
 	r := rangeOf(start, end)
 	if r.Limit, r.Serializable = limit, c.serializable; reverse {
@@ -35,17 +35,17 @@ func (c *client) Scan(ctx context.Context, start, end string, limit int, reverse
 	return pairs, err
 }
 
-// DeleteRange implements process.Ranges.
-func (c *client) DeleteRange(ctx context.Context, start, end string) error {
-	return c.call(ctx, "kv/deleterange", rangeOf(start, end), nil)
+// DeleteRange implements workloads.Ranges.
+func (c *client) DeleteRange(ctx context.Context, start, end string) (done string, err error) {
+	return "", c.call(ctx, "kv/deleterange", rangeOf(start, end), nil)
 }
 
-// BatchGet implements process.Batches.
+// BatchGet implements workloads.Batches.
 func (c *client) BatchGet(ctx context.Context, keys []string) ([]workloads.Value, error) {
 	return c.Transact(ctx, keys, nil)
 }
 
-// BatchPut implements process.Batches.
+// BatchPut implements workloads.Batches.
 func (c *client) BatchPut(ctx context.Context, pairs []checker.KV) error {
 	var write txn
 	for _, p := range pairs {

@@ -39,7 +39,7 @@ type watch struct {
 	cancel    context.CancelFunc
 }
 
-// Change implements process.Watches.
+// Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	var a struct {
 		Header header `json:"header"`
@@ -48,12 +48,12 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	return a.Header.Revision, err
 }
 
-// Compact implements process.Watches.
+// Compact implements workloads.Watches.
 func (c *client) Compact(ctx context.Context, revision int64) error {
 	return c.call(ctx, "kv/compaction", map[string]int64{"revision": revision}, nil)
 }
 
-// Watch implements process.Watches.
+// Watch implements workloads.Watches.
 func (c *client) Watch(_ context.Context, key string, after int64, limit int) ([]workloads.Record, error) {
 	if c.watch == nil || c.watch.key != key || c.watch.after != after {
 		c.closeWatch()

@@ -60,27 +60,27 @@ func (c *client) add(ctx context.Context, s store, key, value string) (int64, er
 	return a.Sequence, err
 }
 
-// Append implements process.Streams.
+// Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
 	return c.add(ctx, logs, stream, value)
 }
 
-// Read implements process.Streams.
+// Read implements workloads.Streams.
 func (c *client) Read(ctx context.Context, stream string, after int64, limit int) ([]workloads.Record, error) {
 	return c.consume(ctx, logs, stream, after, limit)
 }
 
-// Change implements process.Watches.
+// Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	return c.add(ctx, watched, key, value)
 }
 
-// Watch implements process.Watches.
+// Watch implements workloads.Watches.
 func (c *client) Watch(ctx context.Context, key string, after int64, limit int) ([]workloads.Record, error) {
 	return c.consume(ctx, watched, key, after, limit)
 }
 
-// Compact implements process.Watches. It does nothing: a consumer skips purged messages and does not say so.
+// Compact implements workloads.Watches. It does nothing: a consumer skips purged messages and does not say so.
 func (*client) Compact(context.Context, int64) error { return nil }
 
 // ordered is an ordered consumer, as NATS's clients use for reading streams and watching keys: it lives in the memory of
@@ -145,13 +145,13 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 	return messages, err
 }
 
-// Enqueue implements process.Queues.
+// Enqueue implements workloads.Queues.
 func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 	_, err := c.add(ctx, queues, queue, value)
 	return err
 }
 
-// Take implements process.Queues, with a durable consumer that all clients share.
+// Take implements workloads.Queues, with a durable consumer that all clients share.
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	name := strings.ReplaceAll(token(queue), "/", "=2f")
 	err := c.ensureStore(ctx, queues)
@@ -170,13 +170,13 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	return workloads.Message{Found: true, Value: messages[0].data, Receipt: messages[0].reply}, nil
 }
 
-// Acknowledge implements process.Queues. It waits for the server's confirmation.
+// Acknowledge implements workloads.Queues. It waits for the server's confirmation.
 func (c *client) Acknowledge(ctx context.Context, _ string, m workloads.Message) error {
 	_, err := c.request(ctx, m.Receipt, "", "+ACK")
 	return err
 }
 
-// Backlog implements process.Queues. A work queue removes a message when it is acknowledged.
+// Backlog implements workloads.Queues. A work queue removes a message when it is acknowledged.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 	var a struct {
 		State struct {

@@ -19,19 +19,19 @@ redis.call('SET', KEYS[1], ARGV[1], 'PX', ARGV[2]) return fence`
 	unlockScript = ifOwner + "return redis.call('DEL', KEYS[1])"
 )
 
-// Lock implements process.Locks.
+// Lock implements workloads.Locks.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	c.token = fmt.Sprint(rand.Uint64())
 	return c.onLock(ctx, lockScript, name, ttl)
 }
 
-// Renew implements process.Locks.
+// Renew implements workloads.Locks.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
 	_, err := c.onLock(ctx, renewScript, name, ttl)
 	return err
 }
 
-// Unlock implements process.Locks.
+// Unlock implements workloads.Locks.
 func (c *client) Unlock(ctx context.Context, name string) error {
 	_, err := c.onLock(ctx, unlockScript, name, 0)
 	return err

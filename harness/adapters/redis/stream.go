@@ -20,7 +20,7 @@ func offsetOf(id string) (int64, error) {
 	return ms*sequenceMax + sequence, nil
 }
 
-// Append implements process.Streams.
+// Append implements workloads.Streams.
 func (c *client) Append(ctx context.Context, stream, value string) (int64, error) {
 	id, err := as[string](c.master.do(ctx, "XADD", stream, "*", "value", value))
 	if err != nil {
@@ -29,7 +29,7 @@ func (c *client) Append(ctx context.Context, stream, value string) (int64, error
 	return offsetOf(id)
 }
 
-// Read implements process.Streams.
+// Read implements workloads.Streams.
 func (c *client) Read(ctx context.Context, stream string, after int64, limit int) (records []workloads.Record, err error) {
 	from := fmt.Sprintf("(%d-%d", after/sequenceMax, after%sequenceMax)
 	entries, err := as[[]any](c.reads.do(ctx, "XRANGE", stream, from, "+", "COUNT", fmt.Sprint(limit)))
@@ -55,13 +55,13 @@ const (
 	acknowledgeScript = "redis.call('XACK', KEYS[1], ARGV[1], ARGV[2]) return redis.call('XDEL', KEYS[1], ARGV[2])"
 )
 
-// Enqueue implements process.Queues.
+// Enqueue implements workloads.Queues.
 func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 	_, err := c.Append(ctx, queue, value)
 	return err
 }
 
-// Take implements process.Queues. It claims an entry that is pending for too long, or else reads a new one.
+// Take implements workloads.Queues. It claims an entry that is pending for too long, or else reads a new one.
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	const consumer = "worker"
 	pending, err := c.master.do(ctx, "XPENDING", queue, workers, "IDLE", fmt.Sprint(redeliverAfter.Milliseconds()), "-", "+", "1")
@@ -79,13 +79,13 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 	return messageOf(part(part(part(streams, 0), 1), 0)), err
 }
 
-// Acknowledge implements process.Queues.
+// Acknowledge implements workloads.Queues.
 func (c *client) Acknowledge(ctx context.Context, queue string, m workloads.Message) error {
 	_, err := as[int64](c.master.do(ctx, "EVAL", acknowledgeScript, "1", queue, workers, m.Receipt))
 	return err
 }
 
-// Backlog implements process.Queues.
+// Backlog implements workloads.Queues.
 func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 	n, err := as[int64](c.master.do(ctx, "XLEN", queue))
 	return int(n), err

@@ -9,7 +9,7 @@ import (
 	"ordeal/workloads"
 )
 
-// Transact implements process.Transactions with WATCH, MULTI and EXEC. An error closes the connection, which discards
+// Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the connection, which discards
 // the transaction.
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	if change == nil {

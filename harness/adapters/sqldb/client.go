@@ -58,13 +58,13 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 	})
 }
 
-// CompareAndDelete implements process.CompareAndDeleter.
+// CompareAndDelete implements workloads.CompareAndDeleter.
 func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloads.Swap, error) {
 	deleted, err := transact(ctx, c.writes, func(tx *sql.Tx) (bool, error) { return remove(ctx, tx, key, holds(old)) })
 	return workloads.Swap{Swapped: deleted}, err
 }
 
-// Transact implements process.Transactions. It reads without locks and writes without conditions, as an application does
+// Transact implements workloads.Transactions. It reads without locks and writes without conditions, as an application does
 // that relies on the level of isolation. Read committed allows lost updates, so there a transaction that writes locks what
 // it reads.
 func (c *client) Transact(

@@ -11,7 +11,7 @@ import (
 // sessionPerTTL times the lease, and a client that was silent for a lease gives it up.
 const sessionPerTTL = 3
 
-// Lock implements process.Locks. The fence is the transaction that created the node.
+// Lock implements workloads.Locks. The fence is the transaction that created the node.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	if c.lock != nil {
 		c.lock.Close()
@@ -29,7 +29,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 
 var errSessionLost = errors.New("the session of the lock is lost")
 
-// Renew implements process.Locks with a write, which the leader refuses if the session has expired.
+// Renew implements workloads.Locks with a write, which the leader refuses if the session has expired.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
 	if c.lock.conn == nil || time.Since(c.lock.last) > ttl {
 		c.lock.Close()
@@ -39,7 +39,7 @@ func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) erro
 	return err
 }
 
-// Unlock implements process.Locks. The end of the session deletes the node.
+// Unlock implements workloads.Locks. The end of the session deletes the node.
 func (c *client) Unlock(ctx context.Context, _ string) error {
 	if c.lock.conn == nil {
 		return errSessionLost

@@ -9,7 +9,7 @@ import (
 	"ordeal/workloads"
 )
 
-// Transact implements process.Transactions. It reads the keys, and then sends one multi that checks the version of each
+// Transact implements workloads.Transactions. It reads the keys, and then sends one multi that checks the version of each
 // and writes. A transaction that only reads sends its checks too, since its reads are local and of several moments.
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	var body frame

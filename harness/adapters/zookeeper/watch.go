@@ -11,7 +11,7 @@ import (
 // A watch of ZooKeeper fires once and has no data: the client reads again, and sees the latest change only. The revision
 // of a change is the node's version. Versions that a client has missed count as compacted.
 
-// Change implements process.Watches.
+// Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	for {
 		version, err := c.set(ctx, key, holds+value, anyVersion)
@@ -24,7 +24,7 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	}
 }
 
-// Compact implements process.Watches. ZooKeeper keeps no old versions.
+// Compact implements workloads.Watches. ZooKeeper keeps no old versions.
 func (*client) Compact(context.Context, int64) error { return nil }
 
 // watched is a watch that is set and has not fired.
@@ -33,7 +33,7 @@ type watched struct {
 	after int64
 }
 
-// Watch implements process.Watches. While a watch is set it does not read the node, so a lost notification shows.
+// Watch implements workloads.Watches. While a watch is set it does not read the node, so a lost notification shows.
 func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]workloads.Record, error) {
 	const watch = 1
 	want := watched{key, after}

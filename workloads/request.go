@@ -1,0 +1,61 @@
+package workloads
+
+import (
+	"context"
+	"time"
+)
+
+// Wrapper is a client whose requests need more than a method call. The client of a real server is
+// one: each request gets a deadline, and other procs run while it waits. Workloads never call the
+// KV methods of a Wrapper. They call those of Unwrap, and only from within Request.
+type Wrapper interface {
+	// Unwrap returns the client that performs the requests, or nil if there is none yet.
+	Unwrap() KV
+	// Request calls f at most once, while Unwrap is not nil. A timeout of 0 selects the default.
+	// f reports whether the system acknowledged a change.
+	Request(timeout time.Duration, f func(context.Context) (wrote bool, err error)) error
+}
+
+func unwrap(kv KV) KV {
+	if w, ok := kv.(Wrapper); ok {
+		return w.Unwrap()
+	}
+	return kv
+}
+
+// access specifies whether a request changes the system.
+type access bool
+
+const reading, writing access = false, true
+
+// request makes one request through the client's interface A. Workloads make all their requests
+// this way.
+func request[A, R any](c *Ctx, a access, f func(context.Context, A) (R, error)) (R, error) {
+	w, ok := c.Client.(Wrapper)
+	if !ok {
+		return f(context.Background(), c.Client.(A))
+	}
+	var result R
+	err := w.Request(c.timeout, func(ctx context.Context) (wrote bool, err error) {
+		result, err = f(ctx, w.Unwrap().(A))
+		swap, compared := any(result).(Swap)
+		return a == writing && err == nil && (!compared || swap.Swapped), err
+	})
+	return result, err
+}
+
+// write is request for a change that has no result.
+func write[A any](c *Ctx, f func(context.Context, A) error) error {
+	_, err := request(c, writing, func(ctx context.Context, to A) (any, error) { return nil, f(ctx, to) })
+	return err
+}
+
+func (c *Ctx) requestGet(key string) (Value, error) {
+	return request(c, reading, func(ctx context.Context, kv KV) (Value, error) { return kv.Get(ctx, key) })
+}
+
+func (c *Ctx) requestSwap(key string, old Value, value string) (Swap, error) {
+	return request(c, writing, func(ctx context.Context, kv KV) (Swap, error) {
+		return kv.CompareAndSwap(ctx, key, old, value)
+	})
+}
