@@ -26,29 +26,25 @@ func TestFirstDifference(t *testing.T) {
 		EventsFile: "   0.500000 s1   region 1     elected term=2\n   3.000000 s2   region 1     elected term=3\n",
 		"n1.log":   "     1.000 started\nwithout a time\n", HistoryFile: fmt.Sprintf(get, 2500000000),
 	})
-	same, err := FirstDifference(one, one)
-	require.NoError(t, err)
-	require.Nil(t, same)
+	var out strings.Builder
+	require.NoError(t, printDifference(&out, one, one))
+	require.Contains(t, out.String(), "are the same")
 
 	other := folderOf(map[string]string{
 		EventsFile: "   0.500000 s1   region 1     elected term=2\n", "n1.log": "     1.000 started\n",
 		HistoryFile: fmt.Sprintf(get, 2600000000),
 	})
-	d, err := FirstDifference(one, other)
-	require.NoError(t, err)
+	out.Reset()
+	require.NoError(t, printDifference(&out, one, other))
 	var text []string
-	for _, part := range [][]Event{d.Before, d.A, d.B} {
-		for _, e := range part {
-			text = append(text, strings.Join(strings.Fields(e.String()), " "))
-		}
-		text = append(text, "")
+	for line := range strings.Lines(out.String()) {
+		text = append(text, strings.Join(strings.Fields(line), " "))
 	}
 	require.Equal(t, []string{
-		"0.500000 s1 region 1 elected term=2", "1.000000 n1 started", "2.000000 fault kill s1", "",
-		"2.500000 c3 get x → absent, asked at 1.000 s", "3.000000 s2 region 1 elected term=3", "",
-		"2.600000 c3 get x → absent, asked at 1.000 s", "",
-	}, text)
+		"0.500000 s1 region 1 elected term=2", "1.000000 n1 started", "2.000000 fault kill s1",
+		"recorded 2.500000 c3 get x → absent, asked at 1.000 s", "recorded 3.000000 s2 region 1 elected term=3",
+		"replayed 2.600000 c3 get x → absent, asked at 1.000 s",
+	}, text[1:])
 
-	_, err = FirstDifference(one, fstest.MapFS{})
-	require.ErrorContains(t, err, SummaryFile)
+	require.ErrorContains(t, printDifference(&out, one, fstest.MapFS{}), SummaryFile)
 }

@@ -9,18 +9,8 @@ import (
 
 	"ordeal/checker"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 )
-
-// LogLine is what a node said about itself.
-type LogLine struct {
-	// Node is the name of the one that said it, such as "s2".
-	Node string
-	// At is when, on the clock of the world.
-	At world.Time
-	// Region is the one that the line is about, 0 if that is none, or is not known.
-	Region uint64
-	Text   string
-}
 
 // Bounds on the lines that one page holds. Those nearest to a violation come first, whatever their number.
 const (
@@ -95,7 +85,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	var rows []logRow
 	for _, i := range nearest(d.Logs, near, []stretch{when}, logAroundMax) {
 		l := &d.Logs[i]
-		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: l.words()}
+		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: logText(l)}
 		if l.Region != 0 {
 			row.Region = fmt.Sprintf("region %d", l.Region)
 		}
@@ -105,7 +95,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 }
 
 // nearest picks so many of some lines, those that are nearest to any of the stretches, in the order of time.
-func nearest(all []LogLine, of []int, stretches []stretch, limit int) []int {
+func nearest(all []nodelog.Line, of []int, stretches []stretch, limit int) []int {
 	far := func(i int) time.Duration {
 		least := time.Duration(1<<63 - 1)
 		for _, s := range stretches {
@@ -125,9 +115,9 @@ func nearest(all []LogLine, of []int, stretches []stretch, limit int) []int {
 	return of
 }
 
-// words is the text of a line in one line, bounded.
-func (l *LogLine) words() string {
-	return clipTo(strings.Join(strings.Fields(l.Text), " "), logLineMax)
+// logText returns the message of a line without line breaks, cut to logLineMax.
+func logText(l *nodelog.Line) string {
+	return clipTo(strings.Join(strings.Fields(l.Message()), " "), logLineMax)
 }
 
 // logs fills the columns with at most limit lines. If nothing went wrong, the last ones are kept.
@@ -146,7 +136,7 @@ func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	all, size := make([]int, len(d.Logs)), 0
 	for i := range d.Logs {
 		all[i] = i
-		size += min(len(d.Logs[i].Text), logLineMax)
+		size += min(len(d.Logs[i].Message()), logLineMax)
 	}
 	if size > logBytesMax {
 		limit = min(limit, logBytesMax/logLineMax)
@@ -163,7 +153,7 @@ func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 		l := &d.Logs[i]
 		c.At, c.Node = append(c.At, micros(l.At-beginning(d))), append(c.Node, who.place(clip(l.Node)))
 		c.Region = append(c.Region, regions.place(l.Region))
-		text.WriteString(l.words() + "\n")
+		text.WriteString(logText(l) + "\n")
 	}
 	c.Text = text.String()
 }

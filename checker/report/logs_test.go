@@ -11,6 +11,7 @@ import (
 	"ordeal/checker"
 	"ordeal/internal/testutil"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
 // chatty is a run whose three nodes log a line a millisecond between them.
@@ -18,7 +19,7 @@ func chatty(verdict checker.Verdict) Data {
 	d := sample(verdict)
 	for at := world.Time(0); at < 20*second; at += world.Time(time.Millisecond) {
 		n := int(at / world.Time(time.Millisecond))
-		d.Logs = append(d.Logs, LogLine{
+		d.Logs = append(d.Logs, nodelog.Line{
 			Node: fmt.Sprintf("s%d", n%3+1), At: at, Region: uint64(1001 + n%8), Text: fmt.Sprintf("line %d", n),
 		})
 	}
@@ -28,7 +29,7 @@ func chatty(verdict checker.Verdict) Data {
 func TestLogsAroundAViolation(t *testing.T) {
 	t.Parallel()
 	d := chatty(checker.FAIL)
-	d.Logs = append(d.Logs, LogLine{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
+	d.Logs = append(d.Logs, nodelog.Line{Node: "pd", At: d.Violations[0].Ops[0].Invoke, Text: "of no region,\nin two lines"})
 	rows := logsAround(&d, &d.Violations[0])
 	require.Len(t, rows, logAroundMax)
 	at := checker.Clock(d.Violations[0].Ops[0].Invoke)
@@ -53,7 +54,7 @@ func TestLogsAreBounded(t *testing.T) {
 	lines := testutil.Size(80_000, 400_000)
 	for i := range lines {
 		long := fmt.Sprint(i, strings.Repeat(" word", 200))
-		d.Logs = append(d.Logs, LogLine{Node: "s1", At: world.Time(i) * second / 20_000, Region: 1, Text: long})
+		d.Logs = append(d.Logs, nodelog.Line{Node: "s1", At: world.Time(i) * second / 20_000, Region: 1, Text: long})
 	}
 	html := render(t, d)
 	require.Less(t, len(html), 8<<20)

@@ -11,6 +11,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/pd"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
 // listen has a journal listen to nodes.
@@ -20,19 +21,24 @@ func listen(j *Journal) (*event.Bus, *pd.Events) {
 	return stores, pds
 }
 
-func TestJournalKeepsTheNewestLines(t *testing.T) {
+// recorded returns a journal and the lines that it has written.
+func recorded(now func() world.Time) (*Journal, *[]nodelog.Line) {
+	var lines []nodelog.Line
+	return New(now, func(l nodelog.Line) { lines = append(lines, l) }), &lines
+}
+
+func TestJournalWritesLines(t *testing.T) {
 	t.Parallel()
-	now, told := world.Time(0), 0
-	j := New(func() world.Time { return now }, 3, func(Line) { told++ })
+	now := world.Time(0)
+	j, written := recorded(func() world.Time { return now })
 	l, _ := listen(j)
 	for term := range uint64(5) {
 		now = world.Time(term) * world.Time(time.Second)
 		l.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: term})
 	}
-	require.Equal(t, 5, told)
-	require.Equal(t, 2, j.Lost())
+	require.Len(t, *written, 5)
 	var lines []string
-	for _, x := range j.Lines() {
+	for _, x := range (*written)[2:] {
 		lines = append(lines, x.String())
 	}
 	require.Equal(t, []string{
@@ -46,7 +52,7 @@ func TestJournalKeepsTheNewestLines(t *testing.T) {
 func TestJournalDoesNotRepeatItself(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
-	j := New(func() world.Time { return now }, 100, nil)
+	j, written := recorded(func() world.Time { return now })
 	s, d := listen(j)
 	r := &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{Version: 3, ConfVer: 2}}
 	for ; now < 2*stateEvery; now += stateEvery / 10 {
@@ -54,7 +60,7 @@ func TestJournalDoesNotRepeatItself(t *testing.T) {
 		d.RegionHeartbeat.Tell(event.RegionReported{Store: 1, Region: r})
 	}
 	var events []string
-	for _, x := range j.Lines() {
+	for _, x := range *written {
 		events = append(events, x.Event)
 	}
 	require.Equal(t, []string{"store-full", Reported, "store-full"}, events)
@@ -62,20 +68,20 @@ func TestJournalDoesNotRepeatItself(t *testing.T) {
 
 func TestJournalTellsProposals(t *testing.T) {
 	t.Parallel()
-	j := New(func() world.Time { return 0 }, 100, nil)
+	j, written := recorded(func() world.Time { return 0 })
 	split := &ordealpb.SplitCommand{Regions: []*ordealpb.NewRegion{
 		{SplitKey: []byte("k1"), RegionId: 8}, {SplitKey: []byte("k2"), RegionId: 9},
 	}}
 	s, _ := listen(j)
 	s.Proposed.Tell(event.Proposed{Store: 1, Region: &metapb.Region{Id: 7},
 		Command: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_Split{Split: split}}})
-	require.Equal(t, "split-proposed new=8@k1,9@k2", j.Lines()[0].Words())
+	require.Equal(t, "split-proposed new=8@k1,9@k2", (*written)[0].Message())
 }
 
 // A node runs for months, and regions come and go.
 func TestJournalForgetsRegions(t *testing.T) {
 	t.Parallel()
-	j := New(func() world.Time { return 0 }, 0, nil)
+	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})
 	s, d := listen(j)
 	for id := range uint64(rememberMax + 10) {
 		s.Reached.Tell(event.Reached{Store: 1, State: "store-full", Region: id})

@@ -14,7 +14,7 @@ func (y system) AddToReport(d *report.Data) {
 	r := y.r
 	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,
 		r.watch.timeline.dropped
-	d.Logs = r.logs()
+	d.Logs = r.log.Since(0)
 	for _, n := range r.rests {
 		d.Asleep = append(d.Asleep, fmt.Sprintf("%d of %d peers (%s)", n.Asleep, n.Peers, n.When))
 	}

@@ -1,18 +1,16 @@
 package simtest
 
 import (
-	"bufio"
-	"os"
 	"slices"
 	"time"
 
 	"ordeal/checker"
 	"ordeal/cluster"
-	"ordeal/cluster/journal"
 	"ordeal/cluster/simrpc"
 	"ordeal/harness"
 	"ordeal/nemesis"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 	"ordeal/world/sim"
 )
 
@@ -44,9 +42,7 @@ type run struct {
 	*harness.Session
 	cfg Config
 
-	logFile *os.File
-	log     *bufio.Writer
-	journal *journal.Journal
+	log *nodelog.Writer
 
 	w       *sim.World
 	cluster *cluster.Sim

@@ -88,11 +88,12 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 func (y system) Start(*harness.Testbed) (err error) {
 	r := y.r
 	r.w, r.watch = r.Sim, newWatch(r.Sim, r.cfg.Regions)
-	if err := cmp.Or(r.enableBug(), r.keepJournal()); err != nil {
+	journal, err := r.openLog()
+	if err := cmp.Or(r.enableBug(), err); err != nil {
 		return harness.Usagef("%w", err)
 	}
 	cc := r.knobs.cluster(r.cfg)
-	cc.Store.Events, cc.PD.Events, cc.Journal = r.watch.stores, r.watch.pds, r.journal
+	cc.Store.Events, cc.PD.Events, cc.Journal = r.watch.stores, r.watch.pds, journal
 	if r.Load.Transactions {
 		cc.TakeTransactions()
 	}
@@ -189,7 +190,7 @@ func (y system) Stop() error {
 		_ = y.r.cluster.RefuseSnapshots(nil) // disabling cannot fail
 		y.r.cluster.Disarm()
 	}
-	return y.r.closeLog()
+	return y.r.log.Close()
 }
 
 // Details is the store's part of a summary.

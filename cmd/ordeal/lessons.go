@@ -12,6 +12,7 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/world/nodelog"
 )
 
 // lesson is something to watch in a small simulated run: what its nodes log is shown with an explanation of each step,
@@ -101,8 +102,8 @@ func showLesson(name string, w io.Writer) error {
 }
 
 // part are the lines that a lesson is about.
-func (l *lesson) part(lines []journal.Line) []journal.Line {
-	first := slices.IndexFunc(lines, func(x journal.Line) bool {
+func (l *lesson) part(lines []nodelog.Line) []nodelog.Line {
+	first := slices.IndexFunc(lines, func(x nodelog.Line) bool {
 		return x.Event == l.from && time.Duration(x.At) > chaosBegins
 	})
 	if first < 0 {

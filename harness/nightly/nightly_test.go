@@ -25,6 +25,7 @@ import (
 	"ordeal/harness"
 	"ordeal/harness/results"
 	"ordeal/internal/browsertest"
+	"ordeal/world/nodelog"
 )
 
 func TestMain(m *testing.M) {
@@ -380,7 +381,7 @@ func failureReport(t *testing.T) []byte {
 	v := checker.Violation{Check: "two leaders in one term", At: at,
 		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, What: "store 2 was elected"}}}
 	d := report.Data{Workload: "register", Verdict: checker.FAIL, Violations: []checker.Violation{v}, Virtual: 20 * time.Second,
-		Logs: []report.LogLine{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},
+		Logs: []nodelog.Line{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},
 			{Node: "s2", At: 4 * at, Region: 7, Text: "deposed"}}}
 	var text bytes.Buffer
 	require.NoError(t, report.Write(&text, d))

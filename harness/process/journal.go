@@ -3,53 +3,31 @@ package process
 import (
 	"bufio"
 	"bytes"
-	"fmt"
 	"io"
 	"os"
 	"os/exec"
-	"slices"
 	"strings"
-	"sync"
-	"time"
+	"sync/atomic"
+
+	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
-// journal takes what a node prints over all its lives, with the time of each line, into a file and, for the report,
-// into memory.
+// journal logs what a node prints, over all its incarnations.
 type journal struct {
-	now func() time.Duration
-
-	mu    sync.Mutex
-	file  *os.File
-	lines []Line
-	// life has the newest lines of the node's present or last process, without Ordeal's notes.
-	life []string
-}
-
-// lineFormat is for a time in seconds and a text.
-const lineFormat = "%10.3f %s\n"
-
-// Line is something that a node has printed.
-type Line struct {
-	At   time.Duration
-	Text string
+	*nodelog.Writer
+	node string
+	now  func() world.Time
+	// started is how many lines were logged before the node's current or last process started.
+	started atomic.Int64
 }
 
 const (
-	// journalLinesMax is how many lines of a node are kept in memory, journalLineMax how much of each, in bytes. The
-	// file has them all.
+	// journalLinesMax is how many of a node's newest lines are kept for the report.
 	journalLinesMax = 200_000
-	journalLineMax  = 500
-	// lifeLinesMax is among how many of its last lines the cause of a process's end is sought.
-	lifeLinesMax = 200
+	// lastLinesMax is how many lines are searched for the cause of a process's exit.
+	lastLinesMax = 200
 )
-
-func newJournal(path string, now func() time.Duration) (*journal, error) {
-	f, err := os.Create(path)
-	if err != nil {
-		return nil, err
-	}
-	return &journal{now: now, file: f}, nil
-}
 
 // attach lets a command print here. Once it was started hear is called, whether it has failed or not. drained is closed
 // at the end of its output.
@@ -76,7 +54,7 @@ func (j *journal) read(r io.ReadCloser) {
 	for {
 		line, err := in.ReadSlice('\n') // a longer one comes in pieces
 		if len(line) > 0 {
-			j.add(line)
+			j.print(string(bytes.TrimRight(line, "\r\n")))
 		}
 		if err != nil && err != bufio.ErrBufferFull {
 			return
@@ -86,50 +64,20 @@ func (j *journal) read(r io.ReadCloser) {
 
 const notePrefix = "ordeal: "
 
-func (j *journal) note(text string) { j.add([]byte(notePrefix + text + "\n")) }
+// note logs a line of Ordeal's own.
+func (j *journal) note(text string) { j.print(notePrefix + text) }
 
-func (j *journal) add(line []byte) {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	at := j.now()
-	if j.file != nil {
-		fmt.Fprintf(j.file, lineFormat, at.Seconds(), bytes.TrimRight(line, "\r\n"))
+func (j *journal) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }
+
+// newLife records that the following lines come from a new process.
+func (j *journal) newLife() { j.started.Store(int64(j.Count())) }
+
+// lastLines returns the newest lines of the current or last process, without Ordeal's notes.
+func (j *journal) lastLines() (texts []string) {
+	for _, l := range j.Since(max(int(j.started.Load()), j.Count()-lastLinesMax)) {
+		if !strings.HasPrefix(l.Text, notePrefix) {
+			texts = append(texts, l.Text)
+		}
 	}
-	line = bytes.TrimSpace(line)
-	text := string(line[:min(len(line), journalLineMax)])
-	if len(j.lines) < journalLinesMax {
-		j.lines = append(j.lines, Line{At: at, Text: text})
-	}
-	if !strings.HasPrefix(text, notePrefix) {
-		j.life = append(j.life[max(0, len(j.life)+1-lifeLinesMax):], text)
-	}
-}
-
-// newLife says that another process prints from now on.
-func (j *journal) newLife() {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	j.life = nil
-}
-
-// lastLines returns the newest lines of the present or last process.
-func (j *journal) lastLines() []string {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return slices.Clone(j.life)
-}
-
-// all returns the lines that memory has.
-func (j *journal) all() []Line {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	return j.lines
-}
-
-func (j *journal) close() error {
-	j.mu.Lock()
-	defer j.mu.Unlock()
-	f := j.file
-	j.file = nil
-	return f.Close()
+	return texts
 }

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"sync"
 	"time"
+
+	"ordeal/world"
 )
 
 // leaders knows who leads, because it asks again and again. Faults want an answer at once, and reports want to know who
@@ -12,7 +14,7 @@ import (
 type leaders struct {
 	asks  Leads
 	nodes []*machine
-	now   func() time.Duration
+	now   func() world.Time
 	done  chan struct{}
 
 	mu    sync.Mutex
@@ -22,7 +24,7 @@ type leaders struct {
 // Leadership says that a node has led since a time; Node 0 says that none was known to.
 type Leadership struct {
 	Node  int
-	Since time.Duration
+	Since world.Time
 }
 
 // leadersEvery is how often nodes are asked whether they lead.
@@ -32,7 +34,7 @@ const leadersEvery = 200 * time.Millisecond
 const leaderMax = time.Second
 
 // watchLeaders returns nil for a system that can't tell.
-func watchLeaders(a Adapter, nodes []*machine, now func() time.Duration) *leaders {
+func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 	asks, ok := a.(Leads)
 	if !ok {
 		return nil

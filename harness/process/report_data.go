@@ -14,13 +14,11 @@ func (s *System) AddToReport(page *report.Data) {
 		page.Ranges = []report.Range{{Region: theRegion, To: report.Open}}
 		for i, l := range s.leaders.all() {
 			page.Leaders = append(page.Leaders, report.Leader{
-				Region: theRegion, Store: world.NodeID(l.Node), From: world.Time(l.Since), Term: uint64(i + 1),
+				Region: theRegion, Store: world.NodeID(l.Node), From: l.Since, Term: uint64(i + 1),
 			})
 		}
 	}
 	for _, m := range s.nodes {
-		for _, line := range m.log.all() {
-			page.Logs = append(page.Logs, report.LogLine{Node: m.Name, At: world.Time(line.At), Text: line.Text})
-		}
+		page.Logs = append(page.Logs, m.log.Since(0)...)
 	}
 }

@@ -20,6 +20,8 @@ import (
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/simproc"
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
 // simulator makes trials in simulated time, each in a world of its own.
@@ -61,13 +63,13 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	}
 	defer end()
 	report := filepath.Join(dir, trialFolder)
-	events, err := os.Create(filepath.Join(dir, harness.EventsFile))
+	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
 	if err != nil {
 		return nil, err
 	}
 	defer events.Close()
-	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"),
-		Events: func(at time.Duration, text string) { fmt.Fprintf(events, lineFormat, at.Seconds(), text) }})
+	logEvent := func(at time.Duration, text string) { events.Add(nodelog.Line{At: world.Time(at), Text: text}) }
+	world, err := simproc.New(simproc.Config{Seed: p.worldSeed(), Dir: filepath.Join(dir, "nodes"), Events: logEvent})
 	if err != nil {
 		return nil, err
 	}

@@ -16,6 +16,7 @@ import (
 	"ordeal/nemesis"
 	"ordeal/workloads"
 	"ordeal/world"
+	"ordeal/world/nodelog"
 )
 
 // Config says how a system is run.
@@ -85,9 +86,8 @@ func (s *System) Start(room *harness.Testbed) error {
 	s.ready.Store(false)
 	s.powerLost.Store(false)
 	s.aimed, s.out, s.isSetUp = &aimedCrashes{sys: s}, room.Out, false
-	now := func() time.Duration { return time.Duration(room.Now()) }
 	for _, n := range s.plan(room.Dir) {
-		m, err := s.machine(n, cmp.Or(room.Out, room.Dir), now)
+		m, err := s.machine(n, cmp.Or(room.Out, room.Dir), room.Now)
 		if err != nil {
 			return err
 		}
@@ -108,7 +108,7 @@ func (s *System) Start(room *harness.Testbed) error {
 			return err
 		}
 	}
-	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, now)
+	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, room.Now)
 	return nil
 }
 
@@ -133,14 +133,15 @@ func (s *System) plan(dir string) []*Node {
 	return all
 }
 
-func (s *System) machine(n *Node, logs string, now func() time.Duration) (*machine, error) {
+func (s *System) machine(n *Node, logs string, now func() world.Time) (*machine, error) {
 	if err := os.MkdirAll(n.Dir, 0o755); err != nil {
 		return nil, err
 	}
-	log, err := newJournal(filepath.Join(logs, n.Name+".log"), now)
+	w, err := nodelog.Create(filepath.Join(logs, n.Name+".log"), journalLinesMax)
 	if err != nil {
 		return nil, err
 	}
+	log := &journal{Writer: w, node: n.Name, now: now}
 	m := &machine{Node: n, adapter: s.cfg.Adapter, log: log}
 	n.up = m.up
 	place := s.localComputer
@@ -261,7 +262,7 @@ func (s *System) Stop() error {
 		if s.out != "" && s.cfg.simulation == nil {
 			errs = append(errs, keepOwnLogs(m.Dir, filepath.Join(s.out, m.Name+"-logs")))
 		}
-		errs = append(errs, m.log.close())
+		errs = append(errs, m.log.Close())
 		m.computer.close()
 	}
 	if s.net != nil {

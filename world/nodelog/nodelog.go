@@ -1,0 +1,140 @@
+// Package nodelog writes and reads the logs of a run: the events of our own store, and the output
+// of server processes. Each line of a log file starts with its time in seconds.
+package nodelog
+
+import (
+	"bufio"
+	"errors"
+	"fmt"
+	"os"
+	"strconv"
+	"strings"
+	"sync" //tidy:sync real processes print at any time
+
+	"ordeal/world"
+)
+
+// Line is one line of a log.
+type Line struct {
+	At world.Time
+	// Node is the name of the node that logged the line, such as "s2". It is empty if Text names it.
+	Node string
+	// Region is the region that the line is about, or 0.
+	Region uint64
+	// Event names what happened, and Text has the details. Unstructured output has only Text.
+	Event, Text string
+}
+
+// Message returns the event and the text.
+func (l Line) Message() string { return strings.TrimSpace(l.Event + " " + l.Text) }
+
+// String formats the line in columns: time, node, region (only for an event) and message.
+func (l Line) String() string {
+	region := ""
+	if l.Region != 0 {
+		region = fmt.Sprintf("region %-5d ", l.Region)
+	} else if l.Event != "" {
+		region = fmt.Sprintf("%-12s ", "-")
+	}
+	return fmt.Sprintf("%11.6f %-4s %s%s", l.At.Seconds(), l.Node, region, l.Message())
+}
+
+// textMax is how many bytes of a line's text are kept in memory.
+const textMax = 500
+
+func clip(text string) string {
+	if text = strings.TrimSpace(text); len(text) > textMax {
+		return strings.Clone(text[:textMax])
+	}
+	return text
+}
+
+// Parse returns the lines of a node's log file. All that follows the time of a line becomes its
+// Text. Lines without a time are skipped.
+func Parse(node, log string) (lines []Line) {
+	for line := range strings.Lines(log) {
+		clock, text, _ := strings.Cut(strings.TrimSpace(line), " ")
+		if seconds, err := strconv.ParseFloat(clock, 64); err == nil {
+			lines = append(lines, Line{At: world.Time(seconds * 1e9), Node: node, Text: clip(text)})
+		}
+	}
+	return lines
+}
+
+// Writer writes all lines to a file, and keeps the newest ones in memory. It is safe for
+// concurrent use.
+type Writer struct {
+	mu   sync.Mutex
+	file *os.File
+	out  *bufio.Writer
+	// ring holds line i of the count lines written so far at index i % keep.
+	ring        []Line
+	keep, count int
+}
+
+// Create returns a Writer that keeps the newest keep lines in memory; keep must be positive. If
+// path is empty, it writes no file.
+func Create(path string, keep int) (*Writer, error) {
+	if path == "" {
+		return &Writer{keep: keep}, nil
+	}
+	f, err := os.Create(path)
+	if err != nil {
+		return nil, err
+	}
+	return &Writer{file: f, out: bufio.NewWriter(f), keep: keep}, nil
+}
+
+// Add logs a line. An event is written as String formats it, through a buffer. Unstructured output
+// is written as time and text, and at once, so that it survives if the run is killed. Close
+// reports write errors.
+func (w *Writer) Add(l Line) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	switch {
+	case w.file == nil:
+	case l.Event != "":
+		fmt.Fprintln(w.out, l)
+	default:
+		fmt.Fprintf(w.out, "%10.3f %s\n", l.At.Seconds(), l.Text)
+		_ = w.out.Flush() // the buffer keeps the error for Close
+	}
+	if l.Text = clip(l.Text); w.count < w.keep {
+		w.ring = append(w.ring, l)
+	} else {
+		w.ring[w.count%w.keep] = l
+	}
+	w.count++
+}
+
+// Count returns the number of lines added so far.
+func (w *Writer) Count() int {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return w.count
+}
+
+// Since returns the lines in memory that were added after the first n, oldest first.
+func (w *Writer) Since(n int) (lines []Line) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	for i := max(n, w.count-len(w.ring)); i < w.count; i++ {
+		lines = append(lines, w.ring[i%w.keep])
+	}
+	return lines
+}
+
+// Close flushes and closes the file. Lines that are added later are kept only in memory. Closing a
+// nil Writer does nothing.
+func (w *Writer) Close() error {
+	if w == nil {
+		return nil
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	f := w.file
+	if w.file = nil; f == nil {
+		return nil
+	}
+	return errors.Join(w.out.Flush(), f.Close())
+}
