@@ -14,24 +14,16 @@ import (
 // compares see the effects of batches and range deletions. Beside that, every key has its history, judged like any
 // other.
 func batch(c *Ctx) {
-	k := c.Knobs.withDefaults()
-	b := &batchClient{Ctx: c, grid: gridFor(k.Regions), slots: make([]guardKey, k.HotKeys), rotateAfter: k.RotateAfter}
+	b := &batchClient{hotSet: c.newHotSet("/b")}
+	b.members = func(key string) []string { return groupOf(key).all() }
 	c.loop(b.step)
 }
 
+// batchClient has a group in each slot. The last state of a slot is that of the group's companion.
 type batchClient struct {
-	*Ctx
-	grid        grid
-	slots       []guardKey
-	rotateAfter int
+	hotSet
 	// torn says that this client has reported a torn batch; one is enough.
 	torn bool
-}
-
-// guardKey is what this client last saw of the companion of the group that a slot has in a generation.
-type guardKey struct {
-	generation int
-	last       keyState
 }
 
 // group is a few keys that belong together, and their companion; nobody uses other keys in their range.
@@ -40,11 +32,9 @@ type group struct{ prefix string }
 // groupKeys is how many keys a group has.
 const groupKeys = 4
 
-// groupOf puts each generation of a slot into another part of the key space. Most groups lie in one region; one that
-// a split has cut is not written any more.
-func (g grid) groupOf(slot, slots, generation int) group {
-	return group{g.key(g.home(slot, slots, generation), fmt.Sprintf("/b/%d/%d/", slot, generation))}
-}
+// groupOf returns the group below a hot key. Most groups lie in one region; one that a split has
+// cut is not written any more.
+func groupOf(key string) group { return group{key + "/"} }
 
 func (g group) key(i int) string  { return fmt.Sprint(g.prefix, i) }
 func (g group) companion() string { return g.prefix + "n" }
@@ -79,27 +69,17 @@ const (
 )
 
 func (b *batchClient) step() {
-	slots := len(b.slots)
-	i := b.Rand.IntN(slots)
-	generation, rotated := b.Keys.turn(i, slots, b.rotateAfter)
-	if rotated {
-		b.Keys.retire(b.grid.groupOf(i, slots, generation-1).all()...)
-	}
-	g := b.grid.groupOf(i, slots, generation)
-	if b.slots[i].generation != generation {
-		b.slots[i] = guardKey{generation: generation}
-	}
-	last := &b.slots[i].last
-	d := b.roll()
+	key, last := b.use(b.Rand.IntN(len(b.slots)))
+	g, d := groupOf(key), b.roll()
 	switch {
 	case d.in(batchRetiredPct) && len(b.Keys.retired) > 0:
-		b.get(b.Keys.retired[b.Rand.IntN(len(b.Keys.retired))])
+		b.getRetired()
 	case d.in(batchPutPct) && !b.reads():
 		b.putGroup(g)
 	case d.in(batchDeletePct) && !b.reads():
 		b.deleteGroup(g)
 	case d.in(batchAlonePct) && !b.reads():
-		*last = b.writeAlone(g, *last)
+		b.writeAlone(g, last)
 	case d.in(batchGetPct):
 		b.getGroup(g)
 	case d.in(batchScanPct):
@@ -117,28 +97,20 @@ func (b *batchClient) step() {
 	}
 }
 
-// How companions are written one by one, in percent; the rest is a put.
-const (
-	aloneCASPct              = 55
-	aloneCompareAndDeletePct = 15
-	aloneDeletePct           = 10 // write it, delete the range in which it is the only key, and write it again
-	// aloneWrongPct is how many compare-and-swaps expect a value that the client believes to be wrong.
-	aloneWrongPct = 25
-)
+// aloneWrites are the conditional writes of a companion alone. Another aloneRenewPct percent renew
+// it, and the rest are puts.
+var aloneWrites = writeMix{cas: 55, compareAndDelete: 15, wrong: 25}
 
-// writeAlone writes a group's companion and returns what the client knows of it then.
-func (b *batchClient) writeAlone(g group, last keyState) keyState {
-	key := g.companion()
-	d := b.roll()
-	switch {
-	case d.in(aloneCASPct):
-		return b.cas(key, b.guess(last, aloneWrongPct), b.value())
-	case d.in(aloneCompareAndDeletePct) && last.found && b.canCompareAndDelete():
-		return b.compareAndDelete(key, last.value)
-	case d.in(aloneDeletePct):
-		return b.renew(g)
+const aloneRenewPct = 10
+
+// writeAlone writes a group's companion, and updates *last, the client's knowledge of it.
+func (b *batchClient) writeAlone(g group, last *keyState) {
+	switch d := b.roll(); {
+	case b.tryWrite(d, aloneWrites, g.companion(), last):
+	case d.in(aloneRenewPct):
+		*last = b.renew(g)
 	default:
-		return b.put(key, b.value())
+		*last = b.put(g.companion(), b.value())
 	}
 }
 

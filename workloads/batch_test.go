@@ -14,7 +14,7 @@ import (
 // TestTornBatchesAreReported: what a read at one moment may see of a group, and what it may not.
 func TestTornBatchesAreReported(t *testing.T) {
 	t.Parallel()
-	g := coarse.groupOf(3, 8, 2)
+	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
 	pairs := func(tags ...string) (kvs []checker.KV) {
 		for i, tag := range tags {
 			kvs = append(kvs, checker.KV{Key: g.key(i), Value: fmt.Sprintf("%s.%d", tag, i)})
@@ -38,7 +38,7 @@ func TestTornBatchesAreReported(t *testing.T) {
 	} {
 		reports := 0
 		ctx := &Ctx{Proc: noProc{}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
-		b := &batchClient{Ctx: ctx}
+		b := &batchClient{hotSet: hotSet{Ctx: ctx}}
 		for range 2 {
 			b.checkWhole(g, "scan", c.pairs, c.limit, c.atOnce)
 		}
@@ -51,7 +51,7 @@ func TestTornBatchesAreReported(t *testing.T) {
 // before or after.
 func TestDeletionsInPieces(t *testing.T) {
 	t.Parallel()
-	g := coarse.groupOf(3, 8, 2)
+	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
 	for _, c := range []struct {
 		what          string
 		do            func(w *atomicity) [][]string
@@ -88,7 +88,7 @@ func TestDeletionsInPieces(t *testing.T) {
 // TestCompanion: it is in what batches write and range deletions take, and no read of the group sees it.
 func TestCompanion(t *testing.T) {
 	t.Parallel()
-	g := coarse.groupOf(3, 8, 2)
+	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
 	require.Contains(t, g.all(), g.companion())
 	require.NotContains(t, g.keys(), g.companion())
 	for _, k := range g.keys() {
@@ -96,7 +96,7 @@ func TestCompanion(t *testing.T) {
 	}
 	require.GreaterOrEqual(t, g.companion(), g.end())
 	require.Less(t, g.companion(), g.endOfAll())
-	next := coarse.groupOf(3, 8, 3)
+	next := groupOf(coarse.hotKey("/b", 3, 8, 3))
 	require.False(t, g.prefix < next.key(0) && next.key(0) < g.endOfAll(), "nobody else has keys in its range")
 }
 

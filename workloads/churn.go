@@ -5,11 +5,10 @@ import "fmt"
 // churn makes new keys all the time, so that regions grow until they split, and most of them in one part of the key
 // space for a while, so that regions do not all grow alike.
 func churn(c *Ctx) {
-	k := c.Knobs.withDefaults()
-	if k.ValueMax <= 0 {
-		k.ValueMin, k.ValueMax = churnValueMin, churnValueMax
+	if c.Knobs = c.Knobs.withDefaults(); c.Knobs.ValueMax <= 0 {
+		c.Knobs.ValueMin, c.Knobs.ValueMax = churnValueMin, churnValueMax
 	}
-	ch := &churnClient{Ctx: c, grid: gridFor(k.Regions), knobs: k}
+	ch := &churnClient{Ctx: c, grid: gridFor(c.Knobs.Regions)}
 	c.loop(ch.step)
 }
 
@@ -18,8 +17,7 @@ const churnValueMin, churnValueMax = 100, 1000
 
 type churnClient struct {
 	*Ctx
-	grid  grid
-	knobs Knobs
+	grid grid
 	// mine are the keys that this client has made.
 	mine []ownKey
 }
@@ -29,15 +27,13 @@ type ownKey struct {
 	last keyState
 }
 
-// What a client of churn does, in percent; the rest is reading any key of anybody.
+// churnWrites are the writes of a client of churn to keys that it has made.
+var churnWrites = writeMix{put: 6, cas: 8, compareAndDelete: 8, delete: 1, wrong: 10}
+
+// What else a client of churn does, in percent; the rest is reading any key of anybody.
 const (
-	churnInsertPct           = 45
-	churnPutPct              = 6
-	churnCASPct              = 8
-	churnCompareAndDeletePct = 8
-	churnDeletePct           = 1
-	churnRecentPct           = 16 // read one of the keys made last by anybody
-	churnWrongPct            = 10
+	churnInsertPct = 45
+	churnRecentPct = 16 // read one of the keys made last by anybody
 	// churnRecent is how many keys count as recent.
 	churnRecent = 32
 	// churnHotPct is how many new keys go to the hot part, which is churnHotBuckets wide and moves every
@@ -74,11 +70,10 @@ func churnBuckets(k Knobs) []int {
 func (c *churnClient) step() {
 	d := c.roll()
 	if c.reads() && len(c.Keys.Used()) > 0 {
-		used := c.Keys.Used()
-		c.get(used[len(used)-1-c.Rand.IntN(min(churnRecent, len(used)))])
+		c.getRecent()
 		return
 	}
-	if insert := d.in(churnInsertPct); len(c.mine) == 0 || (insert && len(c.mine) < c.knobs.KeysMax) {
+	if insert := d.in(churnInsertPct); len(c.mine) == 0 || (insert && len(c.mine) < c.Knobs.KeysMax) {
 		o := ownKey{key: c.grid.churnKey(c.ID, len(c.mine))}
 		o.last = c.put(o.key, c.value())
 		c.mine = append(c.mine, o)
@@ -86,21 +81,17 @@ func (c *churnClient) step() {
 	}
 	o := &c.mine[c.Rand.IntN(len(c.mine))]
 	switch {
-	case d.in(churnPutPct):
-		o.last = c.put(o.key, c.value())
-	case d.in(churnCASPct):
-		o.last = c.cas(o.key, c.guess(o.last, churnWrongPct), c.value())
-	case d.in(churnCompareAndDeletePct) && o.last.found && c.canCompareAndDelete():
-		o.last = c.compareAndDelete(o.key, o.last.value)
-	case d.in(churnDeletePct):
-		o.last = c.delete(o.key)
+	case c.tryWrite(d, churnWrites, o.key, &o.last):
 	case d.in(churnRecentPct):
-		used := c.Keys.Used()
-		c.get(used[len(used)-1-c.Rand.IntN(min(churnRecent, len(used)))])
+		c.getRecent()
 	default:
 		used := c.Keys.Used()
 		c.get(used[c.Rand.IntN(len(used))])
 	}
 }
 
-func (c *churnClient) value() string { return c.newValue(c.knobs.ValueMin, c.knobs.ValueMax) }
+// getRecent reads one of the newest keys of all clients.
+func (c *churnClient) getRecent() {
+	used := c.Keys.Used()
+	c.get(used[len(used)-1-c.Rand.IntN(min(churnRecent, len(used)))])
+}

@@ -2,7 +2,6 @@ package workloads
 
 import (
 	"errors"
-	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -72,38 +71,30 @@ func counters(c *Ctx) {
 }
 
 type objectClient struct {
-	*Ctx
-	grid               grid
-	folder             string
-	slots, rotateAfter int
-	kind               checker.OpKind
-	changed            func(old, element string) string
+	hotSet
+	kind    checker.OpKind
+	changed func(old, element string) string
 }
 
-// objects works on a few hot objects below a folder.
-func (c *Ctx) objects(folder string, kind checker.OpKind, changed func(old, element string) string) {
-	k := c.Knobs.withDefaults()
-	o := &objectClient{Ctx: c, grid: gridFor(k.Regions), folder: folder, slots: k.HotKeys,
-		rotateAfter: min(k.RotateAfter, objectRotateMax), kind: kind, changed: changed}
+// newObjectSet returns hot keys that hold objects, which are retired sooner than registers.
+func (c *Ctx) newObjectSet(dir string) hotSet {
+	h := c.newHotSet(dir)
+	h.rotateAfter = min(h.rotateAfter, objectRotateMax)
+	return h
+}
+
+// objects works on a few hot objects below dir.
+func (c *Ctx) objects(dir string, kind checker.OpKind, changed func(old, element string) string) {
+	o := &objectClient{hotSet: c.newObjectSet(dir), kind: kind, changed: changed}
 	c.loop(o.step)
 }
 
-// objectKey puts each generation of a slot into another part of the key space.
-func (g grid) objectKey(folder string, slot, slots, generation int) string {
-	return g.key(g.home(slot, slots, generation), fmt.Sprintf("%s/%d/%d", folder, slot, generation))
-}
-
 func (o *objectClient) step() {
-	i := o.Rand.IntN(o.slots)
-	generation, rotated := o.Keys.turn(i, o.slots, o.rotateAfter)
-	if rotated {
-		o.Keys.retire(o.grid.objectKey(o.folder, i, o.slots, generation-1))
-	}
-	key := o.grid.objectKey(o.folder, i, o.slots, generation)
+	key, _ := o.use(o.Rand.IntN(len(o.slots)))
 	d := o.roll()
 	switch {
 	case d.in(objectRetiredPct) && len(o.Keys.retired) > 0:
-		o.get(o.Keys.retired[o.Rand.IntN(len(o.Keys.retired))])
+		o.getRetired()
 	case d.in(objectWritePct) && !o.reads():
 		o.change(key)
 	default:

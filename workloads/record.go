@@ -129,9 +129,6 @@ func (c *Ctx) cas(key string, expect keyState, value string) keyState {
 	return c.compared(op, swap, err, present(value))
 }
 
-// canCompareAndDelete says whether the client can delete on a condition.
-func (c *Ctx) canCompareAndDelete() bool { return has[CompareAndDeleter](c.Client) }
-
 // compareAndDelete deletes the key if it holds expect.
 func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	op := c.begin(checker.Op{Kind: checker.CAD, Key: key, Expect: expected(present(expect))})

@@ -1,47 +1,27 @@
 package workloads
 
-import "fmt"
-
 // register works on a few hot keys in different regions. Checkers find most in it: many clients read what others are
 // writing.
 func register(c *Ctx) {
-	k := c.Knobs.withDefaults()
-	r := &registerClient{Ctx: c, grid: gridFor(k.Regions), hot: make([]hotKey, k.HotKeys), rotateAfter: k.RotateAfter}
+	r := &registerClient{hotSet: c.newHotSet("/r")}
 	c.loop(r.step)
 }
 
 type registerClient struct {
-	*Ctx
-	grid        grid
-	hot         []hotKey
-	rotateAfter int
+	hotSet
 	// at is the slot of a reader for the next stay operations.
 	at, stay int
-}
-
-// hotKey is what this client last saw of the key that a slot has in a generation.
-type hotKey struct {
-	generation int
-	last       keyState
-}
-
-// registerKey puts each generation of a slot into another part of the key space; slots stay evenly spread.
-func (g grid) registerKey(slot, slots, generation int) string {
-	return g.key(g.home(slot, slots, generation), fmt.Sprintf("/r/%d/%d", slot, generation))
 }
 
 // visitKey is a key that is used now and then, in any part of the key space.
 func (g grid) visitKey(bucket int) string { return g.key(bucket, "/v") }
 
-// What a client of register does, in percent; the rest is reading the hot key.
+// registerWrites are the writes of a client of register. The other operations read the hot key.
+var registerWrites = writeMix{put: 30, cas: 13, compareAndDelete: 6, delete: 1, wrong: 25}
+
 const (
-	registerRetiredPct          = 2 // read a retired key
-	registerPutPct              = 30
-	registerCASPct              = 13
-	registerCompareAndDeletePct = 6
-	registerDeletePct           = 1
-	// registerWrongPct is how many compare-and-swaps expect a value that the client believes to be wrong.
-	registerWrongPct = 25
+	// registerRetiredPct is the percentage of operations that read a retired key.
+	registerRetiredPct = 2
 	// registerStayLog bounds the reads for which a reader stays at a key: less than 2 to the power of it.
 	registerStayLog = 10
 	// registerVisitPct is how many operations go to any region, if there are so many that hot keys never reach most
@@ -51,20 +31,10 @@ const (
 
 func (r *registerClient) step() {
 	if r.grid == fine && r.Rand.IntN(100) < registerVisitPct {
-		r.act(r.grid.visitKey(r.Rand.IntN(int(r.grid))), nothing)
+		r.act(r.grid.visitKey(r.Rand.IntN(int(r.grid))), new(nothing))
 		return
 	}
-	slots := len(r.hot)
-	i := r.slot(slots)
-	generation, rotated := r.Keys.turn(i, slots, r.rotateAfter)
-	if rotated {
-		r.Keys.retire(r.grid.registerKey(i, slots, generation-1))
-	}
-	h := &r.hot[i]
-	if h.generation != generation {
-		*h = hotKey{generation: generation}
-	}
-	h.last = r.act(r.grid.registerKey(i, slots, generation), h.last)
+	r.act(r.use(r.slot(len(r.slots))))
 }
 
 // slot chooses the next key. A reader stays at one for a while: if it changed keys all the time, it would soon wait
@@ -80,25 +50,13 @@ func (r *registerClient) slot(slots int) int {
 	return r.at
 }
 
-// act does one operation and returns what the client knows of the key then.
-func (r *registerClient) act(key string, last keyState) keyState {
+// act makes one operation, and updates *last, the client's knowledge of the key.
+func (r *registerClient) act(key string, last *keyState) {
 	d := r.roll()
-	switch {
-	case d.in(registerRetiredPct) && !r.reads() && len(r.Keys.retired) > 0:
-		r.get(r.Keys.retired[r.Rand.IntN(len(r.Keys.retired))])
-		return last
-	case r.reads():
-		return r.get(key)
-	case d.in(registerPutPct):
-		return r.put(key, r.value())
-	case d.in(registerCASPct):
-		return r.cas(key, r.guess(last, registerWrongPct), r.value())
-	case d.in(registerCompareAndDeletePct) && last.found && r.canCompareAndDelete():
-		return r.compareAndDelete(key, last.value)
-	case d.in(registerDeletePct):
-		return r.delete(key)
-	default:
-		return r.get(key)
+	if d.in(registerRetiredPct) && !r.reads() && len(r.Keys.retired) > 0 {
+		r.getRetired()
+	} else if r.reads() || !r.tryWrite(d, registerWrites, key, last) {
+		*last = r.get(key)
 	}
 }
 

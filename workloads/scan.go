@@ -118,19 +118,17 @@ type scanClient struct {
 	rotateAfter int
 }
 
-// What a client of scan does, in percent; the rest is reading one key.
+// scanWrites are the writes of single keys by a client of scan.
+var scanWrites = writeMix{put: 30, cas: 9, compareAndDelete: 9, delete: 1, wrong: 25}
+
+// What else a client of scan does, in percent; the rest is reading one key.
 const (
-	scanWindowPct           = 35 // scan a window
-	scanWidePct             = 5  // scan to the next window, across retired keys
-	scanRetiredPct          = 2  // read a retired key
-	scanPutPct              = 30
-	scanCASPct              = 9
-	scanCompareAndDeletePct = 9
-	scanDeletePct           = 1
-	scanSeamPct             = 3 // work on the keys next to the border
+	scanWindowPct  = 35 // scan a window
+	scanWidePct    = 5  // scan to the next window, across retired keys
+	scanRetiredPct = 2  // read a retired key
+	scanSeamPct    = 3  // work on the keys next to the border
 	// seamDeletePct is how much of that is to delete them all.
 	seamDeletePct = 30
-	scanWrongPct  = 25
 	// scanReversePct is how many scans of windows go downwards.
 	scanReversePct = 25
 	// scanOwnPct is how many of the single operations go to the client's own key.
@@ -165,7 +163,7 @@ func (s *scanClient) step() {
 		}
 		s.scan(w.key(0, ""), end, scanWideLimit, false)
 	case d.in(scanRetiredPct) && len(s.Keys.retired) > 0:
-		s.get(s.Keys.retired[s.Rand.IntN(len(s.Keys.retired))])
+		s.getRetired()
 	case !s.reads() && d.in(scanSeamPct):
 		s.workOnSeam(w)
 	default:
@@ -173,26 +171,11 @@ func (s *scanClient) step() {
 		if s.Rand.IntN(100) < scanOwnPct {
 			key = w.own(s.ID)
 		}
-		w.seen[key] = s.act(key, w.seen[key], d)
-	}
-}
-
-// act does one operation on one key and returns what the client knows of the key then. d has already
-// ruled out scans.
-func (s *scanClient) act(key string, last keyState, d *opMix) keyState {
-	switch {
-	case s.reads():
-		return s.get(key)
-	case d.in(scanPutPct):
-		return s.put(key, s.value())
-	case d.in(scanCASPct):
-		return s.cas(key, s.guess(last, scanWrongPct), s.value())
-	case d.in(scanCompareAndDeletePct) && last.found && s.canCompareAndDelete():
-		return s.compareAndDelete(key, last.value)
-	case d.in(scanDeletePct):
-		return s.delete(key)
-	default:
-		return s.get(key)
+		last := w.seen[key]
+		if s.reads() || !s.tryWrite(d, scanWrites, key, &last) {
+			last = s.get(key)
+		}
+		w.seen[key] = last
 	}
 }
 

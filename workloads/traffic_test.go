@@ -326,7 +326,7 @@ func TestKeysAreSpread(t *testing.T) {
 		keys := map[string][]string{}
 		for slot := range 16 {
 			for generation := range 50 {
-				keys["register"] = append(keys["register"], g.registerKey(slot, 16, generation))
+				keys["register"] = append(keys["register"], g.hotKey("/r", slot, 16, generation))
 			}
 		}
 		for n := range 4000 {
@@ -380,9 +380,9 @@ func TestBusyRegions(t *testing.T) {
 	const n = 10_000
 	k, g, borders := Knobs{Regions: n, HotKeys: 16}, gridFor(n), SplitKeys(n)
 	for name, keys := range map[string][]string{
-		"register": {g.registerKey(3, 16, 0), g.registerKey(0, 16, 0)},
-		"counter":  {g.objectKey("/n", 3, 16, 0)},
-		"batch":    {g.groupOf(15, 16, 0).key(1), g.groupOf(15, 16, 0).companion()},
+		"register": {g.hotKey("/r", 3, 16, 0), g.hotKey("/r", 0, 16, 0)},
+		"counter":  {g.hotKey("/n", 3, 16, 0)},
+		"batch":    {groupOf(g.hotKey("/b", 15, 16, 0)).key(1), groupOf(g.hotKey("/b", 15, 16, 0)).companion()},
 		"scan":     {newWindows(n)[1].key(0, "x"), newWindows(n)[1].key(1, "x")},
 		"churn":    {g.key(g.hotPart(0), "/c/1/0"), g.key(g.hotPart(churnHotKeys)+churnHotBuckets-1, "/c/1/200")},
 	} {

@@ -9,8 +9,7 @@ import (
 // accounts does transactions on a few hot lists, which are the statements of accounts: a transfer appends one entry to those
 // of two accounts, a booking to one, and an audit reads several. A checker of lists sees all that can go wrong with them.
 func accounts(c *Ctx) {
-	k := c.Knobs.withDefaults()
-	a := &accountClient{Ctx: c, grid: gridFor(k.Regions), slots: k.HotKeys, rotateAfter: min(k.RotateAfter, objectRotateMax)}
+	a := &accountClient{c.newObjectSet("/b")}
 	c.loop(a.step)
 }
 
@@ -23,38 +22,26 @@ const (
 	accountRetiredPct = 3
 )
 
-type accountClient struct {
-	*Ctx
-	grid               grid
-	slots, rotateAfter int
-}
+type accountClient struct{ hotSet }
 
 func (a *accountClient) step() {
-	first, n := a.Rand.IntN(a.slots), 1+a.Rand.IntN(min(accountsMax, a.slots))
+	slots := len(a.slots)
+	first, n := a.Rand.IntN(slots), 1+a.Rand.IntN(min(accountsMax, slots))
 	d := a.roll()
 	if d.in(accountRetiredPct) && len(a.Keys.retired) > 0 {
-		a.get(a.Keys.retired[a.Rand.IntN(len(a.Keys.retired))])
+		a.getRetired()
 		return
 	}
 	var keys []string
 	for i := range n {
-		keys = append(keys, a.account((first+i*a.slots/n)%a.slots))
+		key, _ := a.use((first + i*slots/n) % slots)
+		keys = append(keys, key)
 	}
 	appends := 1 + a.Rand.IntN(min(2, len(keys)))
 	if a.reads() || d.in(accountAuditPct) {
 		appends = 0
 	}
 	a.transact(keys, appends)
-}
-
-// account is the key of a slot's present account.
-func (a *accountClient) account(slot int) string {
-	const folder = "/b"
-	generation, rotated := a.Keys.turn(slot, a.slots, a.rotateAfter)
-	if rotated {
-		a.Keys.retire(a.grid.objectKey(folder, slot, a.slots, generation-1))
-	}
-	return a.grid.objectKey(folder, slot, a.slots, generation)
 }
 
 // transact reads lists and appends an element to the first ones, in one transaction.

@@ -1,0 +1,80 @@
+package workloads
+
+import "fmt"
+
+// hotSet is a client's view of the hot keys. Each slot has one key at a time, which is retired
+// after rotateAfter operations of all clients. The next generation of the slot takes its place.
+type hotSet struct {
+	*Ctx
+	grid grid
+	// dir is the part of the keys that names the workload, such as "/r".
+	dir         string
+	slots       []hotSlot
+	rotateAfter int
+	// members returns the keys that are retired with a slot's key. nil stands for the key itself.
+	members func(key string) []string
+}
+
+// hotSlot is the last state that a client saw of a slot in a generation.
+type hotSlot struct {
+	generation int
+	last       keyState
+}
+
+func (c *Ctx) newHotSet(dir string) hotSet {
+	k := c.Knobs.withDefaults()
+	return hotSet{
+		Ctx: c, grid: gridFor(k.Regions), dir: dir,
+		slots: make([]hotSlot, k.HotKeys), rotateAfter: k.RotateAfter,
+	}
+}
+
+// hotKey puts each generation of a slot into another part of the key space; slots stay evenly spread.
+func (g grid) hotKey(dir string, slot, slots, generation int) string {
+	return g.key(g.home(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
+}
+
+// use counts an operation on slot i. It returns the slot's key and the last state that this client
+// saw of it, which the caller updates.
+func (h *hotSet) use(i int) (key string, last *keyState) {
+	generation, rotated := h.Keys.turn(i, len(h.slots), h.rotateAfter)
+	if rotated {
+		old := []string{h.grid.hotKey(h.dir, i, len(h.slots), generation-1)}
+		if h.members != nil {
+			old = h.members(old[0])
+		}
+		h.Keys.retire(old...)
+	}
+	if h.slots[i].generation != generation {
+		h.slots[i] = hotSlot{generation: generation}
+	}
+	return h.grid.hotKey(h.dir, i, len(h.slots), generation), &h.slots[i].last
+}
+
+// getRetired reads a random retired key. There must be one.
+func (c *Ctx) getRetired() { c.get(c.Keys.retired[c.Rand.IntN(len(c.Keys.retired))]) }
+
+// writeMix has the shares of the writes of a single key, in percent of all operations.
+type writeMix struct {
+	put, cas, compareAndDelete, delete int
+	// wrong is the percentage of compare-and-swaps that expect a value that is believed to be wrong.
+	wrong int
+}
+
+// tryWrite makes the write of the mix that the roll d selects, and updates *last. It returns false
+// if the roll selects none, or if that write is not possible.
+func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
+	switch {
+	case d.in(m.put):
+		*last = c.put(key, c.value())
+	case d.in(m.cas):
+		*last = c.cas(key, c.guess(*last, m.wrong), c.value())
+	case d.in(m.compareAndDelete) && last.found && has[CompareAndDeleter](c.Client):
+		*last = c.compareAndDelete(key, last.value)
+	case d.in(m.delete):
+		*last = c.delete(key)
+	default:
+		return false
+	}
+	return true
+}
