@@ -37,8 +37,6 @@ func dial(n *process.Node) *client {
 		replicas: min(replicas, len(n.All)), created: map[string]bool{}}
 }
 
-func (c *client) Close() { c.close() }
-
 // refusal is an error that JetStream answered.
 type refusal struct {
 	Code  int    `json:"err_code"`

@@ -7,24 +7,22 @@ import (
 	"fmt"
 	"io"
 	"math/rand/v2"
-	"net"
 	"strconv"
 	"strings"
 	"time"
 
+	"ordeal/harness/adapters/internal/tcp"
 	"ordeal/workloads"
 )
 
 // conn speaks NATS's own protocol to one server: a request is a message that names the subject on which an answer is
-// awaited. It is made when it is needed, and given up after any failure.
+// awaited.
 type conn struct {
+	tcp.Conn
 	addr string
-	net  net.Conn
-	r    *bufio.Reader
 	// inbox is what the subjects of all answers begin with, and asked counts the requests.
 	inbox string
 	asked int
-	last  time.Time
 }
 
 // idle is how long a connection is trusted without a request. The server pings every 2 min and ends one that is silent.
@@ -42,62 +40,29 @@ func (m message) delivered() bool { return strings.HasPrefix(m.reply, ackPrefix)
 // noResponders is the head with which a server says that nobody got the message.
 const noResponders = "NATS/1.0 503"
 
-func (c *conn) close() {
-	if c.net != nil {
-		_ = c.net.Close() // it is given up
-		c.net = nil
-	}
-}
-
 // request sends one message, once, and returns the answer. The error wraps workloads.ErrNoEffect if nobody got it.
-func (c *conn) request(ctx context.Context, subject, head, data string) (message, error) {
-	if c.net != nil && time.Since(c.last) > idle {
-		c.close()
-	}
-	if c.net == nil {
-		if err := c.connect(ctx); err != nil {
-			c.close()
-			return message{}, workloads.NoEffect(err)
+func (c *conn) request(ctx context.Context, subject, head, data string) (m message, err error) {
+	err = c.Do(ctx, c.connect, func() (err error) {
+		c.asked++
+		if _, err = c.Write(publish(subject, c.replyTo(), head, data)); err == nil {
+			m, err = c.answer(strings.Contains(subject, nextMessages))
 		}
+		return err
+	})
+	if err == nil && strings.HasPrefix(m.head, noResponders) {
+		err = workloads.NoEffect(errors.New("nats: nobody is there to answer, as while a leader is elected"))
 	}
-	m, err := c.exchange(ctx, subject, head, data)
-	if err != nil {
-		c.close()
-		return m, err
-	}
-	if strings.HasPrefix(m.head, noResponders) {
-		return m, workloads.NoEffect(errors.New("nats: nobody is there to answer, as while a leader is elected"))
-	}
-	return m, nil
+	return m, err
 }
 
 func (c *conn) connect(ctx context.Context) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.addr)
-	if err != nil {
+	if err := c.Dial(ctx, c.addr); err != nil {
 		return err
 	}
-	c.net, c.r = conn, bufio.NewReader(conn)
-	c.inbox = "_INBOX." + strconv.FormatUint(rand.Uint64(), 36)
-	due, _ := ctx.Deadline() // without one there is none
-	if err := conn.SetDeadline(due); err != nil {
-		return err
-	}
+	c.inbox, c.IdleMax = "_INBOX."+strconv.FormatUint(rand.Uint64(), 36), idle
 	hello := `CONNECT {"verbose":false,"pedantic":false,"headers":true,"no_responders":true,"lang":"go","version":"1"}`
-	_, err = fmt.Fprintf(conn, "%s\r\nSUB %s.* 1\r\n", hello, c.inbox)
+	_, err := fmt.Fprintf(c, "%s\r\nSUB %s.* 1\r\n", hello, c.inbox)
 	return err
-}
-
-func (c *conn) exchange(ctx context.Context, subject, head, data string) (message, error) {
-	c.asked++
-	c.last = time.Now()
-	due, _ := ctx.Deadline()
-	if err := c.net.SetDeadline(due); err != nil {
-		return message{}, err
-	}
-	if _, err := c.net.Write(publish(subject, c.replyTo(), head, data)); err != nil {
-		return message{}, err
-	}
-	return c.answer(strings.Contains(subject, nextMessages))
 }
 
 // nextMessages is in the subject of a request for a consumer's messages.
@@ -108,7 +73,7 @@ func (c *conn) replyTo() string { return c.inbox + "." + strconv.Itoa(c.asked) }
 // answer returns the next answer to the last request, or, after a pull, the next delivery.
 func (c *conn) answer(pulled bool) (message, error) {
 	for {
-		m, err := next(c.r, c.net)
+		m, err := next(c.Reader, c)
 		// An answer to an earlier request may still come, if two took themselves for the leader.
 		if err != nil || m.subject == c.replyTo() || pulled && m.delivered() {
 			return m, err

@@ -9,7 +9,7 @@ import (
 // once makes one request with a connection of its own.
 func once(ctx context.Context, n *process.Node, to string, in, out any) error {
 	c := dial(n)
-	defer c.close()
+	defer c.Close()
 	return c.askJSON(ctx, to+"."+stream, in, out)
 }
 
@@ -24,7 +24,7 @@ func (adapter) Ready(ctx context.Context, n *process.Node) error {
 		return err
 	}
 	c := dial(n)
-	defer c.close()
+	defer c.Close()
 	_, err = c.Get(ctx, "ready")
 	return err
 }

@@ -140,7 +140,7 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		err = fmt.Errorf("nats answered a pull with %q", strings.TrimSpace(m.head))
 	}
 	if err != nil {
-		c.close() // the rest of the batch may still come
+		c.Close() // the rest of the batch may still come
 	}
 	return messages, err
 }

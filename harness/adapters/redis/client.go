@@ -41,8 +41,8 @@ func masterOf(ctx context.Context, n *process.Node) (string, error) {
 }
 
 func (c *client) Close() {
-	c.master.close()
-	c.reads.close()
+	c.master.Close()
+	c.reads.Close()
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {

@@ -106,7 +106,7 @@ func apart(addr, between string) string {
 // ask makes one call with a connection of its own.
 func ask(ctx context.Context, addr string, args ...string) (any, error) {
 	l := link{where: fixed(addr)}
-	defer l.close()
+	defer l.Close()
 	return l.do(ctx, args...)
 }
 

@@ -6,20 +6,18 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"slices"
 	"strconv"
 
+	"ordeal/harness/adapters/internal/tcp"
 	"ordeal/workloads"
 )
 
-// link is a connection to a server or a sentinel that is made when it is needed, and given up after any failure: an
-// answer that comes late would be taken for that of the next command.
+// link is a connection to a server or a sentinel.
 type link struct {
-	// where says whom to ask. It may have to ask somebody for that.
+	tcp.Conn
+	// where returns the address to dial. It may have to query a sentinel.
 	where func(context.Context) (string, error)
-	conn  net.Conn
-	r     *bufio.Reader
 }
 
 // refusal is an error that the server answered. Redis checks a command before it does anything, and the scripts here
@@ -30,30 +28,23 @@ func (r refusal) Error() string { return "redis: " + string(r) }
 
 // do sends one command, once. An error wraps workloads.ErrNoEffect if the server did not get it or refused it.
 func (l *link) do(ctx context.Context, args ...string) (any, error) {
-	if l.conn == nil {
-		if err := l.connect(ctx); err != nil {
-			return nil, workloads.NoEffect(err)
-		}
-	}
-	due, _ := ctx.Deadline() // without one there is none
-	err := l.conn.SetDeadline(due)
-	if err == nil {
-		_, err = l.conn.Write(request(args))
-	}
 	var answer any
-	if err == nil {
-		answer, err = reply(l.r, deepest)
-	}
-	if err == nil && echoes(answer, args) {
-		err = workloads.NoEffect(errors.New("the connection leads back to the client"))
-	}
+	err := l.Do(ctx, l.connect, func() (err error) {
+		if _, err = l.Write(request(args)); err == nil {
+			answer, err = reply(l.Reader, deepest)
+		}
+		if r, ok := answer.(refusal); ok {
+			// This closes the connection: a server that became a replica refuses writes, and the
+			// sentinel may know the new master.
+			return workloads.NoEffect(r)
+		}
+		if err == nil && echoes(answer, args) {
+			return workloads.NoEffect(errors.New("the connection leads back to the client"))
+		}
+		return err
+	})
 	if err != nil {
-		l.close()
 		return nil, err
-	}
-	if r, ok := answer.(refusal); ok {
-		l.close() // a server that became a replica refuses writes: who is asked next may know better
-		return nil, workloads.NoEffect(r)
 	}
 	return answer, nil
 }
@@ -69,7 +60,7 @@ func echoes(answer any, args []string) bool {
 func (l *link) expect(ctx context.Context, want string, args ...string) error {
 	answer, err := l.do(ctx, args...)
 	if err == nil && answer != any(want) {
-		l.close()
+		l.Close()
 		return fmt.Errorf("redis answered %s with %v, want %s", args[0], answer, want)
 	}
 	return err
@@ -89,19 +80,7 @@ func (l *link) connect(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", addr)
-	if err != nil {
-		return err
-	}
-	l.conn, l.r = conn, bufio.NewReader(conn)
-	return nil
-}
-
-func (l *link) close() {
-	if l.conn != nil {
-		_ = l.conn.Close() // it is given up
-		l.conn = nil
-	}
+	return l.Dial(ctx, addr)
 }
 
 // fixed is for a link that always asks the same.

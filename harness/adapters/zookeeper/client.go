@@ -1,14 +1,13 @@
 package zookeeper
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"net"
 	"net/url"
 	"time"
 
+	"ordeal/harness/adapters/internal/tcp"
 	"ordeal/harness/process"
 	"ordeal/workloads"
 )
@@ -17,12 +16,8 @@ import (
 type client struct {
 	addr string
 	sync bool
-	conn net.Conn
-	r    *bufio.Reader
+	conn tcp.Conn
 	xid  int32
-	// idle is how long the server keeps the session without a request, and last when the last one was sent.
-	idle time.Duration
-	last time.Time
 	// timeout is the session's timeout that is asked for.
 	timeout time.Duration
 	watched watched
@@ -36,16 +31,9 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 
 func (c *client) Close() {
 	if c.lock != nil {
-		c.lock.disconnect()
+		c.lock.Close()
 	}
-	c.disconnect()
-}
-
-func (c *client) disconnect() {
-	if c.conn != nil {
-		_ = c.conn.Close() // it is given up
-		c.conn, c.watched = nil, watched{}
-	}
+	c.conn.Close()
 }
 
 // A node of ZooKeeper's tree is made once and never deleted: its data begins with one of these. A node that was deleted

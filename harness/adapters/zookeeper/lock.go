@@ -31,7 +31,7 @@ var errSessionLost = errors.New("the session of the lock is lost")
 
 // Renew implements workloads.Locks with a write, which the leader refuses if the session has expired.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
-	if c.lock.conn == nil || time.Since(c.lock.last) > ttl {
+	if !c.lock.conn.IsOpen() || time.Since(c.lock.conn.Last) > ttl {
 		c.lock.Close()
 		return errSessionLost
 	}
@@ -41,10 +41,13 @@ func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) erro
 
 // Unlock implements workloads.Locks. The end of the session deletes the node.
 func (c *client) Unlock(ctx context.Context, _ string) error {
-	if c.lock.conn == nil {
+	if !c.lock.conn.IsOpen() {
 		return errSessionLost
 	}
 	defer c.lock.Close()
-	_, err := c.lock.exchange(ctx, closeSession, nil)
+	if err := c.lock.conn.Begin(ctx); err != nil {
+		return err
+	}
+	_, err := c.lock.exchange(closeSession, nil)
 	return err
 }

@@ -1,10 +1,8 @@
 package zookeeper
 
 import (
-	"bufio"
 	"context"
 	"fmt"
-	"net"
 	"time"
 
 	"ordeal/workloads"
@@ -38,29 +36,17 @@ func (a answered) Error() string { return fmt.Sprintf("zookeeper answered error 
 var withoutEffect = map[answered]bool{-102: true, -112: true, -118: true, -127: true}
 
 // call makes one request, and returns the answer behind its head.
-func (c *client) call(ctx context.Context, request int32, body frame) (*parts, error) {
-	if c.conn != nil && time.Since(c.last) > c.idle {
-		c.disconnect() // the server may have ended the session, and would not answer
-	}
-	if c.conn == nil {
-		if err := c.connect(ctx); err != nil {
-			c.disconnect()
-			return nil, workloads.NoEffect(err)
+func (c *client) call(ctx context.Context, request int32, body frame) (p *parts, err error) {
+	err = c.conn.Do(ctx, c.connect, func() (err error) {
+		if p, err = c.exchange(request, body); err == nil && withoutEffect[p.status] {
+			return workloads.NoEffect(p.status)
 		}
+		return err
+	})
+	if err == nil && p.status != 0 {
+		err = p.status
 	}
-	p, err := c.exchange(ctx, request, body)
-	if err != nil {
-		c.disconnect()
-		return nil, err
-	}
-	if p.status == 0 {
-		return p, nil
-	}
-	if withoutEffect[p.status] {
-		c.disconnect()
-		return nil, workloads.NoEffect(p.status)
-	}
-	return nil, p.status
+	return p, err
 }
 
 // sessionTimeout is what is usually asked for; a server grants 2 to 20 of its ticks.
@@ -69,41 +55,32 @@ const sessionTimeout = 4 * time.Second
 // connect opens a connection and a session. It does not tell what the client saw before, as one with a long life would:
 // servers that lost acknowledged writes would then refuse it, and the loss would not show.
 func (c *client) connect(ctx context.Context) error {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", c.addr)
-	if err != nil {
-		return err
-	}
-	c.conn, c.r, c.last = conn, bufio.NewReader(conn), time.Now()
-	due, _ := ctx.Deadline() // without one there is none
-	if err := conn.SetDeadline(due); err != nil {
+	c.watched = watched{} // watches end with their session
+	if err := c.conn.Dial(ctx, c.addr); err != nil {
 		return err
 	}
 	const version, seen, session, password = 0, 0, 0, ""
 	hello := frame(nil).int32(version).int64(seen).int32(int32(c.timeout.Milliseconds())).int64(session).bytes(password)
-	if err := hello.send(conn); err != nil {
+	if err := hello.send(&c.conn); err != nil {
 		return err
 	}
-	p, err := receive(c.r)
+	p, err := receive(&c.conn)
 	if err != nil {
 		return fmt.Errorf("%s gives no session, like each server that has no leader: %w", c.addr, err)
 	}
 	p.int32()
-	c.idle = time.Duration(p.int32()) * time.Millisecond / 2
+	// After a longer silence the server may have ended the session, and would not answer.
+	c.conn.IdleMax = time.Duration(p.int32()) * time.Millisecond / 2
 	return p.err
 }
 
-func (c *client) exchange(ctx context.Context, request int32, body frame) (*parts, error) {
-	due, _ := ctx.Deadline()
-	if err := c.conn.SetDeadline(due); err != nil {
-		return nil, err
-	}
+func (c *client) exchange(request int32, body frame) (*parts, error) {
 	c.xid++
-	c.last = time.Now()
-	if err := append(frame(nil).int32(c.xid).int32(request), body...).send(c.conn); err != nil {
+	if err := append(frame(nil).int32(c.xid).int32(request), body...).send(&c.conn); err != nil {
 		return nil, err
 	}
 	for {
-		p, err := receive(c.r)
+		p, err := receive(&c.conn)
 		if err != nil {
 			return nil, err
 		}

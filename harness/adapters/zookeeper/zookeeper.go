@@ -13,6 +13,7 @@ import (
 	"path/filepath"
 	"strings"
 
+	"ordeal/harness/adapters/internal/tcp"
 	"ordeal/harness/process"
 )
 
@@ -147,19 +148,15 @@ log4j.appender.OUT.layout.ConversionPattern=%d{ISO8601} %-5p %m%n
 
 // Leads says whether the node believes that it leads.
 func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	conn, err := new(net.Dialer).DialContext(ctx, "tcp", n.Addr(clientPort))
-	if err != nil {
-		return false, err
-	}
-	defer func() { _ = conn.Close() }() // the answer was read
-	due, _ := ctx.Deadline()
-	if err := conn.SetDeadline(due); err != nil {
+	var conn tcp.Conn
+	defer conn.Close()
+	if err := conn.Dial(ctx, n.Addr(clientPort)); err != nil {
 		return false, err
 	}
 	if _, err := conn.Write([]byte("srvr")); err != nil {
 		return false, err
 	}
-	answer, err := io.ReadAll(conn)
+	answer, err := io.ReadAll(&conn)
 	return strings.Contains(string(answer), "Mode: leader"), err
 }
 
