@@ -2,6 +2,9 @@ package process
 
 import (
 	"context"
+	"fmt"
+	"net"
+	"os/exec"
 	"time"
 
 	"ordeal/harness/internal/network"
@@ -44,6 +47,25 @@ type Settings struct {
 	Args []string
 	// Read is one of the adapter's ways to read, or "".
 	Read string
+}
+
+// Program returns Bin, or else the path of the named program in PATH. If there is neither, the
+// error includes hint, which explains how to get the program.
+func (s Settings) Program(name, hint string) (string, error) {
+	if s.Bin != "" {
+		return s.Bin, nil
+	}
+	path, err := exec.LookPath(name)
+	if err != nil {
+		return "", fmt.Errorf("there is no %s in PATH: %s, or give its path with -bin", name, hint)
+	}
+	return path, nil
+}
+
+// HostPort splits an address that Listen or Addr returned.
+func HostPort(addr string) (host, port string) {
+	host, port, _ = net.SplitHostPort(addr) // a network's addresses have both
+	return host, port
 }
 
 // Listen returns the address, host:port, that the node binds for a port that it usually has under this number.

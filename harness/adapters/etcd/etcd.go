@@ -29,13 +29,9 @@ type adapter struct {
 }
 
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin := n.Settings.Bin
-	if bin == "" {
-		found, err := exec.LookPath("etcd")
-		if err != nil {
-			return nil, fmt.Errorf("there is no etcd in PATH: name a version, as in etcd@%s, or its path with -bin", newest)
-		}
-		bin = found
+	bin, err := n.Settings.Program("etcd", "name a version, as in etcd@"+newest)
+	if err != nil {
+		return nil, err
 	}
 	state, cluster := "new", ""
 	if n.Joins {

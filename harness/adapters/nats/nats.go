@@ -29,14 +29,9 @@ type adapter struct{}
 
 // Command starts a server. Arguments like name=value are settings of JetStream, the others are for the program.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin := n.Settings.Bin
-	if bin == "" {
-		found, err := exec.LookPath("nats-server")
-		if err != nil {
-			return nil, fmt.Errorf("there is no nats-server in PATH: name a version, as in nats@%s, or give its path with -bin",
-				newest)
-		}
-		bin = found
+	bin, err := n.Settings.Program("nats-server", "name a version, as in nats@"+newest)
+	if err != nil {
+		return nil, err
 	}
 	var settings, flags []string
 	for _, arg := range n.Settings.Args {

@@ -4,9 +4,7 @@ package redis
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -31,14 +29,9 @@ type adapter struct{}
 
 // Command starts the server, which is the node's process, and the sentinel as its child.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin := n.Settings.Bin
-	if bin == "" {
-		found, err := exec.LookPath("redis-server")
-		if err != nil {
-			return nil, errors.New("there is no redis-server in PATH: install it (Debian: apt install redis-server), " +
-				"or give its path with -bin")
-		}
-		bin = found
+	bin, err := n.Settings.Program("redis-server", "install it (Debian: apt install redis-server)")
+	if err != nil {
+		return nil, err
 	}
 	for name, text := range map[string]string{"redis.conf": serverConf(n), "sentinel.conf": sentinelConf(n)} {
 		if err := writeOnce(filepath.Join(n.Dir, name), text); err != nil {
@@ -96,10 +89,7 @@ func sentinelConf(n *process.Node) string {
 
 // apart returns host and port with something else between them.
 func apart(addr, between string) string {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		panic("a network gave an address that is none: " + err.Error())
-	}
+	host, port := process.HostPort(addr)
 	return host + between + port
 }
 

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"os/exec"
 	"slices"
@@ -24,7 +23,7 @@ var usualPorts = map[string]int{"postgres": 5432, "mysql": 3306}
 func New() process.Adapter {
 	a := &anyDatabase{database: database{create: createTable, isolation: "serializable"}}
 	a.dsn = func(n *process.Node) string {
-		host, port := apart(n.Addr(a.usualPort()))
+		host, port := process.HostPort(n.Addr(a.usualPort()))
 		return strings.NewReplacer("$HOST", host, "$PORT", port, "$ID", strconv.Itoa(n.ID)).Replace(a.template)
 	}
 	return a
@@ -66,10 +65,10 @@ func (a *anyDatabase) usualPort() int { return cmp.Or(a.port, usualPorts[a.drive
 func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
 	var hosts []string
 	for _, m := range n.All {
-		host, _ := apart(m.Addr(a.usualPort()))
+		host, _ := process.HostPort(m.Addr(a.usualPort()))
 		hosts = append(hosts, host)
 	}
-	host, port := apart(n.Listen(a.usualPort()))
+	host, port := process.HostPort(n.Listen(a.usualPort()))
 	cmd = exec.Command("/bin/sh", append([]string{"-c", execIfSimple(a.start) + ` "$@"`, "start"}, n.Settings.Args...)...)
 	cmd.Env = append(os.Environ(), "DIR="+n.Dir, "HOST="+host, "PORT="+port, "ID="+strconv.Itoa(n.ID),
 		"HOSTS="+strings.Join(hosts, ","))
@@ -100,9 +99,4 @@ func (a *anyDatabase) Documented(f process.Failure) string {
 	}
 	return "the repeatable read of MySQL and MariaDB allows lost updates (https://jepsen.io/analyses/mysql-8.0.34); " +
 		"MariaDB's --innodb-snapshot-isolation prevents them"
-}
-
-func apart(addr string) (host, port string) {
-	host, port, _ = net.SplitHostPort(addr) // a network's addresses have both
-	return host, port
 }

@@ -26,7 +26,7 @@ type postgres struct{ database }
 
 // postgresDSN suits standbys as well as clients.
 func postgresDSN(n *process.Node) string {
-	host, port := apart(n.Addr(postgresPort))
+	host, port := process.HostPort(n.Addr(postgresPort))
 	return fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable", host, port)
 }
 
@@ -50,7 +50,7 @@ func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 			return nil, err
 		}
 	}
-	host, port := apart(n.Listen(postgresPort))
+	host, port := process.HostPort(n.Listen(postgresPort))
 	settings := append([]string{"listen_addresses=" + host, "port=" + port}, postgresSettings...)
 	if n != primary {
 		settings = append(settings, "primary_conninfo="+postgresDSN(primary)+" connect_timeout=2")

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"net"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,7 +72,8 @@ func find(bin string) (classes, script string, err error) {
 		places = []string{bin}
 	}
 	for _, place := range places {
-		if strings.HasSuffix(place, ".jar") && exists(place) {
+		info, err := os.Stat(place)
+		if err == nil && strings.HasSuffix(place, ".jar") {
 			return place + debianLogs, "", nil // Debian's names all others that it needs, but for logs
 		}
 		for _, dir := range []string{place, filepath.Join(place, "lib")} {
@@ -81,7 +81,7 @@ func find(bin string) (classes, script string, err error) {
 				return dir + "/*", "", nil
 			}
 		}
-		if info, err := os.Stat(place); err == nil && !info.IsDir() {
+		if err == nil && !info.IsDir() {
 			return "", place, nil
 		}
 	}
@@ -92,11 +92,6 @@ func find(bin string) (classes, script string, err error) {
 		"of its jar files with -bin", strings.Join(usual, ", "))
 }
 
-func exists(path string) bool {
-	_, err := os.Stat(path)
-	return err == nil
-}
-
 // configOf tells each server where it listens itself and how it reaches the others. Where these differ, a server still
 // tells others its own address for elections, so connections of that kind go past what stands between them.
 func configOf(n *process.Node) string {
@@ -105,7 +100,7 @@ func configOf(n *process.Node) string {
 	line("dataDir=%s", filepath.Join(n.Dir, "data"))
 	line("tickTime=500\ninitLimit=20\nsyncLimit=4")
 	line("maxClientCnxns=0\nadmin.enableServer=false\n4lw.commands.whitelist=srvr")
-	host, port := apart(n.Listen(clientPort))
+	host, port := process.HostPort(n.Listen(clientPort))
 	line("clientPortAddress=%s\nclientPort=%s", host, port)
 	if len(n.All) == 1 {
 		return c.String()
@@ -115,19 +110,11 @@ func configOf(n *process.Node) string {
 		if m.ID == n.ID {
 			at = m.Listen
 		}
-		host, port := apart(at(followerPort))
-		_, elections := apart(at(electionPort))
+		host, port := process.HostPort(at(followerPort))
+		_, elections := process.HostPort(at(electionPort))
 		line("server.%d=%s:%s:%s", m.ID, host, port, elections)
 	}
 	return c.String()
-}
-
-func apart(addr string) (host, port string) {
-	host, port, err := net.SplitHostPort(addr)
-	if err != nil {
-		panic("a network gave an address that is none: " + err.Error())
-	}
-	return host, port
 }
 
 // What the server logs goes to its output, by whichever of the two libraries it came with.
