@@ -3,7 +3,6 @@ package adaptertest
 import (
 	"context"
 	"errors"
-	"fmt"
 	"testing"
 	"time"
 
@@ -17,32 +16,24 @@ import (
 // abilities tries the optional interfaces that two clients of different nodes have. After an error it begins anew with
 // another name.
 func abilities(t *testing.T, c, other process.Client) {
-	tries := 0
-	try := func(f func(ctx context.Context, name string) error) {
-		succeeds(t, func(context.Context) (err error) {
-			tries++
-			within(readyWithin, func(ctx context.Context) { err = f(ctx, fmt.Sprint("ability-", tries)) })
-			return err
-		})
-	}
 	if r, ok := c.(workloads.Ranges); ok {
-		try(func(ctx context.Context, name string) error { return scans(ctx, t, c, r, name) })
+		succeedsAnew(t, "ranges-%d", func(ctx context.Context, name string) error { return scans(ctx, t, c, r, name) })
 	}
 	if q, ok := c.(workloads.Queues); ok {
-		try(func(ctx context.Context, name string) error { return redelivers(ctx, t, q, name) })
+		succeedsAnew(t, "queue-%d", func(ctx context.Context, name string) error { return redelivers(ctx, t, q, name) })
 	}
 	if s, ok := c.(workloads.Streams); ok {
-		try(func(ctx context.Context, name string) error {
+		succeedsAnew(t, "stream-%d", func(ctx context.Context, name string) error {
 			return delivers(ctx, t, s.Append, other.(workloads.Streams).Read, name)
 		})
 	}
 	if w, ok := c.(workloads.Watches); ok {
-		try(func(ctx context.Context, name string) error {
+		succeedsAnew(t, "watch-%d", func(ctx context.Context, name string) error {
 			return delivers(ctx, t, w.Change, other.(workloads.Watches).Watch, name)
 		})
 	}
 	if l, ok := c.(workloads.Locks); ok {
-		try(func(ctx context.Context, name string) error {
+		succeedsAnew(t, "lock-%d", func(ctx context.Context, name string) error {
 			return excludes(ctx, t, l, other.(workloads.Locks), name)
 		})
 	}

@@ -21,25 +21,30 @@ var odd = []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\
 // knows what the key holds, so it begins anew with another.
 func calls(t *testing.T, c process.Client, name string) {
 	t.Helper()
-	try := 0
-	succeeds(t, func(context.Context) (err error) {
-		try++
-		within(readyWithin, func(ctx context.Context) { err = script(ctx, t, c, fmt.Sprintf("%s/r/%d/2", name, try)) })
-		return err
+	succeedsAnew(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return script(ctx, t, c, key) })
+}
+
+// succeedsAnew calls f, which may take long, until it returns no error. Each attempt gets a new
+// name: format, with the number of the attempt.
+func succeedsAnew(t *testing.T, format string, f func(ctx context.Context, name string) error) {
+	t.Helper()
+	attempt := 0
+	succeeds(t, func(context.Context) error {
+		attempt++
+		return within(readyWithin, func(ctx context.Context) error { return f(ctx, fmt.Sprintf(format, attempt)) })
 	})
 }
 
 // succeeds calls f until it returns no error.
-func succeeds(t *testing.T, f func(context.Context) error) {
+func succeeds(t *testing.T, f func(context.Context) error, msgAndArgs ...any) {
 	t.Helper()
 	var err error
 	for until := time.Now().Add(readyWithin); time.Now().Before(until); time.Sleep(pollEvery) {
-		within(callWithin, func(ctx context.Context) { err = f(ctx) })
-		if err == nil {
+		if err = within(callWithin, f); err == nil {
 			return
 		}
 	}
-	require.NoError(t, err)
+	require.NoError(t, err, msgAndArgs...)
 }
 
 // script returns the first error. Wrong answers end the test.
@@ -51,8 +56,9 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 		}
 		return err
 	}
+	swap := func(s comparison) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, s.old, s.value) }
 	steps := []func() error{
-		func() error { return expect(key, workloads.Value{}) },
+		func() error { return expect(key, absent) },
 		func() error { return c.Delete(ctx, key) }, // it is not there, which is no error
 	}
 	for _, value := range odd {
@@ -61,15 +67,16 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 			func() error { return expect(key, workloads.Some(value)) })
 	}
 	steps = append(steps,
-		func() error { return expect(key[:len(key)-2], workloads.Value{}) },
+		func() error { return expect(key[:len(key)-2], absent) },
 		func() error { return c.Delete(ctx, key) },
-		func() error { return expect(key, workloads.Value{}) },
-		func() error { return swaps(ctx, t, c, key) },
-		func() error { return expect(key, workloads.Some("three")) })
+		func() error { return expect(key, absent) },
+		func() error { return compares(t, swaps, swap) },
+		func() error { return expect(key, three) })
 	if d, ok := c.(workloads.CompareAndDeleter); ok {
+		remove := func(s comparison) (workloads.Swap, error) { return d.CompareAndDelete(ctx, key, s.old.Value) }
 		steps = append(steps,
-			func() error { return deletes(ctx, t, d, key) },
-			func() error { return expect(key, workloads.Value{}) })
+			func() error { return compares(t, deletes, remove) },
+			func() error { return expect(key, absent) })
 	}
 	if x, ok := c.(workloads.Transactions); ok {
 		steps = append(steps, func() error { return transacts(ctx, t, x, key) })
@@ -106,62 +113,37 @@ func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key 
 	return nil
 }
 
-func swaps(ctx context.Context, t *testing.T, c process.Client, key string) error {
-	for _, step := range []struct {
-		old    workloads.Value
-		value  string
-		swaps  bool
-		before workloads.Value
-	}{
-		{workloads.Some("one"), "two", false, workloads.Value{}},
-		{workloads.Some(""), "two", false, workloads.Value{}},
-		{workloads.Value{}, "one", true, workloads.Value{}},
-		{workloads.Value{}, "two", false, workloads.Some("one")},
-		{workloads.Some("two"), "three", false, workloads.Some("one")},
-		{workloads.Some("one"), "", true, workloads.Some("one")},
-		{workloads.Value{}, "two", false, workloads.Some("")},
-		{workloads.Some(""), "three", true, workloads.Some("")},
-	} {
-		swap, err := c.CompareAndSwap(ctx, key, step.old, step.value)
-		if err = refusable(err, step.swaps); err != nil {
+// comparison is a conditional write of value, if the key holds old, when it holds before.
+type comparison struct {
+	before, old workloads.Value
+	value       string
+}
+
+var (
+	absent, empty   = workloads.Value{}, workloads.Some("")
+	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
+
+	// swaps begin with an absent key and leave three, and deletes continue from there.
+	swaps = []comparison{
+		{absent, one, "two"}, {absent, empty, "two"}, {absent, absent, "one"}, {one, absent, "two"},
+		{one, two, "three"}, {one, one, ""}, {empty, absent, "two"}, {empty, empty, "three"},
+	}
+	deletes = []comparison{{three, two, ""}, {three, three, ""}, {absent, three, ""}}
+)
+
+// compares makes conditional writes and checks their results. It returns the first error.
+func compares(t *testing.T, steps []comparison, write func(comparison) (workloads.Swap, error)) error {
+	for _, step := range steps {
+		got, err := write(step)
+		matches := step.before == step.old
+		// A client may refuse if it cannot be sure that the key holds something else at this moment.
+		if err != nil && (matches || !errors.Is(err, workloads.ErrNoEffect)) {
 			return err
 		}
-		check(t, swap, step.swaps, step.before)
-	}
-	return nil
-}
-
-func deletes(ctx context.Context, t *testing.T, c workloads.CompareAndDeleter, key string) error {
-	for _, step := range []struct {
-		old    string
-		swaps  bool
-		before workloads.Value
-	}{
-		{"two", false, workloads.Some("three")},
-		{"three", true, workloads.Some("three")},
-		{"three", false, workloads.Value{}},
-	} {
-		swap, err := c.CompareAndDelete(ctx, key, step.old)
-		if err = refusable(err, step.swaps); err != nil {
-			return err
+		require.Equal(t, matches, got.Swapped, "%+v", step)
+		if !matches && got.Seen != nil {
+			require.Equal(t, step.before, *got.Seen, "what the key held instead")
 		}
-		check(t, swap, step.swaps, step.before)
 	}
 	return nil
-}
-
-// refusable passes over the error of a client that can't be sure that the key holds something else at this moment.
-func refusable(err error, swaps bool) error {
-	if !swaps && errors.Is(err, workloads.ErrNoEffect) {
-		return nil
-	}
-	return err
-}
-
-func check(t *testing.T, got workloads.Swap, swapped bool, before workloads.Value) {
-	t.Helper()
-	require.Equal(t, swapped, got.Swapped)
-	if !swapped && got.Seen != nil {
-		require.Equal(t, before, *got.Seen, "what the key held instead")
-	}
 }

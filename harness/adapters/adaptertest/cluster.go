@@ -6,13 +6,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
-	"runtime"
 	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"ordeal/harness/internal/network"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/harness/process"
 )
@@ -29,6 +29,7 @@ type trial struct {
 	t       *testing.T
 	adapter process.Adapter
 	nodes   []*process.Node
+	net     network.Network
 	running map[int]*running
 	isSetUp bool
 }
@@ -39,12 +40,12 @@ type running struct {
 	ended  chan struct{}
 }
 
-func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, apart bool) *trial {
-	c := &trial{t: t, adapter: a, running: make(map[int]*running)}
-	net, dir := newLoopback(t, apart), t.TempDir()
+func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, proxies bool) *trial {
+	c := &trial{t: t, adapter: a, net: newNetwork(t, proxies), running: make(map[int]*running)}
+	dir := t.TempDir()
 	for id := 1; id <= size; id++ {
 		name := fmt.Sprintf("n%d", id)
-		c.nodes = append(c.nodes, process.NodeFor(process.Node{ID: id, Name: name, Dir: filepath.Join(dir, name), Settings: s}, net))
+		c.nodes = append(c.nodes, process.NodeFor(process.Node{ID: id, Name: name, Dir: filepath.Join(dir, name), Settings: s}, c.net))
 	}
 	for _, n := range c.nodes {
 		n.All = c.nodes
@@ -59,6 +60,20 @@ func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, apa
 		}
 	})
 	return c
+}
+
+// newNetwork returns loopback addresses that no other test uses. With proxies, a node listens on
+// another address than the one that others dial.
+func newNetwork(t *testing.T, proxies bool) (net network.Network) {
+	var err error
+	if proxies {
+		net, err = network.New(network.Options{Proxies: true})
+	} else {
+		net, err = network.NewPlain()
+	}
+	require.NoError(t, err)
+	t.Cleanup(func() { _ = net.Close() }) // the nodes have ended
+	return net
 }
 
 func (c *trial) logOf(n *process.Node) string { return n.Dir + ".log" }
@@ -102,61 +117,51 @@ func (c *trial) startNode(n *process.Node) {
 		cmd.SysProcAttr = &syscall.SysProcAttr{}
 	}
 	cmd.SysProcAttr.Setpgid, cmd.SysProcAttr.Pdeathsig = true, syscall.SIGKILL
-	var family sandbox.Family
-	started, ended := make(chan error), make(chan struct{})
-	go func() {
-		// The kernel kills the process when the thread that started it ends, so that thread waits for it.
-		runtime.LockOSThread()
-		var err error
-		family, err = sandbox.StartFamily(func() (int, error) {
-			if err := cmd.Start(); err != nil {
-				return 0, err
+	r := &running{ended: make(chan struct{})}
+	r.family, err = sandbox.StartFamily(func() (pid int, err error) {
+		// The network starts the process from a thread that outlives it, as Pdeathsig requires.
+		err = c.net.Start(n.ID, func() (_ int, err error) {
+			if err = cmd.Start(); err == nil {
+				pid = cmd.Process.Pid
 			}
-			return cmd.Process.Pid, nil
+			return pid, err
 		})
-		started <- err
-		if err == nil {
-			_ = cmd.Wait() // it is killed sooner or later
-			family.End()
-		}
-		close(ended)
+		return pid, err
+	})
+	require.NoError(c.t, err)
+	c.running[n.ID] = r
+	go func() {
+		_ = cmd.Wait() // it is killed sooner or later
+		r.family.End()
+		close(r.ended)
 	}()
-	require.NoError(c.t, <-started)
-	c.running[n.ID] = &running{family: family, ended: ended}
 }
 
 // ready waits until the node serves.
 func (c *trial) ready(n *process.Node) {
 	c.t.Helper()
-	until := time.Now().Add(readyWithin)
 	client := c.dial(n)
-	for {
-		ctx, cancel := context.WithTimeout(context.Background(), callWithin)
-		var err error
+	succeeds(c.t, func(ctx context.Context) (err error) {
+		select {
+		case <-c.running[n.ID].ended:
+			require.Fail(c.t, n.Name+" ended by itself")
+		default:
+		}
 		if r, ok := c.adapter.(process.Ready); ok {
 			err = r.Ready(ctx, n)
 		} else {
 			_, err = client.Get(ctx, "ready")
 		}
-		cancel()
-		if err == nil {
-			return
-		}
-		select {
-		case <-c.running[n.ID].ended:
-			require.Fail(c.t, n.Name+" ended by itself")
-		case <-time.After(pollEvery):
-		}
-		require.True(c.t, time.Now().Before(until), "%s is not ready after %v: %v", n.Name, readyWithin, err)
-	}
+		return err
+	}, "%s is not ready after %v", n.Name, readyWithin)
 }
 
-func (c *trial) dial(n *process.Node) process.Client {
+func (c *trial) dial(n *process.Node) (client process.Client) {
 	c.t.Helper()
-	ctx, cancel := context.WithTimeout(context.Background(), callWithin)
-	defer cancel()
-	client, err := c.adapter.Dial(ctx, n)
-	require.NoError(c.t, err)
+	require.NoError(c.t, within(callWithin, func(ctx context.Context) (err error) {
+		client, err = c.adapter.Dial(ctx, n)
+		return err
+	}))
 	c.t.Cleanup(client.Close)
 	return client
 }
@@ -180,7 +185,7 @@ func (c *trial) kill() {
 // program says whether the system's program is there: its adapter knows best.
 func program(t *testing.T, a process.Adapter, s process.Settings) {
 	t.Helper()
-	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, newLoopback(t, false))
+	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, newNetwork(t, false))
 	n.All = []*process.Node{n}
 	cmd, err := a.Command(n)
 	if err == nil {

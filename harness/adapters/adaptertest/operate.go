@@ -23,7 +23,8 @@ func operates(t *testing.T, c *trial) {
 	if a, ok := c.adapter.(process.Maintenance); ok {
 		for _, command := range a.AdminCommands() {
 			for _, n := range c.nodes {
-				within(readyWithin, func(ctx context.Context) { require.NoError(t, a.Do(ctx, n, command), "%s of %s", command, n.Name) })
+				err := within(readyWithin, func(ctx context.Context) error { return a.Do(ctx, n, command) })
+				require.NoError(t, err, "%s of %s", command, n.Name)
 			}
 			kept()
 		}

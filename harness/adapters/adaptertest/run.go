@@ -54,10 +54,10 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	})
 }
 
-func within(d time.Duration, f func(context.Context)) {
+func within(d time.Duration, f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), d)
 	defer cancel()
-	f(ctx)
+	return f(ctx)
 }
 
 // leaderOf waits until exactly one node says that it leads.
@@ -67,11 +67,12 @@ func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
 	succeeds(t, func(context.Context) error {
 		leaders := 0
 		for _, n := range c.nodes {
-			within(callWithin, func(ctx context.Context) {
-				if leads, err := asks.Leads(ctx, n); err == nil && leads {
-					leader = n
-					leaders++
+			_ = within(callWithin, func(ctx context.Context) error { // a node that fails does not lead
+				leads, err := asks.Leads(ctx, n)
+				if err == nil && leads {
+					leader, leaders = n, leaders+1
 				}
+				return err
 			})
 		}
 		if leaders != 1 {
@@ -98,11 +99,9 @@ func paused(t *testing.T, c *trial) {
 	for i, client := range clients {
 		for try := range 2 {
 			ends := func(call func(context.Context) error) {
-				within(deadline, func(ctx context.Context) {
-					begin := time.Now()
-					require.Error(t, call(ctx), "nobody was there")
-					require.Less(t, time.Since(begin), deadline+grace, "a call must keep the deadline of its context")
-				})
+				begin := time.Now()
+				require.Error(t, within(deadline, call), "nobody was there")
+				require.Less(t, time.Since(begin), deadline+grace, "a call must keep the deadline of its context")
 			}
 			value := fmt.Sprintf("client %d, try %d", i, try)
 			ends(func(ctx context.Context) error { return may.wrote(value, client.Put(ctx, "paused", value)) })
@@ -142,13 +141,13 @@ func (m may) check(t *testing.T, got workloads.Value) {
 func refused(t *testing.T, c *trial) {
 	client := c.dial(c.nodes[0])
 	c.kill()
-	within(callWithin, func(ctx context.Context) {
-		require.Error(t, client.Put(ctx, "refused", "x"), "nobody is there")
-		require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
-		require.ErrorIs(t, client.Delete(ctx, "refused"), workloads.ErrNoEffect, "delete")
-		_, err := client.CompareAndSwap(ctx, "refused", workloads.Value{}, "x")
-		require.ErrorIs(t, err, workloads.ErrNoEffect, "compare and swap")
-	})
+	ctx, cancel := context.WithTimeout(t.Context(), callWithin)
+	defer cancel()
+	require.Error(t, client.Put(ctx, "refused", "x"), "nobody is there")
+	require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
+	require.ErrorIs(t, client.Delete(ctx, "refused"), workloads.ErrNoEffect, "delete")
+	_, err := client.CompareAndSwap(ctx, "refused", workloads.Value{}, "x")
+	require.ErrorIs(t, err, workloads.ErrNoEffect, "compare and swap")
 }
 
 const (
@@ -189,9 +188,8 @@ func count(c *trial, keys []may, round int) {
 		all.Go(func() {
 			for n, failed := 0, false; !failed; n++ {
 				value := fmt.Sprintf("%d.%d", round, n)
-				within(callWithin, func(ctx context.Context) {
-					failed = m.wrote(value, client.Put(ctx, fmt.Sprint("count/", i), value)) != nil
-				})
+				put := func(ctx context.Context) error { return client.Put(ctx, fmt.Sprint("count/", i), value) }
+				failed = m.wrote(value, within(callWithin, put)) != nil
 			}
 		})
 	}
