@@ -257,9 +257,6 @@ func (n simulatedNetwork) Set(from, to int, l network.Link) error {
 	return err
 }
 
-// Heal is not needed: System sets each link.
-func (simulatedNetwork) Heal() error { return nil }
-
 func (n simulatedNetwork) Done() network.PacketCounts {
 	a, err := n.ask(request{Do: doCount})
 	if err != nil {
@@ -268,7 +265,5 @@ func (n simulatedNetwork) Done() network.PacketCounts {
 	c := a.Counts
 	return network.PacketCounts{Cut: c.Cut, Lost: c.Lost, Again: c.Duplicated, Overtaken: c.Reordered, Slowed: c.Delayed, Late: c.Late}
 }
-
-func (simulatedNetwork) About() string { return "simulated" }
 
 func (simulatedNetwork) Close() error { return nil }

@@ -291,22 +291,7 @@ func (n *namespaces) Set(from, to int, l Link) error {
 	return err
 }
 
-func (n *namespaces) Heal() error {
-	var errs []error
-	for _, p := range n.links.all() {
-		errs = append(errs, n.Set(p.from, p.to, Link{}))
-	}
-	return errors.Join(errs...)
-}
-
 func (n *namespaces) Done() PacketCounts { return n.did.done() }
-
-func (n *namespaces) About() string {
-	if n.bridge == 0 {
-		return "a network namespace for each node (slower: the kernel has no bridge)"
-	}
-	return "a network namespace for each node"
-}
 
 func (n *namespaces) Close() error {
 	n.mu.Lock()

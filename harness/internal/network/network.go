@@ -16,12 +16,8 @@ type Network interface {
 	Start(node int, start func() (pid int, err error)) error
 	// Set says how a directed link behaves from now on. The zero Link is a good one.
 	Set(from, to int, l Link) error
-	// Heal makes all links good.
-	Heal() error
 	// Done counts what was done to links so far: the evidence of faults.
 	Done() PacketCounts
-	// About says in a few words what kind of network this is, for the first line of a run.
-	About() string
 	Close() error
 }
 

@@ -40,14 +40,8 @@ func (p *NoFaults) Start(_ int, start func() (int, error)) error {
 // Set implements Network.
 func (p *NoFaults) Set(int, int, Link) error { return nil }
 
-// Heal implements Network.
-func (p *NoFaults) Heal() error { return nil }
-
 // Done implements Network.
 func (p *NoFaults) Done() PacketCounts { return PacketCounts{} }
-
-// About implements Network.
-func (p *NoFaults) About() string { return "plain loopback" }
 
 // Close implements Network.
 func (p *NoFaults) Close() error {

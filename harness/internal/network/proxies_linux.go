@@ -183,18 +183,7 @@ func (x *proxies) Set(from, to int, l Link) error {
 	return nil
 }
 
-func (x *proxies) Heal() error {
-	for _, p := range x.links.all() {
-		x.links.set(p, Link{})
-	}
-	return nil
-}
-
 func (x *proxies) Done() PacketCounts { return x.did.done() }
-
-func (x *proxies) About() string {
-	return "a proxy before each port: TCP only; loss is a stall; nothing comes twice or overtakes"
-}
 
 func (x *proxies) Close() error {
 	x.mu.Lock()

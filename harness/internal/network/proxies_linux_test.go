@@ -112,7 +112,7 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		}
 		_, err := ask(all[cut], 50*time.Millisecond)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "%d is cut", cut)
-		require.NoError(t, x.Heal())
+		require.NoError(t, x.Set(cut, 1, Link{}))
 		all[cut].SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = all[cut].Read(make([]byte, 100))
 		require.NoError(t, err, "bytes are held back, not lost")
@@ -129,7 +129,7 @@ func TestProxiesAreLate(t *testing.T) {
 		took, err := ask(c, 5*time.Second)
 		require.NoError(t, err)
 		require.Greater(t, took, 100*time.Millisecond)
-		require.NoError(t, x.Heal())
+		require.NoError(t, x.Set(p.from, p.to, Link{}))
 	}
 	require.NoError(t, x.Set(Clients, 1, Link{Delay: time.Millisecond, Loss: 100}))
 	took, err := ask(c, 5*time.Second)
@@ -148,7 +148,7 @@ func TestCutProxyLetsNobodyIn(t *testing.T) {
 	_, err := ask(stays, 50*time.Millisecond)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	require.NoError(t, gone.Close())
-	require.NoError(t, x.Heal())
+	require.NoError(t, x.Set(1, Clients, Link{}))
 	stays.SetDeadline(time.Now().Add(5 * time.Second))
 	_, err = stays.Read(make([]byte, 100))
 	require.NoError(t, err)
