@@ -147,12 +147,7 @@ func logUniform(low, high time.Duration) time.Duration {
 // awaitLeader returns "" if ctx ends before the node leads.
 func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
 	for sleep(ctx, newLeaderEvery) {
-		leads := false
-		err := asked(func(ctx context.Context) (err error) {
-			leads, err = a.sys.leaders.asks.Leads(ctx, m.Node)
-			return err
-		})
-		if err == nil && leads {
+		if leads, err := askNode(a.sys.leaders.asks.Leads, m.Node); err == nil && leads {
 			return "as the leader"
 		}
 	}

@@ -82,8 +82,8 @@ func (t *test) chooseWorkloads(trial *harness.Config) error {
 	defer func() { _ = net.Close() }() // no node was started
 	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: t.Settings, net: net}
 	n.All = []*Node{n}
-	var conn Client
-	if asked(func(ctx context.Context) (err error) { conn, err = t.Adapter.Dial(ctx, n); return err }) != nil {
+	conn, err := askNode(t.Adapter.Dial, n)
+	if err != nil {
 		return nil
 	}
 	defer conn.Close()

@@ -88,8 +88,7 @@ func (p *localProgram) wait() string {
 }
 
 func howEnded(err error) string {
-	var exit *exec.ExitError
-	if err == nil || errors.As(err, &exit) && exit.Exited() && exit.ExitCode() == 0 {
+	if err == nil {
 		return "exit code 0"
 	}
 	return err.Error()

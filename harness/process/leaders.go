@@ -15,7 +15,8 @@ type leaders struct {
 	asks  Leads
 	nodes []*machine
 	now   func() world.Time
-	done  chan struct{}
+	// stop ends the polling.
+	stop func()
 
 	mu    sync.Mutex
 	spans []Leadership
@@ -39,20 +40,13 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 	if !ok {
 		return nil
 	}
-	l := &leaders{asks: asks, nodes: nodes, now: now, done: make(chan struct{})}
-	go l.watch()
-	return l
-}
-
-func (l *leaders) watch() {
-	for {
-		l.look()
-		select {
-		case <-l.done:
-			return
-		case <-time.After(leadersEvery):
+	l := &leaders{asks: asks, nodes: nodes, now: now}
+	l.stop = background(context.Background(), func(ctx context.Context) {
+		for l.look(); sleep(ctx, leadersEvery); {
+			l.look()
 		}
-	}
+	})
+	return l
 }
 
 // look asks all nodes at once. Where several believe that they lead, the one that has begun to is right.
@@ -60,15 +54,9 @@ func (l *leaders) look() {
 	says := make([]bool, len(l.nodes))
 	var all sync.WaitGroup
 	for i, m := range l.nodes {
-		if !m.up() {
-			continue
+		if m.up() {
+			all.Go(func() { says[i], _ = askNode(l.asks.Leads, m.Node) }) // a node that fails does not lead
 		}
-		all.Go(func() {
-			_ = asked(func(ctx context.Context) (err error) {
-				says[i], err = l.asks.Leads(ctx, m.Node)
-				return err
-			})
-		})
 	}
 	all.Wait()
 	l.mu.Lock()
@@ -113,5 +101,3 @@ func (l *leaders) all() []Leadership {
 	defer l.mu.Unlock()
 	return slices.Clone(l.spans)
 }
-
-func (l *leaders) stop() { close(l.done) }

@@ -90,3 +90,10 @@ const askMax = 500 * time.Millisecond
 
 // asked calls f with the deadline of a question.
 func asked(f func(context.Context) error) error { return within(askMax, f) }
+
+// askNode calls a method of an adapter for a node, with the deadline of a question.
+func askNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+	defer cancel()
+	return method(ctx, n)
+}

@@ -1,8 +1,9 @@
 package process
 
 import (
+	"cmp"
 	"context"
-	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -25,35 +26,21 @@ func (s *System) CompareReplicas(world.Proc) (differ string) {
 		return ""
 	}
 	for end := time.Now().Add(replicasMax); ; time.Sleep(leadersEvery) {
-		has, err := s.digests(d)
-		same := true
-		for _, one := range has {
-			same = same && one == has[0]
+		var digests, named []string
+		var failed error
+		for _, m := range s.stores() {
+			digest, err := askNode(d.Digest, m.Node)
+			digests, named = append(digests, digest), append(named, m.Name+" has "+digest)
+			failed = cmp.Or(failed, err)
 		}
 		late := time.Now().After(end)
 		switch {
-		case err == nil && same, err != nil && late: // a node that can't be read is noticed elsewhere
+		case failed == nil && len(slices.Compact(digests)) == 1:
 			return ""
+		case failed != nil && late:
+			return "" // a node that can't be read is noticed elsewhere
 		case late:
-			var all []string
-			for i, m := range s.stores() {
-				all = append(all, fmt.Sprintf("%s has %s", m.Name, has[i]))
-			}
-			return strings.Join(all, ", ")
+			return strings.Join(named, ", ")
 		}
 	}
-}
-
-func (s *System) digests(d Digests) (all []string, err error) {
-	for _, m := range s.stores() {
-		err := asked(func(ctx context.Context) error {
-			one, err := d.Digest(ctx, m.Node)
-			all = append(all, one)
-			return err
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return all, nil
 }
