@@ -3,6 +3,7 @@ package report
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
 	"time"
@@ -96,17 +97,13 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 
 // nearest picks so many of some lines, those that are nearest to any of the stretches, in the order of time.
 func nearest(all []nodelog.Line, of []int, stretches []stretch, limit int) []int {
-	far := func(i int) time.Duration {
-		least := time.Duration(1<<63 - 1)
-		for _, s := range stretches {
-			least = min(least, s.distance(all[i].At))
-		}
-		return least
-	}
 	if len(of) > limit {
-		distance := make(map[int]time.Duration, len(of))
+		distance := make([]time.Duration, len(all))
 		for _, i := range of {
-			distance[i] = far(i)
+			distance[i] = math.MaxInt64
+			for _, s := range stretches {
+				distance[i] = min(distance[i], s.distance(all[i].At))
+			}
 		}
 		slices.SortStableFunc(of, func(a, b int) int { return cmp.Compare(distance[a], distance[b]) })
 		of = of[:limit]
