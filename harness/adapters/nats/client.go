@@ -118,11 +118,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 			Data     []byte `json:"data"`
 		} `json:"message"`
 	}
-	last, err := json.Marshal(map[string]string{"last_by_subj": subject + token(key)})
-	if err != nil {
-		return v, 0, err
-	}
-	err = c.ask(ctx, api+"STREAM.MSG.GET."+stream, "", string(last), &a)
+	err = c.askJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + token(key)}, &a)
 	if r := (*refusal)(nil); errors.As(err, &r) && r.Code == noMessage {
 		return v, 0, nil
 	}

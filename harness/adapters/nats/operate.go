@@ -29,21 +29,15 @@ func (adapter) Ready(ctx context.Context, n *process.Node) error {
 	return err
 }
 
-// leader returns the name of the node that leads the bucket's stream, as that node says itself.
-func leader(ctx context.Context, via *process.Node) (string, error) {
+// Leads reports whether the node leads the bucket's stream, according to the node itself.
+func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	var a struct {
 		Cluster struct {
 			Leader string `json:"leader"`
 		} `json:"cluster"`
 	}
-	err := once(ctx, via, "STREAM.INFO", struct{}{}, &a)
-	return a.Cluster.Leader, err
-}
-
-// Leads says whether the node leads the stream, as far as it can be reached from there.
-func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	name, err := leader(ctx, n)
-	return name == n.Name, err
+	err := once(ctx, n, "STREAM.INFO", struct{}{}, &a)
+	return a.Cluster.Leader == n.Name, err
 }
 
 // Transfer has the stream's leader hand over to to. Versions before 2.11 choose themselves.
