@@ -158,7 +158,9 @@ func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer)
 			if err != nil {
 				continue
 			}
-			if regionErr, invalid, ok := wire.Errors(m.call, resp); ok && regionErr == nil && invalid == "" {
+			// A response of another kind than the call's is no refusal either.
+			regionErr, invalid, _ := wire.Errors(m.call, resp)
+			if wire.Inner(resp) != nil && regionErr == nil && invalid == "" && resp.GetError() == "" {
 				inv.Misdirected(r.Leader, r.ID, m.why)
 			}
 		}

@@ -241,7 +241,7 @@ func TestPowerLossesTell(t *testing.T) {
 	for mode, want := range map[string]int{"careful": harness.ExitOK, "hasty": harness.ExitFail} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			code, text, out := trial(t, mode, "-duration=7s", "-rate=500", "-schedule="+faults)
+			code, text, out := trial(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
 			if strings.Contains(text, "not disks") {
 				t.Skip("this machine lets nobody see what processes write: " + text)
 			}
@@ -268,8 +268,8 @@ func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 		t.Skip("this machine lets no process watch another: " + text)
 	}
 	require.Equal(t, wantCode, code, "%s", text)
-	var s harness.Summary
-	require.NoError(t, harness.ReadSummary(filepath.Join(out, "register-1"), &s))
+	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
+	require.NoError(t, err)
 	return s.Faults[0].Evidence
 }
 

@@ -27,8 +27,8 @@ var fieldWords = map[string]string{
 // excusedWords are identifiers in which such a word has its own meaning.
 var excusedWords = regexp.MustCompile(`^(letters|IsLetter)$`)
 
-// runDriverPackages are the packages that use harness.Driver.
-var runDriverPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
+// runPackages are the packages that use harness.Driver.
+var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
 
 // identifierWords splits camelCase and snake_case.
 var identifierWords = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
@@ -48,8 +48,8 @@ func TestIdentifiersUseTheFieldsWords(t *testing.T) {
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
 				// Outside of the store, a driver is harness.Driver or that of database/sql.
-				otherDriver := word == "driver" && allowed(runDriverPackages, file.pkg())
-				if better := fieldWords[word]; better != "" && !otherDriver {
+				excused := word == "driver" && allowed(runPackages, file.pkg())
+				if better := fieldWords[word]; better != "" && !excused {
 					t.Errorf("%s: %s: say %s, not %s", repo.fset.Position(id.Pos()), id.Name, better, word)
 				}
 			}
