@@ -48,7 +48,9 @@ func BenchmarkIdle(b *testing.B) {
 		cfg := benchConfig(uint64(i + 1))
 		cfg.Nemesis, cfg.Clients, cfg.Duration = nil, 8, 500*time.Second
 		r := newRun(cfg)
-		r.tune = func(k *knobs) { k.traffic.Idle, k.tick = true, cluster.DefaultConfig().Store.TickInterval }
+		r.tune = func(k *knobs) {
+			k.traffic.Idle, k.Store.TickInterval = true, cluster.DefaultConfig().Store.TickInterval
+		}
 		require.NoError(b, r.Prepare())
 		r.Play()
 		virtual += r.w.Now().Seconds()

@@ -22,12 +22,7 @@ import (
 var checkBulk = phaseCheck("a region of several MiB loses data or does not serve",
 	"A region of several MiB returns what was written, also after it was compared, moved, split and recovered.")
 
-const (
-	// bulkOdds: one run of so many does, if its snapshots are fast and its regions may be large.
-	bulkOdds                  = 5
-	bulkRateMin, bulkChunkMin = 1 << 20, 4 << 10
-	bulkValueBytes            = 192 << 10
-)
+const bulkValueBytes = 192 << 10
 
 // bulkValues is how many values each of some regions gets: more than 4 MiB for one, more than 2 MiB for the others.
 var bulkValues = []int{24, 12, 12}
@@ -39,18 +34,8 @@ const bulkFaults = `
 +0.500s split region(%[1]d)
 +0.600s for 0.100s kill all`
 
-func (r *run) takesBulk() bool {
-	k := r.knobs
-	return r.cfg.Bounded() && len(r.cfg.Nemesis) > 0 && k.snapshots.rate >= bulkRateMin && k.snapshots.chunk >= bulkChunkMin &&
-		!k.splitsSmall()
-}
-
-// fillRegions is that phase.
-func (r *run) fillRegions() {
-	rng := rand.New(rand.NewPCG(r.cfg.draws(), 0xb01c))
-	if !r.takesBulk() || rng.IntN(bulkOdds) > 0 && !r.bulk {
-		return
-	}
+// fillRegions writes several MiB to some regions, injects bulkFaults, and reads the data back.
+func (r *run) fillRegions(rng *rand.Rand) {
 	regions := r.cluster.Regions()
 	first := rng.IntN(len(regions))
 	var pairs []checker.KV
@@ -62,9 +47,7 @@ func (r *run) fillRegions() {
 	}
 	r.countChecks(checkBulk, 1)
 	r.untilViolated(
-		func() {
-			r.eachPair("written", pairs, r.writesBulk)
-		},
+		func() { r.eachPair("written", pairs, r.writesBulk) },
 		func() { r.compareHashes(regions[first].ID) },
 		func() { r.eachPair("scanned", pairs[:1], scansOf(pairs[:bulkValues[0]])) },
 		func() { r.strikeBulk(first) },

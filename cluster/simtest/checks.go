@@ -51,7 +51,7 @@ func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
 // listChecks lists what was checked beside the history, with how often there was something to check.
 func (r *run) listChecks() []checker.CheckCount {
 	all := append(r.watch.inv.CheckCounts(), r.logOrderCount)
-	r.checkCounts[checkSafeOperators] = uint64(r.watch.placement.operators())
+	r.checkCounts[checkSafeOperators] = uint64(r.watch.placement.operators)
 	r.checkCounts[checkNewPDLeader] = uint64(r.watch.placement.leaders)
 	for _, c := range checks {
 		all = append(all, checker.CheckCount{Property: c.Property, Times: r.checkCounts[c.counter]})

@@ -9,8 +9,7 @@ var checkAttempts = phaseCheck("a client retries without backoff",
 // room for. One report is enough.
 func (r *run) countTries(t kvclient.OpStats) {
 	r.countChecks(checkAttempts, 1)
-	opts := kvclient.Options{CallTimeout: r.knobs.callTimeout, OpTimeout: r.knobs.opTimeout}
-	if limit := opts.TriesMax(t.Parts, t.Took); t.Attempts > limit && !r.tooManyAttempts {
+	if limit := r.knobs.Client.TriesMax(t.Parts, t.Took); t.Attempts > limit && !r.tooManyAttempts {
 		r.tooManyAttempts = true
 		r.violate(checkAttempts, "an operation of a client took %d attempts in %v, for %d regions; its waits allow %d", t.Attempts, t.Took,
 			t.Parts, limit)

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -79,8 +78,8 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 	return finding{}
 }
 
-// untilAnswered repeats an operation until it is answered. After an unknown outcome the keys are deleted first, since
-// their content is unknown.
+// untilAnswered repeats an operation until it gets a response. After an error the content of the
+// keys is unknown, so they are deleted first; operations need not keep d.has correct in that case.
 func (d *mapComparison) untilAnswered(p world.Proc, do func() error, deadline world.Time) error {
 	err := do()
 	for err != nil && !errors.As(err, new(*wrongAnswer)) && p.Now() < deadline {
@@ -112,10 +111,8 @@ func (d *mapComparison) value() string {
 
 func (d *mapComparison) put() error {
 	k, v := d.key(), d.value()
+	d.has[k] = v
 	_, err := d.cl.Put([]byte(k), []byte(v))
-	if err == nil {
-		d.has[k] = v
-	}
 	return err
 }
 
@@ -128,10 +125,8 @@ func (d *mapComparison) get() error {
 
 func (d *mapComparison) remove() error {
 	k := d.key()
+	delete(d.has, k)
 	_, err := d.cl.Delete([]byte(k))
-	if err == nil {
-		delete(d.has, k)
-	}
 	return err
 }
 
@@ -142,19 +137,13 @@ func (d *mapComparison) swap() error {
 	expect := []string{was, "", "never"}[d.rng.IntN(3)]
 	absent := d.rng.IntN(3) == 0
 	done, seen, found, _, err := d.cl.CompareAndSwap([]byte(k), []byte(expect), absent, []byte(v))
-	if err != nil {
-		return err
-	}
 	fits := there && !absent && was == expect || !there && absent
-	if err := mustBe(nil, done == fits && found == there && string(seen) == was,
-		"swap of %q (absent: %v) for %q at %q: done: %v, saw %q (found: %v)", expect, absent, v, k, done, seen,
-		found); err != nil {
-		return err
-	}
-	if done {
+	err = mustBe(err, done == fits && found == there && string(seen) == was,
+		"swap of %q (absent: %v) for %q at %q: done: %v, saw %q (found: %v)", expect, absent, v, k, done, seen, found)
+	if err == nil && done {
 		d.has[k] = v
 	}
-	return nil
+	return err
 }
 
 func (d *mapComparison) removeIf() error {
@@ -162,17 +151,12 @@ func (d *mapComparison) removeIf() error {
 	was, there := d.has[k]
 	expect := []string{was, "", "never"}[d.rng.IntN(3)]
 	done, seen, found, _, err := d.cl.CompareAndDelete([]byte(k), []byte(expect))
-	if err != nil {
-		return err
-	}
-	if err := mustBe(nil, done == (there && was == expect) && found == there && string(seen) == was,
-		"deletion of %q at %q: done: %v, saw %q (found: %v)", expect, k, done, seen, found); err != nil {
-		return err
-	}
-	if done {
+	err = mustBe(err, done == (there && was == expect) && found == there && string(seen) == was,
+		"deletion of %q at %q: done: %v, saw %q (found: %v)", expect, k, done, seen, found)
+	if err == nil && done {
 		delete(d.has, k)
 	}
-	return nil
+	return err
 }
 
 func (d *mapComparison) getMany() error {
@@ -181,17 +165,12 @@ func (d *mapComparison) getMany() error {
 		keys[i] = []byte(d.key())
 	}
 	got, _, err := d.cl.BatchGet(keys)
-	if err != nil {
-		return err
+	for i := 0; i < len(keys) && err == nil; i++ {
+		want, there := d.has[string(keys[i])]
+		err = mustBe(nil, got[i].Found == there && string(got[i].Value) == want, "get of %q: %q (found: %v) for %q",
+			keys, got[i].Value, got[i].Found, keys[i])
 	}
-	for i, k := range keys {
-		want, there := d.has[string(k)]
-		if err := mustBe(nil, got[i].Found == there && string(got[i].Value) == want, "get of %q: %q (found: %v) for %q",
-			keys, got[i].Value, got[i].Found, k); err != nil {
-			return err
-		}
-	}
-	return nil
+	return err
 }
 
 func (d *mapComparison) putMany() error {
@@ -203,13 +182,10 @@ func (d *mapComparison) putMany() error {
 	if errors.Is(err, kvclient.ErrSpansRegions) {
 		return nil // the region was split here
 	}
-	if err != nil {
-		return err
-	}
 	for _, kv := range pairs {
 		d.has[string(kv.GetKey())] = string(kv.GetValue())
 	}
-	return nil
+	return err
 }
 
 // bounds returns a non-empty range of keys.
@@ -226,10 +202,8 @@ func (d *mapComparison) bounds() (start, end string) {
 
 func (d *mapComparison) removeMany() error {
 	start, end := d.bounds()
+	maps.DeleteFunc(d.has, func(k, _ string) bool { return k >= start && k < end })
 	_, _, err := d.cl.DeleteRange([]byte(start), []byte(end))
-	if err == nil {
-		maps.DeleteFunc(d.has, func(k, _ string) bool { return k >= start && k < end })
-	}
 	return err
 }
 
@@ -242,17 +216,12 @@ func (d *mapComparison) scan() error {
 		read = d.cl.ReverseScan
 	}
 	got, _, err := read([]byte(start), []byte(end), limit)
-	if err != nil {
-		return err
-	}
 	keys := slices.DeleteFunc(slices.Sorted(maps.Keys(d.has)), func(k string) bool { return k < start || k >= end })
 	if back {
 		slices.Reverse(keys)
 	}
-	keys = keys[:min(len(keys), limit)]
-	right := len(got) == len(keys)
-	for i := 0; right && i < len(keys); i++ {
-		right = bytes.Equal(got[i].GetKey(), []byte(keys[i])) && string(got[i].GetValue()) == d.has[keys[i]]
-	}
-	return mustBe(nil, right, "scan of [%q, %q), at most %d, backwards: %v: %v", start, end, limit, back, got)
+	right := slices.EqualFunc(got, keys[:min(len(keys), limit)], func(pair *kvrpcpb.KvPair, k string) bool {
+		return string(pair.GetKey()) == k && string(pair.GetValue()) == d.has[k]
+	})
+	return mustBe(err, right, "scan of [%q, %q), at most %d, backwards: %v: %v", start, end, limit, back, got)
 }

@@ -3,6 +3,7 @@ package simtest
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/harness"
@@ -104,29 +105,30 @@ func (r *run) measureDisks(c *Cost) {
 	r.measured(c, most, whose)
 }
 
-// measureWrites records what the disks use, and what writes to a healthy cluster cost. It comes late, since its values are
-// too large for the slow snapshots of some runs.
+// measureWrites records what the disks use, and what writes to a healthy cluster cost.
 func (r *run) measureWrites() {
 	regions, disks := r.cluster.Regions(), r.cluster.Disks()
-	if !r.cfg.Bounded() || len(regions) == 0 {
+	if len(regions) == 0 {
 		return
 	}
 	r.measureDisks(costDisk)
-	written := func() (sum uint64) {
+	totals := func() (sent, written uint64) {
 		for _, d := range disks {
-			sum += d.Written()
+			written += d.Written()
 		}
-		return sum
+		_, sent = r.sent(slices.Concat(r.cluster.Stores(), r.cluster.PDs())...)
+		return sent, written
 	}
 	var sent, committed []float64
 	r.do("costs", harness.RecoverMax, func(p world.Proc) {
 		kv, key := r.cluster.KV(p, kvclient.Leader), r.cluster.FirstKey(regions[0])
 		for i := range measuredWrites {
-			sentBefore, writtenBefore := r.bytesSent(), written()
+			sentBefore, writtenBefore := totals()
 			if kv.Put(context.Background(), key, fmt.Sprintf("%*d", measuredBytes, i)) != nil {
 				return
 			}
-			sent, committed = append(sent, float64(r.bytesSent()-sentBefore)), append(committed, float64(written()-writtenBefore))
+			s, w := totals()
+			sent, committed = append(sent, float64(s-sentBefore)), append(committed, float64(w-writtenBefore))
 		}
 	})
 	if len(sent) == measuredWrites {

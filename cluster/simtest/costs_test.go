@@ -12,7 +12,7 @@ import (
 func shortRun(t *testing.T, stores int) *run {
 	r := newRun(Config{Workload: "register", Seed: 2, Duration: 200 * time.Millisecond, Stores: stores, Replicas: 3, Regions: 3,
 		Clients: 2})
-	r.tune = func(k *knobs) { k.tick = tickMin }
+	r.tune = func(k *knobs) { k.Store.TickInterval = tickMin }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	return r
@@ -36,8 +36,8 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 
 func TestRegionsOfSeveralMiB(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
-		Clients: 2, Nemesis: []string{"split"}})
-	r.bulk, r.tune = true, func(k *knobs) { k.useProduction(production{all: true}) }
+		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{drawnValue}}) // seed 9 has all production values
+	r.bulk = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	r.Play()

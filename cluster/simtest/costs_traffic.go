@@ -57,7 +57,7 @@ func (r *run) meterTraffic() *trafficMeter {
 // endWindow begins the next one.
 func (m *trafficMeter) endWindow() {
 	r, peers := m.r, map[world.NodeID]float64{}
-	ticks := float64(r.w.Now().Sub(m.began)) / float64(r.knobs.tick)
+	ticks := float64(r.w.Now().Sub(m.began)) / float64(r.knobs.Store.TickInterval)
 	m.began = r.w.Now()
 	for _, p := range r.cluster.Peers(nil) {
 		peers[p.Store]++
@@ -103,15 +103,13 @@ const smallOps = 21
 // measureSmallOps records what a put and a get take in a healthy cluster, for a client that has used all regions before.
 // Work that waits for the next tick, or a cache that forgets, shows only here.
 func (r *run) measureSmallOps() {
-	if !r.cfg.Bounded() || r.Load.Transactions {
-		return
-	}
 	regions := r.cluster.Regions()
 	var calls, puts, gets []float64
 	r.do("costs", harness.RecoverMax, func(p world.Proc) {
 		kv := r.cluster.KV(p, kvclient.Leader)
 		for i := range len(regions) + smallOps {
-			key, before, began := r.cluster.FirstKey(regions[i%len(regions)]), r.callsFrom(cluster.SetupNode), p.Now()
+			key, began := r.cluster.FirstKey(regions[i%len(regions)]), p.Now()
+			before, _ := r.sent(cluster.SetupNode)
 			if kv.Put(context.Background(), key, writtenNow(p)) != nil {
 				return
 			}
@@ -119,9 +117,9 @@ func (r *run) measureSmallOps() {
 			if _, err := kv.Get(context.Background(), key); err != nil {
 				return
 			}
-			if i >= len(regions) {
+			if after, _ := r.sent(cluster.SetupNode); i >= len(regions) {
 				hop := quietNet().LatencyMax + r.knobs.turn
-				calls = append(calls, float64(r.callsFrom(cluster.SetupNode)-before)/2)
+				calls = append(calls, float64(after-before)/2)
 				puts = append(puts, ratio(written.Sub(began), 4*hop+r.knobs.disk.SyncMax))
 				gets = append(gets, ratio(p.Now().Sub(written), 4*hop))
 			}
@@ -137,9 +135,6 @@ func (r *run) measureSmallOps() {
 // measureTimestamps records what PD writes for timestamps that are some milliseconds apart. The cheaper of two rounds counts.
 func (r *run) measureTimestamps() {
 	const timestamps, apart = 20, 5 * time.Millisecond
-	if !r.cfg.Bounded() {
-		return
-	}
 	var rounds []uint64
 	r.do("costs", harness.RecoverMax, func(p world.Proc) {
 		for cl := r.cluster.Client(p); len(rounds) < 2; {
@@ -156,24 +151,15 @@ func (r *run) measureTimestamps() {
 	}
 }
 
-func (r *run) callsFrom(client world.NodeID) (sum uint64) {
+// sent returns what the nodes have sent to stores and PD.
+func (r *run) sent(nodes ...world.NodeID) (packets, bytes uint64) {
 	for _, to := range slices.Concat(r.cluster.Stores(), r.cluster.PDs()) {
-		n, _ := r.w.Sent(client, to)
-		sum += n
-	}
-	return sum
-}
-
-// bytesSent is what stores and PD have sent to each other.
-func (r *run) bytesSent() (sum uint64) {
-	nodes := slices.Concat(r.cluster.Stores(), r.cluster.PDs())
-	for _, from := range nodes {
-		for _, to := range nodes {
-			_, bytes := r.w.Sent(from, to)
-			sum += bytes
+		for _, from := range nodes {
+			p, b := r.w.Sent(from, to)
+			packets, bytes = packets+p, bytes+b
 		}
 	}
-	return sum
+	return packets, bytes
 }
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }

@@ -26,7 +26,7 @@ func fuzzed(workload byte, seed uint16, faults []byte) Config {
 		Workload: all[int(workload)%len(all)], Seed: uint64(seed), Duration: 1500 * time.Millisecond,
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,
 	}
-	members := drawKnobs(cfg).pdGroup.members
+	members := drawKnobs(cfg).PDs
 	schedule := nemesis.FromBytes(faults, nemesis.Families(), cfg.Duration, cfg.Stores, nemesis.Options{Clients: cfg.Clients, PDs: members})
 	if cfg.Schedule = schedule.String(); cfg.Schedule != "" {
 		cfg.Nemesis = nemesisNames()

@@ -15,7 +15,7 @@ import (
 func TestHibernatingRegionReachesPD(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: KnobGroups()})
 	r.tune = func(k *knobs) {
-		k.tick, k.hibernate = 100*time.Millisecond, hibernateKnobs{ticks: 2, reportTicks: 6000}
+		k.Store.TickInterval, k.Store.HibernateTicks, k.Store.HibernateReportTicks = 100*time.Millisecond, 2, 6000
 	}
 	defer r.Close()
 	require.NoError(t, r.Prepare())

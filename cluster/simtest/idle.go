@@ -24,33 +24,74 @@ const (
 	idleWindows, idleWindowTicks = 50, 10
 	// idleTrafficWindows is how many windows without an operator are measured.
 	idleTrafficWindows = 2
-	// reportsEvery: one run of so many waits for heartbeats, which takes a minute by default.
-	reportsEvery = 3
 )
 
-// watchIdle measures what the cluster does without clients.
-func (r *run) watchIdle() {
-	if !r.cfg.Bounded() {
-		return
-	}
-	if r.knobs.hibernate.ticks > 0 {
-		began, awake := r.w.Now(), event.Peer{}
-		for end := began.Add(idleTicksMax * r.knobs.tick); r.w.Now() < end; r.advance(progressStep) {
-			peers := r.cluster.Peers(nil)
-			i := slices.IndexFunc(peers, func(p event.Peer) bool { return !p.Hibernating })
-			if i < 0 {
-				break
-			}
-			awake = peers[i]
+var checkHibernation = phaseCheck("idle regions do not hibernate",
+	"An idle region costs no ticks.")
+
+// HibernationSample is how many peers hibernated at a moment of the run, on stores that were up.
+type HibernationSample struct {
+	// When is one of the moments below.
+	When   string `json:"when"`
+	Asleep int    `json:"hibernating"`
+	Peers  int    `json:"peers"`
+}
+
+// The moments: before clients and faults begin, when both have ended, and at the end of the run.
+const (
+	RestStart = "start"
+	RestChaos = "chaos"
+	RestEnd   = "end"
+)
+
+const (
+	// restMax is how long thousands of unused regions may take to hibernate, in virtual time.
+	restMax = 60 * time.Second
+	// restPct is the share of their peers that must hibernate then, in percent. The rest is for regions that PD is
+	// moving.
+	restPct = 90
+)
+
+// noteHibernating records how many peers hibernate.
+func (r *run) noteHibernating(when string) {
+	asleep, peers := r.cluster.CountHibernating()
+	r.rests = append(r.rests, HibernationSample{When: when, Asleep: asleep, Peers: peers})
+}
+
+// awaitMostHibernate waits until most regions hibernate, if there are so many that a run can't afford them awake for
+// long: then hibernation is as much a requirement as answers are.
+func (r *run) awaitMostHibernate(when string) {
+	if r.cfg.Regions > manyRegions {
+		var asleep, peers int
+		enough := func() bool {
+			asleep, peers = r.cluster.CountHibernating()
+			return asleep*100 >= peers*restPct
 		}
-		r.measured(costAwake, float64(r.w.Now().Sub(began)/r.knobs.tick), fmt.Sprintf("region %d", awake.Region.GetId()))
+		if r.countChecks(checkHibernation, 1); !r.poll(restMax, progressStep, enough) {
+			r.violate(checkHibernation, "only %d of %d peers hibernate after %v without work (%s)", asleep, peers, restMax, when)
+		}
 	}
+	r.noteHibernating(when)
+}
+
+// measureAwake measures how long it takes until all peers hibernate.
+func (r *run) measureAwake() {
+	began, last := r.w.Now(), uint64(0)
+	r.poll(r.knobs.ticks(idleTicksMax), progressStep, func() bool {
+		awake := slices.DeleteFunc(r.cluster.Peers(nil), func(p event.Peer) bool { return p.Hibernating })
+		if len(awake) > 0 {
+			last = awake[0].Region.GetId()
+		}
+		return len(awake) == 0
+	})
+	r.measured(costAwake, float64(r.w.Now().Sub(began)/r.knobs.ticks(1)), fmt.Sprintf("region %d", last))
+}
+
+// measureIdle measures the traffic and the disk writes of a cluster without clients.
+func (r *run) measureIdle() {
 	r.measureIdleTraffic()
 	r.measureIdleCommits(costIdleStores, r.cluster.Stores())
 	r.measureIdleCommits(costIdlePD, r.cluster.PDs())
-	if r.cfg.draws()%reportsEvery == 0 {
-		r.awaitIdleReports()
-	}
 }
 
 // measureIdleTraffic goes on while PD has operators: it may move a region long after the load has ended, and a snapshot is no
@@ -58,9 +99,9 @@ func (r *run) watchIdle() {
 func (r *run) measureIdleTraffic() {
 	meter := r.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {
-		started, running := r.watch.placement.operators(), len(r.cluster.PD().Operators())
-		r.advance(idleWindowTicks * r.knobs.tick)
-		if meter.endWindow(); running == 0 && started == r.watch.placement.operators() {
+		started, running := r.watch.placement.operators, len(r.cluster.PD().Operators())
+		r.advance(r.knobs.ticks(idleWindowTicks))
+		if meter.endWindow(); running == 0 && started == r.watch.placement.operators {
 			quiet++
 		}
 	}
@@ -71,7 +112,7 @@ func (r *run) measureIdleCommits(c *Cost, nodes []world.NodeID) {
 	least := uint64(math.MaxUint64)
 	for i := 0; i < idleWindows && least > 0; i++ {
 		before := r.commits(nodes)
-		r.advance(idleWindowTicks * max(r.knobs.tick, r.knobs.pdGroup.tick))
+		r.advance(idleWindowTicks * max(r.knobs.Store.TickInterval, r.knobs.PD.Tick))
 		least = min(least, r.commits(nodes)-before)
 	}
 	r.measured(c, float64(least), "without clients")
@@ -89,16 +130,14 @@ func (r *run) commits(nodes []world.NodeID) (sum uint64) {
 func (r *run) awaitIdleReports() {
 	heard := map[uint64]bool{}
 	r.watch.pds.RegionHeartbeat.On(func(e event.RegionReported) { heard[e.Region.GetId()] = true })
-	limit := reportsMax * max(time.Duration(r.knobs.hibernate.reportTicks)*r.knobs.tick, regionReportEvery(r.knobs.tick))
+	limit := reportsMax * r.knobs.ticks(max(r.knobs.Store.HibernateReportTicks, r.knobs.Store.RegionHeartbeatTicks))
 	r.countChecks(checkIdleReports, len(r.cluster.Regions()))
-	for end := r.w.Now().Add(limit); ; r.advance(idleStep) {
-		silent := slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool { return heard[g.ID] })
-		if len(silent) == 0 {
-			return
-		}
-		if r.w.Now() >= end {
-			r.violate(checkIdleReports, "PD has heard nothing of region %d for %v (%s)", silent[0].ID, limit, r.cluster.Describe(silent[0].ID))
-			return
-		}
+	var silent []nemesis.Region
+	if !r.poll(limit, idleStep, func() bool {
+		silent = slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool { return heard[g.ID] })
+		return len(silent) == 0
+	}) {
+		id := silent[0].ID
+		r.violate(checkIdleReports, "PD has heard nothing of region %d for %v (%s)", id, limit, r.cluster.Describe(id))
 	}
 }

@@ -55,7 +55,7 @@ func (r *run) joinStores() {
 	if r.cfg.Join == 0 {
 		return
 	}
-	rng := rand.New(rand.NewPCG(r.cfg.draws(), joinStream))
+	rng := r.cfg.rand(joinStream)
 	r.watch.placement.begin()
 	for range r.cfg.Join {
 		wait := time.Duration(rng.Int64N(int64(r.cfg.Duration) / joinShare))
@@ -73,16 +73,13 @@ func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
 		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
 	})
-	opts := nemesis.Options{PDs: r.knobs.pdGroup.members}
+	opts := nemesis.Options{PDs: r.knobs.PDs}
 	r.Schedule = append(r.Schedule, nemesis.Draw(rng, own, r.cfg.Duration, r.cfg.Stores, opts)...)
 }
 
 // judgePlacement checks how PD has balanced a cluster in which stores joined. The cluster is at rest.
 func (r *run) judgePlacement() {
 	p := r.watch.placement
-	if r.cfg.Join == 0 {
-		return
-	}
 	regions, stores := r.cluster.Regions(), r.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}
 	b.Peers, b.Leaders = countPeers(regions, int(slices.Max(stores)))
@@ -96,14 +93,8 @@ func (r *run) judgePlacement() {
 			"operators did not "+
 			"finish, %d changes were made by others", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
 	}
-	for _, of := range []struct {
-		what string
-		n    []int
-	}{{"peers", b.Peers}, {"leaders", b.Leaders}} {
-		if why := unevenStore(of.n, r.cluster.Decommissioning()); why != "" {
-			r.violate(checkBalance, "stores are uneven in %s: %s", of.what, why)
-		}
-	}
+	r.verify(checkBalance, unevenStore(b.Peers, r.cluster.Decommissioning()), "stores are uneven in peers")
+	r.verify(checkBalance, unevenStore(b.Leaders, r.cluster.Decommissioning()), "stores are uneven in leaders")
 }
 
 // countPeers counts the peers and the leaders of each store.

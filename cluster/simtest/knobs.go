@@ -1,242 +1,199 @@
 package simtest
 
 import (
-	"math"
+	"fmt"
 	"math/rand/v2"
 	"slices"
 	"time"
 
 	"ordeal/cluster"
+	"ordeal/cluster/simrpc"
 	"ordeal/pd/schedule"
 	"ordeal/system/kvclient"
+	"ordeal/system/store"
 	"ordeal/workloads"
+	"ordeal/world"
 	"ordeal/world/sim"
 )
 
-// knobs are the settings that the seed draws beside the schedule: the quality of network and disks, and the sizes and
-// timeouts of the cluster.
+// knobs holds the settings that a seed selects in addition to the fault schedule. The table in
+// knobs_table.go describes each of them; most rows point directly into the cluster's configuration.
 type knobs struct {
-	net         sim.NetConfig
-	disk        sim.DiskConfig
-	traffic     workloads.Knobs
-	logEntries  uint64
-	splitBytes  uint64
-	snapshots   snapshotKnobs
-	hibernate   hibernateKnobs
-	tick        time.Duration
-	turn        time.Duration
-	callTimeout time.Duration
-	// opTimeout is how long clients retry an operation, 0 for the client's default.
-	opTimeout time.Duration
-	sizes     sizes
-	// began is the time since 1970 at which the run begins, for PD's timestamps.
-	began time.Duration
+	cluster.Config
+	net     sim.NetConfig
+	disk    sim.DiskConfig
+	turn    time.Duration
+	traffic workloads.Knobs
 	// burst slows clients down between faults.
 	burst bool
-	// leases says that leaders answer reads by lease; drift is the difference between clocks, which the stores know.
-	leases bool
-	drift  float64
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
-	pd       pdKnobs
-	pdGroup  pdGroupKnobs
-	buffers  buffers
-	front    frontKnobs
-	// trafficInterval is the time over which leaders count traffic for PD.
-	trafficInterval time.Duration
+	// frontClients is the number of clients, counted from the last, that use TiKV's protocol.
+	// frontFaults are the faults of their streams.
+	frontClients int
+	frontFaults  simrpc.Faults
+	// startLoss is the message loss rate while the cluster bootstraps, or 0 for the rate of net.
+	startLoss float64
+	// lateSnapshots makes stores generate snapshots in the middle of turns; see delaySnapshots.
+	lateSnapshots bool
+	// zones and racks are the numbers of values of the location labels, or 0 for no such label.
+	zones, racks int
+
+	// The remaining fields only affect other knobs; see their rows.
+	crowdKeys, snapshotTicks                int
+	shortPDTimeouts, jointChanges, pdSplits bool
 }
 
-// drifts are the values of drift. Real clocks are much better, but a lease that ignores drift fails sooner with a
-// large one.
-var drifts = []float64{0, 0.05, 0.3, 1, 1, 1}
-
-// A store's tick is drawn between tickMin and tickMax; an election takes ten to twenty ticks. An actor's turn is
-// drawn from turnMin, doubled up to three times; the timeout of calls from callTimeoutMin, doubled up to four times.
 const (
-	turnMin        = 50 * time.Microsecond
-	callTimeoutMin = 60 * time.Millisecond
-	// In every other run clients have a short timeout: opTimeoutMin, doubled up to four times.
-	opTimeoutMin = 100 * time.Millisecond
-	tickMin      = 15 * time.Millisecond
-	tickMax      = 100 * time.Millisecond
-	// lateMax is the longest delay of a duplicated message.
-	lateMax = 4 * time.Second
+	// manyRegions is the number of regions above which a run restricts its knobs and phases.
+	manyRegions = 256
+	// fewRegions is the number of regions up to which a run may have tiny per-store limits.
+	fewRegions = 16
+	// productionBegan is a present-day time, as a duration since 1970.
+	productionBegan = 56 * 365 * 24 * time.Hour
+	// capacityBytes is the capacity that stores report. No run comes near it.
+	capacityBytes = 1 << 30
 )
 
-func drawKnobs(cfg Config) knobs {
-	rng := rand.New(rand.NewPCG(cfg.draws(), 0x0b5e55ed))
-	k := knobs{net: sim.DefaultNet(), disk: sim.DefaultDisk(), trafficInterval: time.Second}
-	// One run in three has a bad network, one in three slow disks.
-	if rng.IntN(3) == 0 {
-		k.net.Loss = rng.Float64() * 0.05
-		k.net.Duplicate = rng.Float64() * 0.05
-		k.net.Reorder = rng.Float64() * 0.2
-		// Duplicates may arrive after elections and snapshots that came in between.
-		k.net.Late = lateMax >> rng.IntN(9)
-	}
-	if rng.IntN(3) == 0 {
-		k.disk.SyncMax = time.Duration(1+rng.IntN(20)) * time.Millisecond
-		k.disk.Stall = rng.Float64() * 0.01
-	}
-	k.logEntries = 16 << rng.IntN(5)
-	k.splitBytes = 0
-	// Short call timeouts make more requests in a slow cluster, and more writes of unknown outcome.
-	k.callTimeout = callTimeoutMin << rng.IntN(5)
-	// How long an actor gathers work before a turn: short turns interleave more, long ones batch more.
-	k.turn = turnMin << rng.IntN(4)
-	if cfg.Workload == "churn" {
-		k.splitBytes = 16 << 10 << rng.IntN(3)
-	}
-	// Faults last equally long in fast and in slow clusters: some runs elect ten leaders in one fault, some none.
-	k.tick = time.Duration(float64(tickMin) * math.Pow(float64(tickMax)/float64(tickMin), rng.Float64()))
-	// Hot keys find bugs, but porcupine's time grows exponentially with the clients of one key: more clients get more
-	// keys.
-	k.traffic = workloads.Knobs{Regions: cfg.Regions, HotKeys: max(8+rng.IntN(25), cfg.Clients)}
-	if n := drawHotKeys(cfg); n > 0 {
-		k.traffic.HotKeys = n
-	}
-	if rng.IntN(2) == 0 {
-		k.traffic.ThinkMax = time.Duration(1+rng.IntN(10)) * time.Millisecond
-	}
-	k.drawReads(rng, cfg.Clients)
-	k.burst = drawBurst(cfg)
-	k.opTimeout = drawOpTimeout(cfg.draws())
-	k.snapshots = drawSnapshots(cfg.draws())
-	k.snapshots.slowDown(cfg)
-	k.sizes = drawSizes(cfg)
-	k.pdGroup = drawPDGroup(cfg.draws())
-	k.buffers = drawBuffers(cfg.draws(), cfg.Regions)
-	k.front = drawFront(cfg)
-	k.lateSnapshots(cfg)
-	defaults := drawProduction(cfg)
-	k.useProduction(defaults)
-	k.hibernate = drawHibernate(cfg.draws(), k.tick, defaults)
-	k.useDefaults(cfg)
-	if cfg.Regions > manyRegions {
-		k.limitForManyRegions()
-	}
-	if k.pd = defaultPD(); !defaults.keeps() {
-		k.pd = drawPD(cfg.draws(), k.tick)
-		k.pd.takeSizes(cfg.draws(), &k)
-	}
-	if cfg.Workload == "churn" && !k.splitsSmall() {
-		k.snapshots.keepUp()
-	}
-	if cfg.Join > 0 {
-		k.limitForJoin()
-	}
-	k.traffic.PauseEvery, k.traffic.PauseFor = k.hibernate.pauseEvery, k.hibernate.napFor
-	k.traffic.PageBytes = k.sizes.scanBytes
+// productionKnobs returns the settings of a production cluster, as set by `ordeal store` and
+// `ordeal pd`, with the shape that cfg specifies.
+func productionKnobs(cfg Config) knobs {
+	k := knobs{Config: cluster.DefaultConfig(), net: sim.DefaultNet(), disk: sim.DefaultDisk()}
+	k.Stores, k.Replicas, k.Clients, k.PDs = cfg.Stores-cfg.Join, cfg.Replicas, cfg.Clients, 3
+	k.Store.LeaseReads, k.Store.MeasureSizes, k.Store.CapacityBytes = true, true, capacityBytes
+	k.Client.CallTimeout = time.Second
+	k.traffic.Regions, k.readFrom = cfg.Regions, make([]kvclient.ReadFrom, cfg.Clients)
 	return k
 }
 
-// fullLoadOdds: in one run of so many, clients work at full speed all the time.
-const fullLoadOdds = 8
-
-// drawBurst leaves them at full speed also without faults, in large runs, and in those that tests have written down.
-func drawBurst(cfg Config) bool {
-	rng := rand.New(rand.NewPCG(cfg.draws(), 0x2054))
-	return rng.IntN(fullLoadOdds) > 0 && len(cfg.Nemesis) > 0 && cfg.Regions <= manyRegions && cfg.Join == 0 &&
-		slices.Contains(cfg.Defaults, drawnValue)
-}
-
-// drawOpTimeout returns how long clients retry an operation. With a short timeout they must often report that nothing
-// was executed, which clients with unlimited time rarely do.
-func drawOpTimeout(seed uint64) time.Duration {
-	rng := rand.New(rand.NewPCG(seed, 0x9a71e))
-	if rng.IntN(2) == 0 {
-		return 0
+// drawKnobs returns the knobs of a run: it applies the rows of the table in order, and then the
+// constraints between them.
+func drawKnobs(cfg Config) knobs {
+	k, production := productionKnobs(cfg), drawProduction(cfg)
+	if cfg.Regions > manyRegions {
+		cfg.Defaults = append(slices.Clone(cfg.Defaults), "buffers")
 	}
-	return opTimeoutMin << rng.IntN(5)
-}
-
-// drawHotKeys returns the number of keys that all clients share, 0 in most runs: only a few keys make several
-// operations of one turn hit the same key. It has a random stream of its own, so that runs without a crowd stay as
-// they are.
-func drawHotKeys(cfg Config) int {
-	rng := rand.New(rand.NewPCG(cfg.draws(), 0xc20fd))
-	if rng.IntN(crowdEvery) > 0 || cfg.Clients > crowdClientsMax || cfg.Regions > manyRegions {
-		return 0
-	}
-	return 1 + rng.IntN(crowdKeysMax)
-}
-
-// One run in crowdEvery has a crowd, on at most crowdKeysMax keys, unless it has more than crowdClientsMax clients.
-const crowdEvery, crowdKeysMax, crowdClientsMax = 5, 4, 16
-
-// manyRegions is the number of regions beyond which a run needs special knobs.
-const manyRegions = 256
-
-// manyTickMin is the shortest tick of stores with many regions, manyWaitingMin the least number of calls that may
-// wait in one of them: one at a time, visiting thousands of regions would take too long.
-const (
-	manyTickMin    = 50 * time.Millisecond
-	manyWaitingMin = probersMax
-)
-
-// limitForManyRegions changes knobs that would make a run with thousands of regions take hours, or merge the regions
-// away: unused regions always hibernate; ticks are not short, since each one costs something for every awake region;
-// calls may wait; and stores do not merge empty regions, which all are at first.
-func (k *knobs) limitForManyRegions() {
-	k.tick = max(k.tick, manyTickMin)
-	k.hibernate.ticks = max(k.hibernate.ticks, 1)
-	k.sizes.waitingMax = max(k.sizes.waitingMax, manyWaitingMin)
-	k.sizes.mergeBytes = 0
-	k.buffers = defaultBuffers()
-}
-
-// limitForJoin lets only faults change the number of regions, and PD balance nothing but counts: moves are counted,
-// and any other rule is a reason for more of them.
-func (k *knobs) limitForJoin() {
-	k.splitBytes, k.sizes.splitKeys, k.sizes.mergeBytes = 0, 0, 0
-	k.pd.rules, k.pd.places = schedule.Rules{}, nil
-}
-
-// drawReads draws how reads are answered. In a third of the runs all clients read from leaders, in a third from any
-// replica, and in the rest each client has its own way.
-func (k *knobs) drawReads(rng *rand.Rand, clients int) {
-	k.leases = rng.IntN(2) == 0
-	k.drift = drifts[rng.IntN(len(drifts))]
-	all := rng.IntN(3)
-	k.readFrom = make([]kvclient.ReadFrom, clients)
-	for i := range k.readFrom {
-		if all == 1 || all == 2 && rng.IntN(2) == 0 {
-			k.readFrom[i] = kvclient.AnyReplica
+	for _, s := range k.table(cfg) {
+		rng := cfg.rand(s.id)
+		for _, row := range s.rows {
+			row.apply(rng, slices.Contains(cfg.Defaults, row.group), slices.Contains(production, row.set))
 		}
 	}
-	// In half of the runs some clients only read, from leaders: they notice a deposed leader that goes on answering.
-	if rng.IntN(2) == 0 {
-		k.traffic.Readers = clients / 4
-		for i := range k.traffic.Readers {
-			k.readFrom[i] = kvclient.Leader
-		}
+	k.resolve(cfg, production)
+	k.limitForSize(cfg)
+	k.resolvePD(cfg)
+	return k
+}
+
+// resolve applies the knobs that override other knobs.
+func (k *knobs) resolve(cfg Config, production []string) {
+	s := &k.Store
+	if cfg.drawsDefaults() {
+		k.PD.Began = productionBegan
+	}
+	if k.crowdKeys > 0 {
+		k.traffic.HotKeys = k.crowdKeys
+	}
+	k.traffic.PageBytes = s.ScanBytesMax
+	clear(k.readFrom[:k.traffic.Readers]) // read-only clients read from leaders
+	if k.snapshotTicks > 0 {
+		s.SnapshotBytesPerTick = max(1, regionBytes[cfg.Workload]/k.snapshotTicks)
+		s.SnapshotChunkBytes = s.SnapshotBytesPerTick
+	}
+	// For a snapshot to be late, other snapshots and entries must have to wait.
+	if k.lateSnapshots {
+		s.EntriesInFlightMax = 1
+	}
+	if k.lateSnapshots = k.lateSnapshots && !slices.Contains(production, "snapshots"); k.lateSnapshots {
+		s.SnapshotsSendingMax = 1
 	}
 }
 
-// quietNet loses and reorders nothing: on it a healed cluster must come to rest.
+// limitForSize overrides the knobs that a cluster with many regions cannot tolerate.
+func (k *knobs) limitForSize(cfg Config) {
+	s, def := &k.Store, cluster.DefaultConfig()
+	if cfg.Regions > fewRegions {
+		// Otherwise a store would receive almost no messages, and PD would take minutes to notice
+		// a missing replica.
+		s.BarriersMax, k.PD.RegionsPerTick = def.Store.BarriersMax, def.PD.RegionsPerTick
+	}
+	if cfg.Regions > manyRegions {
+		// Each tick costs time for each awake region, all probers must be able to wait in one
+		// store, and the regions, which start empty, must not be merged.
+		s.TickInterval, s.HibernateTicks = k.tickFor(cfg), max(s.HibernateTicks, 1)
+		s.WaitingMax, s.RegionMergeBytes = max(s.WaitingMax, probersMax), 0
+	}
+}
+
+// tickFor returns the tick interval, raised to the minimum for the number of regions.
+func (k *knobs) tickFor(cfg Config) time.Duration {
+	if cfg.Regions > manyRegions {
+		return max(k.Store.TickInterval, 50*time.Millisecond)
+	}
+	return k.Store.TickInterval
+}
+
+// resolvePD enables the schedulers that PD's knobs need, and adapts the stores to them.
+func (k *knobs) resolvePD(cfg Config) {
+	s, rules := &k.Store, &k.PD.Rules
+	enable := func(kind schedule.Kind, on bool) {
+		if on {
+			k.PD.Schedulers = append(k.PD.Schedulers, string(kind))
+		}
+	}
+	enable(schedule.KindHotRegion, rules.HotBytes > 0)
+	enable(schedule.KindJointState, k.jointChanges)
+	enable(schedule.KindIsolation, k.zones > 0)
+	enable(schedule.KindSplit, k.pdSplits)
+	enable(schedule.KindMerge, k.pdSplits)
+	rules.LocationLabels = append(rules.LocationLabels, []string{"zone", "rack"}[:min(k.zones, 1)+min(k.racks, 1)]...)
+	if k.pdSplits {
+		rules.SplitBytes, rules.SplitKeys, rules.MergeBytes = s.RegionSplitBytes, s.RegionSplitKeys, s.RegionMergeBytes
+		// A split in half scans the whole region.
+		s.MeasureSizes, s.SplitCheckBytesPerTick = true, max(s.SplitCheckBytesPerTick, 64<<10)
+	}
+	if cfg.Workload == "churn" && !k.splitsSmall() {
+		// A snapshot of several MB must finish within the longest operator timeout (1,280 ticks).
+		s.SnapshotBytesPerTick = max(s.SnapshotBytesPerTick, 16<<10)
+		s.SnapshotChunkBytes = max(s.SnapshotChunkBytes, 4<<10)
+	}
+	if cfg.Join > 0 {
+		*rules = schedule.Rules{} // such runs count moves, and every rule causes more of them
+	}
+	if k.pdSplits || cfg.Join > 0 {
+		s.RegionSplitBytes, s.RegionSplitKeys, s.RegionMergeBytes = 0, 0, 0
+	}
+	if s.RegionMergeBytes == 0 {
+		s.MergeRestTicks = store.DefaultConfig().MergeRestTicks
+	}
+}
+
+// splitsSmall reports whether the stores or PD split regions well below 1 MiB.
+func (k *knobs) splitsSmall() bool {
+	bound := max(k.Store.RegionSplitBytes, k.PD.Rules.SplitBytes)
+	return bound > 0 && bound < 1<<20
+}
+
+// cluster returns the configuration of the run's cluster.
+func (k knobs) cluster(cfg Config) cluster.Config {
+	k.SplitKeys = workloads.SplitKeys(cfg.Regions)
+	// Stores are assigned to zones round-robin, and within each zone to racks.
+	k.Labels = func(id world.NodeID) (labels []store.Label) {
+		for i, key := range k.PD.Rules.LocationLabels {
+			values := []int{int(id-1) % k.zones, int(id-1) / k.zones % max(k.racks, 1)}
+			labels = append(labels, store.Label{Key: key, Value: fmt.Sprint(values[i])})
+		}
+		return labels
+	}
+	return k.Config
+}
+
+// quietNet returns a network that neither loses nor reorders messages.
 func quietNet() sim.NetConfig {
 	n := sim.DefaultNet()
 	n.Loss, n.Duplicate, n.Reorder, n.Late = 0, 0, 0, 0
 	return n
 }
 
-// cluster returns the configuration of the run's cluster.
-func (k knobs) cluster(cfg Config) cluster.Config {
-	c := cluster.DefaultConfig()
-	c.Stores, c.Replicas, c.Clients = cfg.Stores-cfg.Join, cfg.Replicas, cfg.Clients
-	c.SplitKeys = workloads.SplitKeys(cfg.Regions)
-	c.Store.LogEntriesMax = k.logEntries
-	c.Store.RegionSplitBytes = k.splitBytes
-	c.Store.TickInterval = k.tick
-	c.Store.LeaseReads, c.Store.ClockDrift = k.leases, k.drift
-	k.snapshots.configure(&c.Store)
-	c.Store.TrafficInterval = k.trafficInterval
-	k.sizes.apply(&c.Store)
-	k.hibernate.configure(&c.Store)
-	k.pd.configure(&c)
-	k.pdGroup.configure(&c)
-	k.buffers.configure(&c)
-	c.PD.Began = k.began
-	c.Client = kvclient.Options{CallTimeout: k.callTimeout, OpTimeout: k.opTimeout}
-	return c
-}
+// rand returns one of the independent random streams of a run.
+func (c Config) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(c.draws(), stream)) }

@@ -12,8 +12,8 @@ import (
 // TestOversleepMax: the limit allows for late duplicates, and for nothing more where there are none.
 func TestOversleepMax(t *testing.T) {
 	t.Parallel()
-	k := knobs{tick: 100 * time.Millisecond}
-	election := time.Duration(store.DefaultConfig().ElectionTicks) * k.tick
+	k := productionKnobs(Config{})
+	election := time.Duration(store.DefaultConfig().ElectionTicks) * k.Store.TickInterval
 	require.Equal(t, 2*election+oversleepSlack, k.wakeUpMax())
 	k.net.Late = election / 2
 	require.Equal(t, 2*election+oversleepSlack, k.wakeUpMax())

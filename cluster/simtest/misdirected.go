@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"bytes"
 	"slices"
 	"time"
 
@@ -38,40 +37,35 @@ type misdirected struct {
 
 // misdirections returns requests that r's leader must refuse.
 func misdirections(r nemesis.Region) (all []misdirected) {
-	now := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version}
-	inside := append(append([]byte{}, r.Start...), 0)
+	now, inside := contextOf(r, 0, 0), successor(r.Start)
 	refuse := func(why string, calls ...wire.Call) {
 		for _, call := range calls {
 			all = append(all, misdirected{why, call})
 		}
 	}
 	if len(r.End) > 0 {
-		beyond := append(append([]byte{}, r.End...), 0)
-		refuse("for the first key behind the region", naming(contextOf(r, now), inside, r.End)...)
-		refuse("for a range that ends behind the region", ranging(contextOf(r, now), inside, beyond, true)...)
+		refuse("for the first key behind the region", naming(now, inside, r.End)...)
+		refuse("for a range that ends behind the region", ranging(now, inside, successor(r.End), true)...)
 	}
 	if n := len(r.Start); n > 1 {
-		refuse("for a key in front of the region", naming(contextOf(r, now), inside, r.Start[:n-1])...)
-		refuse("for a range that begins in front of the region", ranging(contextOf(r, now), r.Start[:n-1], inside,
-			false)...)
+		refuse("for a key in front of the region", naming(now, inside, r.Start[:n-1])...)
+		refuse("for a range that begins in front of the region", ranging(now, r.Start[:n-1], inside, false)...)
 	}
-	refuse("for the empty key", naming(contextOf(r, now), inside, nil)...)
-	refuse("for a key that is too long", naming(contextOf(r, now), inside, append(bytes.Clone(inside),
-		make([]byte, region.MaxKeySize)...))...)
-	older, newer := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version - 1},
-		&metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version + farFuture}
-	for _, then := range []struct {
-		epoch *metapb.RegionEpoch
-		why   string
-	}{{older, "with an old epoch"}, {newer, "with a future epoch"}} {
-		refuse(then.why, naming(contextOf(r, then.epoch), inside, inside)...)
-		refuse(then.why, ranging(contextOf(r, then.epoch), inside, append(bytes.Clone(inside), 0), false)...)
+	refuse("for the empty key", naming(now, inside, nil)...)
+	refuse("for a key that is too long", naming(now, inside, slices.Concat(inside, make([]byte, region.MaxKeySize)))...)
+	allKinds := func(ctx *kvrpcpb.Context) []wire.Call {
+		return append(naming(ctx, inside, inside), ranging(ctx, inside, successor(inside), false)...)
 	}
-	stranger := contextOf(r, now)
+	refuse("with an old epoch", allKinds(contextOf(r, 0, -1))...)
+	refuse("with a future epoch", allKinds(contextOf(r, 0, farFuture))...)
+	stranger := contextOf(r, 0, 0)
 	stranger.Peer.Id += farFuture
 	refuse("for a peer that the store does not have", naming(stranger, inside, inside)...)
-	return append(all, misdirectedOrders(r)...)
+	return append(all, misdirectedOrders(r, stranger.GetPeer())...)
 }
+
+// successor returns the smallest key after key.
+func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
 // naming returns requests of all kinds for key, together with inside if they take two keys.
 func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
@@ -98,39 +92,28 @@ func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	}
 }
 
-// misdirectedOrders returns admin requests that r's leader must refuse.
-func misdirectedOrders(r nemesis.Region) (all []misdirected) {
-	now := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version}
-	older, fewer := &metapb.RegionEpoch{ConfVer: r.ConfVer, Version: r.Version - 1},
-		&metapb.RegionEpoch{ConfVer: r.ConfVer - 1, Version: r.Version}
-	order := func(epoch *metapb.RegionEpoch, why string, a *ordealpb.AdminRequest) {
-		a.Context = contextOf(r, epoch)
+// misdirectedOrders returns admin requests that r's leader must refuse. stranger is not a peer of r.
+func misdirectedOrders(r nemesis.Region, stranger *metapb.Peer) (all []misdirected) {
+	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
+	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
+		a.Context = ctx
 		all = append(all, misdirected{why, a})
 	}
 	split := func(key []byte) *ordealpb.AdminRequest {
 		req := &ordealpb.SplitRequest{SplitKeys: [][]byte{key}}
 		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{Split: req}}
 	}
-	order(older, "to split the region as it was before its range changed", split(append(append([]byte{}, r.Start...),
-		0)))
-	order(fewer, "to split the region as it was before its members changed",
-		split(append(append([]byte{}, r.Start...), 0)))
+	order(older, "to split the region as it was before its range changed", split(successor(r.Start)))
+	order(fewer, "to split the region as it was before its members changed", split(successor(r.Start)))
 	order(now, "to split the region at its first key", split(r.Start))
 	if len(r.End) > 0 {
 		order(now, "to split the region at the first key behind it", split(r.End))
 	}
-	hand := func(to *metapb.Peer) *ordealpb.AdminRequest {
-		req := &ordealpb.TransferLeaderRequest{Peer: to}
-		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_TransferLeader{TransferLeader: req}}
-	}
-	self := contextOf(r, now).GetPeer()
-	order(now, "to hand leadership to nobody", hand(&metapb.Peer{Id: self.GetId() + farFuture,
-		StoreId: self.GetStoreId()}))
+	transfer := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: stranger}}
+	order(now, "to hand leadership to nobody", &ordealpb.AdminRequest{Body: transfer})
 	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
-		remove := &ordealpb.ChangePeerRequest{
-			ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: &metapb.Peer{Id: r.Peers[i].ID,
-				StoreId: uint64(r.Peers[i].Store)},
-		}
+		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}
+		remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
 		why := "to remove a peer as of before the region's members changed"
 		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: remove}})
 		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{
@@ -140,7 +123,9 @@ func misdirectedOrders(r nemesis.Region) (all []misdirected) {
 	return all
 }
 
-func contextOf(r nemesis.Region, epoch *metapb.RegionEpoch) *kvrpcpb.Context {
+// contextOf returns the context of a request to r's leader, with offsets added to r's epoch.
+func contextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
+	epoch := &metapb.RegionEpoch{ConfVer: r.ConfVer + uint64(confVer), Version: r.Version + uint64(version)}
 	ctx := &kvrpcpb.Context{RegionId: r.ID, RegionEpoch: epoch, Peer: &metapb.Peer{}}
 	for _, p := range r.Peers {
 		if p.Store == r.Leader {

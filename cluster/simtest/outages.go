@@ -1,59 +1,94 @@
 package simtest
 
 import (
+	"slices"
 	"time"
 
+	"ordeal/cluster/invariants"
+	"ordeal/harness"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
-// While clients work, hardly any region hibernates for long. So at the end, when all do, a store loses power twice:
-// its followers must notice both times.
+// Random faults are short and overlap. These phases test the effect of a single long outage of the
+// store that leads the most regions.
 
-const (
-	// outages is how often, hibernationMax how long the run waits until all regions hibernate.
-	outages        = 2
-	hibernationMax = 10 * time.Second
+var (
+	checkStallEnds = phaseCheck("a store does not recover from a disk stall",
+		"A store goes on once its disk does.").countedAs(checkStalledDisk)
+	checkStalledDisk = phaseCheck("a leader with a stalled disk does not step down",
+		"A leader whose disk stalls lets another peer lead.")
+	checkCompaction = phaseCheck("a log grows without bound",
+		"A log is compacted, though a store is down.")
 )
 
-// longFaults tries faults that last long, one at a time.
-func (r *run) longFaults() {
-	r.untilViolated(r.crashWhileHibernating, r.stallDisk, r.tryMerges, r.compactWhileDown, r.reduceToOneVoter, r.lastingShortage)
-	r.watch.compareReplicas(r.cluster.Replicas())
+// crashWhileHibernating powers off the store twice, each time when all regions hibernate. The
+// invariants check that its followers wake up both times.
+func (r *run) crashWhileHibernating() {
+	on := r.busiest()
+	for i := 0; i < 2 && on != 0 && len(r.cluster.Stores()) > 1 && !r.violated(); i++ {
+		r.awaitHibernation()
+		restart := r.crash(on)
+		r.advance(r.knobs.wakeUpMax() + r.Schedule.HoldUpMax() + 2*progressStep)
+		restart()
+	}
 }
 
-// crashWhileHibernating powers the store that leads most regions off, twice, each time when all regions hibernate.
-func (r *run) crashWhileHibernating() {
-	if r.knobs.hibernate.ticks == 0 || r.cfg.Regions > manyRegions || len(r.cluster.Stores()) < 2 {
+// awaitHibernation waits until all regions hibernate. It gives up after a while, because PD may be
+// moving a region.
+func (r *run) awaitHibernation() {
+	r.poll(10*time.Second, progressStep, func() bool {
+		asleep, peers := r.cluster.CountHibernating()
+		return asleep == peers
+	})
+}
+
+// stallDisk stalls the store's disk, and checks that other stores take over its regions.
+func (r *run) stallDisk() {
+	led := r.busiestLeaderRegions()
+	if len(led) == 0 {
 		return
 	}
-	on := r.busiest()
-	for range outages {
-		if on == 0 {
-			return
-		}
-		r.awaitHibernation()
-		if _, err := r.cluster.Crash(on); err != nil {
-			r.Fail("power off store %d: %v", on, err)
-			return
-		}
-		r.advance(r.knobs.wakeUpMax() + r.Schedule.HoldUpMax() + 2*progressStep)
-		if err := r.cluster.Restart(on); err != nil {
-			r.Fail("store %d does not start again: %v", on, err)
-			return
-		}
-	}
+	on, limit := led[0].Leader, r.knobs.elections(invariants.StalledLeaderMax+invariants.LeaderlessMax)
+	r.countChecks(checkStalledDisk, len(led))
+	heal := r.breakDisks(nemesis.DiskFault{Stalls: true}, on)
+	r.verify(checkStalledDisk, r.write(1, limit, led...),
+		"the disk of store %d has been stalled for %v, and no other store has taken over", on, limit)
+	heal()
+	r.settle(checkStallEnds, "after the disk of store %d was stalled", on)
 }
 
-// awaitHibernation waits until all regions hibernate, or as many as ever will: PD may have found something to do.
-func (r *run) awaitHibernation() {
-	for end := r.w.Now().Add(hibernationMax); ; r.advance(progressStep) {
-		if asleep, peers := r.cluster.CountHibernating(); asleep == peers || r.w.Now() >= end {
-			return
+// compactWhileDown powers off the store, and checks that a region compacts its log without it. The
+// store must catch up after its restart.
+func (r *run) compactWhileDown() {
+	led := r.busiestLeaderRegions()
+	if len(led) == 0 {
+		return
+	}
+	g, entries := led[0], r.knobs.Store.LogEntriesMax
+	r.countChecks(checkCompaction, 1)
+	restart := r.crash(g.Leader)
+	problem := r.forceCompaction(g)
+	r.verify(nil, problem, "store %d is down, and region %d was written to", g.Leader, g.ID)
+	for _, p := range r.cluster.Peers(nil) {
+		if problem == "" && p.Leader && p.Region.GetId() == g.ID && p.Applied > p.Truncated+invariants.LongLog*entries {
+			r.violate(checkCompaction, "store %d is down, and the log of region %d has %d entries instead of %d",
+				g.Leader, g.ID, p.Applied-p.Truncated, entries)
 		}
 	}
+	restart()
+	r.settle(nil, "after store %d, which was down, has started again", g.Leader)
 }
 
-// busiest is the store that leads most regions, 0 if none leads any.
+// forceCompaction writes to a region until its log must be compacted even if a follower lags, and
+// waits for the compaction. It returns a description of a write that failed, or "".
+func (r *run) forceCompaction(g nemesis.Region) string {
+	problem := r.write(invariants.LongLog*int(r.knobs.Store.LogEntriesMax)+1, harness.RecoverMax, g)
+	r.advance(r.knobs.elections(invariants.CompactMax))
+	return problem
+}
+
+// busiest returns the store that leads the most regions, or 0 if no region has a leader.
 func (r *run) busiest() (most world.NodeID) {
 	leads := map[world.NodeID]int{}
 	for _, g := range r.cluster.Regions() {
@@ -62,4 +97,14 @@ func (r *run) busiest() (most world.NodeID) {
 		}
 	}
 	return most
+}
+
+// busiestLeaderRegions returns up to three regions that the busiest store leads, and that have a
+// quorum without it.
+func (r *run) busiestLeaderRegions() []nemesis.Region {
+	on := r.busiest()
+	led := slices.DeleteFunc(r.cluster.Regions(), func(g nemesis.Region) bool {
+		return on == 0 || g.Leader != on || len(g.Peers) < 3
+	})
+	return led[:min(len(led), 3)]
 }

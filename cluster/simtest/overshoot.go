@@ -56,27 +56,14 @@ func addPlanned(will map[uint64]planned, o *schedule.Operator, r *core.RegionInf
 		w := will[store]
 		will[store] = planned{w.weight + weight, w.leaders + leaders}
 	}
-	has := func(peer uint64) bool { return region.FindPeerByID(r.Region, peer) != nil }
-	weight := core.Weight(r.ApproximateSize)
 	for _, step := range o.Steps {
-		switch step := step.(type) {
-		case schedule.AddPeer:
-			if !has(step.PeerID) {
-				add(step.Store, weight, 0)
-			}
-		case schedule.AddLearner:
-			if !has(step.PeerID) {
-				add(step.Store, weight, 0)
-			}
-		case schedule.RemovePeer:
-			if has(step.PeerID) {
-				add(step.Store, -weight, 0)
-			}
-		case schedule.TransferLeader:
-			if r.LeaderStore() == step.From {
-				add(step.From, 0, -1)
-				add(step.To, 0, 1)
-			}
+		peer, store, delta := peerChange(step)
+		if exists := region.FindPeerByID(r.Region, peer) != nil; delta > 0 && !exists || delta < 0 && exists {
+			add(store, int64(delta)*core.Weight(r.ApproximateSize), 0)
+		}
+		if t, ok := step.(schedule.TransferLeader); ok && r.LeaderStore() == t.From {
+			add(t.From, 0, -1)
+			add(t.To, 0, 1)
 		}
 	}
 }

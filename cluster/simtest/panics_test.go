@@ -38,12 +38,12 @@ func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
 
 func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 1, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1})
-	r.tune = func(k *knobs) { k.pdGroup.members = 1 }
+	r.tune = func(k *knobs) { k.PDs = 1 }
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
-	require.NotPanics(t, r.pdLeaderRotation)
+	require.NotPanics(t, r.rotatePDLeader)
 	require.Equal(t, checker.FAIL, r.Verdict())
 	require.Contains(t, strings.Join(r.Reasons(), "\n"), "does not start again")
 }

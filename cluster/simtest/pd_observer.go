@@ -77,23 +77,28 @@ type pdRegion struct {
 
 // observePD starts the observer, which runs until the clients are told to end.
 func (r *run) observePD() {
-	r.Busy(cluster.ProbeNode, pdObserverProc, func(p world.Proc) {
+	r.Busy(cluster.ProbeNode, "witness", func(p world.Proc) {
 		w := &pdObserver{saw: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
 		for !r.Stopped() {
-			bad := w.numbers(p, r.cluster.PDs())
-			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.began - time.Duration(p.Now()); bad.check == nil &&
+			var bad finding
+			for _, n := range r.cluster.PDs() {
+				if bad.check == nil {
+					bad = w.numbers(p, n)
+				}
+			}
+			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.Began - time.Duration(p.Now()); bad.check == nil &&
 				w.physical > 0 && ahead > aheadMax {
 				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the time", w.physical, ahead)
 			}
-			if bad.check == nil {
-				bad = w.look(r.cluster.PD(), r.cfg.Regions <= manyRegions)
+			if bad.check == nil && r.cfg.Regions <= manyRegions {
+				bad = w.look(r.cluster.PD())
 			}
 			if miscounted := r.cluster.PD().Miscounted(); bad.check == nil && miscounted != "" {
 				bad = checkOperatorCounts.found("PD counts %s", miscounted)
 			}
 			// A member that is down, was stalled, or whose clock has jumped had no time to check.
 			if bad.check == nil && r.cluster.PDLeader() != 0 && r.cluster.Healthy() {
-				bad = overdueOperator(r.cluster.PD(), r.knobs.operatorTimeout())
+				bad = overdueOperator(r.cluster.PD(), r.knobs.PD.OperatorTimeout)
 			}
 			if bad.check != nil {
 				r.violate(bad.check, "%s", bad.why)
@@ -104,21 +109,9 @@ func (r *run) observePD() {
 	})
 }
 
-// operatorTimeout is the timeout of PD's operators.
-func (k *knobs) operatorTimeout() time.Duration { return k.pd.operatorTimeout }
-
-// numbers asks every member for ids and timestamps, whether it leads, believes that it does, or neither. Each call
-// begins after the last one has ended, so each answer must be higher.
-func (w *pdObserver) numbers(p world.Proc, members []world.NodeID) finding {
-	for _, n := range members {
-		if bad := w.numbersOf(p, n); bad.check != nil {
-			return bad
-		}
-	}
-	return finding{}
-}
-
-func (w *pdObserver) numbersOf(p world.Proc, member world.NodeID) finding {
+// numbers requests IDs and timestamps from a member, whether or not it leads. Each call starts after
+// the previous one has ended, so each response must be higher.
+func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
 	life := w.member(member)
 	req := &pdpb.AllocIDRequest{Count: observeIDs}
 	ids := w.ask(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
@@ -199,11 +192,8 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	return finding{}
 }
 
-// look compares PD's view with its earlier one, region by region if there are few enough.
-func (w *pdObserver) look(m *pd.Member, regions bool) finding {
-	if !regions {
-		return finding{}
-	}
+// look compares PD's view with its earlier one, region by region.
+func (w *pdObserver) look(m *pd.Member) finding {
 	w.saw(checkPDView, 1)
 	if m != w.life || m.Term() != w.term {
 		w.life, w.term, w.known = m, m.Term(), map[uint64]pdRegion{}

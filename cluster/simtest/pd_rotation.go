@@ -7,11 +7,13 @@ import (
 
 	"google.golang.org/protobuf/proto"
 
+	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/nemesis"
 	"ordeal/pd"
 	"ordeal/pd/core"
+	"ordeal/system/kvclient"
 	"ordeal/world"
 )
 
@@ -24,73 +26,65 @@ var (
 		"A client finds the PD member that leads.").countedAs(checkPolicyKept)
 	checkPDMembers = phaseCheck("a PD member does not recover",
 		"Each member of PD can lead and schedule, and one that was removed learns of it.").countedAs(checkPolicyKept)
+	checkPolicyOutcome = phaseCheck("a change of rules takes effect though reported as not executed",
+		"A client reports a change as not executed only if no attempt can have been.")
 )
-
-// In a healed cluster one PD member leads, and the others show nothing of their state. So each member has to lead
-// once: to schedule, to apply the policy that earlier leaders were given, and in the end to have a heartbeat of every
-// region, although regions hibernate.
 
 const (
-	// pdLeaderMax is how long a member may take to become leader, and to schedule once it is.
+	// pdProc is the name of the procs that call PD.
+	pdProc = "office"
+	// pdLeaderMax is how long a member may take to become leader and to start scheduling.
 	pdLeaderMax = 20 * time.Second
-	// pdTransferEvery is the time between two attempts to transfer leadership to it.
-	pdTransferEvery = 500 * time.Millisecond
-	// neverHot is more than any region's traffic, in bytes a second.
-	neverHot = 1 << 50
-	// shortPDLogMax bounds the log entries that PD keeps in runs that try its snapshots, which takes twice as many
-	// commands.
-	shortPDLogMax = 16
-	// restartLoss is the message loss in percent after a member has restarted, for restartLossTicks of its ticks.
-	restartLoss, restartLossTicks = 50, 100
+	// pdFaultTicks is the duration of a network fault of a PD member, in its ticks.
+	pdFaultTicks = 100
 )
 
-// pdLeaderRotation makes each PD member lead once. Members that have lost their disks take no part.
-func (r *run) pdLeaderRotation() {
-	r.checkRetired()
-	r.restorePDMember()
-	r.askIsolatedPDMember()
-	r.changePolicyUnanswered()
-	told, stays := r.changePolicy(), r.cancelStoreRemoval()
+// rotatePDLeader makes each PD member lead once, because followers do not expose their state. Each
+// must schedule, and must have the policy and the store states that earlier leaders were given.
+// Members that have lost their disks are skipped.
+func (r *run) rotatePDLeader() {
+	policy, staying := r.changePolicy(), r.cancelStoreRemoval()
 	for _, n := range r.cluster.PDs() {
 		if r.cluster.Barred(n) {
 			continue
 		}
 		if len(r.cluster.PDs()) == 1 {
-			r.powerCycle(n) // it leads already, and is elected again
+			r.powerCycle(n) // it already leads, so force an election
 		}
-		member := r.cluster.PDMember(n)
-		if member == nil {
-			r.violate(checkPDMembers, "the PD member on node %d is down"+harness.AfterHealing, n)
+		if problem := r.makePDLeader(n); problem != "" {
+			r.violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
 			return
 		}
-		looks := member.Counters().ScheduleTicks
-		works := func() bool { return r.cluster.PDLeader() == n && r.cluster.PD().Counters().ScheduleTicks > looks }
-		for end := r.w.Now().Add(pdLeaderMax); !works() && r.w.Now() < end; r.advance(pdTransferEvery) {
-			if r.cluster.PDLeader() != n {
-				r.transferPDLeader(n)
-			}
-		}
-		switch {
-		case works():
-			r.checkPolicy(n, told)
-			r.checkStoreStays(n, stays)
-		case r.cluster.PDLeader() != n:
-			r.violate(checkPDMembers, "the PD member on node %d did not become leader within %v"+harness.AfterHealing,
-				n, pdLeaderMax)
-		default:
-			r.violate(checkPDMembers, "the PD member on node %d leads and does not schedule"+harness.AfterHealing, n)
+		r.checkPolicy(n, policy)
+		r.checkStoreStays(n, staying)
+	}
+}
+
+// makePDLeader transfers leadership to a member and waits until it schedules. It returns a
+// description of the member's problem, or "".
+func (r *run) makePDLeader(n world.NodeID) string {
+	member := r.cluster.PDMember(n)
+	if member == nil {
+		return "is down"
+	}
+	end, ticks := r.w.Now().Add(pdLeaderMax), member.Counters().ScheduleTicks
+	for ; r.cluster.PDLeader() != n || r.cluster.PD().Counters().ScheduleTicks <= ticks; r.advance(500 * ms) {
+		switch leads, late := r.cluster.PDLeader() == n, r.w.Now() >= end; {
+		case late && leads:
+			return "leads and does not schedule"
+		case late:
+			return "did not become leader within " + pdLeaderMax.String()
+		case !leads:
+			r.do(pdProc, pdLeaderMax, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // it may be refused
 		}
 	}
-	r.awaitRegionReports()
-	r.watch.comparePDMembers(r.cluster) // one of them has a snapshot now
+	return ""
 }
 
 // checkRetired checks that members that were removed from PD know it by now: they would ask the others for ever.
 func (r *run) checkRetired() {
-	ignorant := func() bool {
-		return slices.ContainsFunc(r.cluster.Retired(), func(m *pd.Member) bool { return !m.Removed() })
-	}
-	if r.Await(ignorant, pdLeaderMax); ignorant() {
+	unaware := func(m *pd.Member) bool { return !m.Removed() }
+	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderMax) {
 		r.violate(checkPDMembers, "a PD member that was removed does not know it"+harness.AfterHealing)
 	}
 }
@@ -98,82 +92,89 @@ func (r *run) checkRetired() {
 // completePD ends changes of PD's members that faults have interrupted, and replaces those that were told to leave.
 func (r *run) completePD() {
 	why := "no answer"
-	r.do(pdRotationProc, pdLeaderMax+drainMax, func(p world.Proc) { why = r.cluster.CompletePD(p, pdLeaderMax) })
-	if why != "" {
-		r.violate(checkPDMembers, "PD does not get all its members"+harness.AfterHealing+": %s", why)
-	}
+	r.do(pdProc, pdLeaderMax+drainMax, func(p world.Proc) { why = r.cluster.CompletePD(p, pdLeaderMax) })
+	r.verify(checkPDMembers, why, "PD does not get all its members"+harness.AfterHealing)
 }
 
-// restorePDMember powers a follower off until the others' log is compacted beyond what it lacks: a merge, if two
-// regions can be merged, and changes of the policy. It then needs a snapshot, which is as likely lost as not. It is
-// compared with the others before it leads, since a leader repairs what it finds.
+// restorePDMember powers off a follower until the log is compacted beyond the entries that it
+// misses: a merge, if one is possible, and changes of the policy. The follower then needs a snapshot
+// and loses half of its messages. It is compared with the other members before it leads, because a
+// leader repairs its own state.
 func (r *run) restorePDMember() {
-	k := r.knobs.pdGroup
-	at := slices.IndexFunc(r.cluster.PDs(), func(n world.NodeID) bool {
-		return n != r.cluster.PDLeader() &&
-			!r.cluster.Barred(n)
-	})
-	whole := !slices.ContainsFunc(r.cluster.PDs(), r.cluster.Barred)
-	if k.members == 1 || k.logEntries > shortPDLogMax || at < 0 || !whole {
+	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
+	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.Barred) {
 		return
 	}
-	n := r.cluster.PDs()[at]
-	if _, err := r.cluster.Crash(n); err != nil {
-		r.Fail("power off node %d: %v", n, err)
-		return
-	}
+	n := followers[0]
+	restart := r.crash(n)
 	if source, target, _, ok := r.neighbours(false); ok {
 		r.merge(source, target)
 	}
-	for range 2 * k.logEntries {
+	for range 2 * r.knobs.PD.LogEntriesMax {
 		r.changePolicy()
 	}
-	if err := r.cluster.Restart(n); err != nil {
-		r.Fail("node %d does not start again: %v", n, err)
-	}
-	if err := r.cluster.DegradeLinks("office", n, nemesis.LinkFault{Loss: restartLoss}); err != nil {
-		r.Fail("worsen the links of node %d: %v", n, err)
-	}
-	r.advance(restartLossTicks * k.tick)
-	r.cluster.RestoreLinks("office")
-	r.advance(restartLossTicks * k.tick)
+	restart()
+	r.must(r.cluster.DegradeLinks(pdProc, n, nemesis.LinkFault{Loss: 50}), "degrade the links of node %d", n)
+	r.advance(pdFaultTicks * r.knobs.PD.Tick)
+	r.cluster.RestoreLinks(pdProc)
+	r.advance(pdFaultTicks * r.knobs.PD.Tick)
 	r.watch.comparePDMembers(r.cluster)
 }
 
-// powerCycle takes power from a machine and gives it back.
-func (r *run) powerCycle(n world.NodeID) {
-	if _, err := r.cluster.Crash(n); err != nil {
-		r.Fail("power off node %d: %v", n, err)
-	} else if err := r.cluster.Restart(n); err != nil {
-		r.Fail("node %d does not start again: %v", n, err)
+// askIsolatedPDMember partitions the member that clients try first from the other members, until it
+// neither leads nor knows the leader. A new client must then try the next member.
+func (r *run) askIsolatedPDMember() {
+	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.Barred) {
+		heal := r.partition(all[0], all...)
+		r.advance(pdFaultTicks * r.knobs.PD.Tick)
+		r.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
+		heal()
 	}
 }
 
-// changePolicy changes PD's rules without an effect on this cluster, and returns the new policy.
-func (r *run) changePolicy() (told *ordealpb.PlacementPolicy) {
-	r.askPD(func(p world.Proc) error {
-		cl := r.cluster.Client(p)
-		is, err := cl.Policy(&ordealpb.PolicyRequest{})
-		if err != nil {
+// changePolicyUnanswered changes PD's rules three times while the responses are lost. A client with
+// a short timeout must not report "not executed" for a change that took effect.
+func (r *run) changePolicyUnanswered() {
+	for range 3 {
+		r.countChecks(checkPolicyOutcome, 1)
+		r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
+			r.cluster.Cut(r.cluster.PDLeader(), cluster.SetupNode)
+			_, outcome := raiseHotBytes(cl, policy, 1)
+			r.cluster.HealNetwork()
+			now, err := cl.Policy(&ordealpb.PolicyRequest{})
+			applied := err == nil && now.GetRules().GetHotBytes() == policy.GetRules().GetHotBytes()
+			if applied && errors.Is(outcome, kvclient.ErrNotExecuted) {
+				r.violate(checkPolicyOutcome, "a change of PD's rules took effect, but the client got: %v", outcome)
+			}
 			return err
-		}
-		is.GetRules().HotBytes += neverHot
-		told, err = cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: is.GetRules()}})
-		return err
-	})
-	return told
+		})
+	}
 }
 
-// checkPolicy checks that a new leader has the policy that PD was given.
-func (r *run) checkPolicy(n world.NodeID, told *ordealpb.PlacementPolicy) {
-	r.askPD(func(p world.Proc) error {
-		is, err := r.cluster.Client(p).Policy(&ordealpb.PolicyRequest{})
-		if err == nil && !proto.Equal(is, told) {
+// changePolicy raises the threshold of hot regions beyond any traffic, and returns the new policy.
+func (r *run) changePolicy() (changed *ordealpb.PlacementPolicy) {
+	r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) (err error) {
+		changed, err = raiseHotBytes(cl, policy, 1<<50)
+		return err
+	})
+	return changed
+}
+
+// raiseHotBytes modifies policy, and sends its rules to PD.
+func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uint64) (*ordealpb.PlacementPolicy, error) {
+	policy.GetRules().HotBytes += by
+	return cl.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: policy.GetRules()}})
+}
+
+// checkPolicy checks that the new leader on node n has the policy want.
+func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
+	r.withPolicy(func(_ *kvclient.Client, got *ordealpb.PlacementPolicy) error {
+		if !proto.Equal(got, want) {
 			r.violate(checkPolicyKept, "the policy is lost since the PD member on node %d leads: schedulers %q instead of %q, "+
 				"hot regions from %d bytes a second instead of %d",
-				n, is.GetSchedulers(), told.GetSchedulers(), is.GetRules().GetHotBytes(), told.GetRules().GetHotBytes())
+				n, got.GetSchedulers(), want.GetSchedulers(), got.GetRules().GetHotBytes(), want.GetRules().GetHotBytes())
 		}
-		return err
+		return nil
 	})
 }
 
@@ -189,8 +190,7 @@ func (r *run) cancelStoreRemoval() world.NodeID {
 	if store == 0 || staying <= r.cfg.Replicas {
 		return 0
 	}
-	r.askPD(func(p world.Proc) error {
-		cl := r.cluster.Client(p)
+	r.askPD(func(cl *kvclient.Client) error {
 		if err := cl.RemoveStore(uint64(store), false); err != nil {
 			return err
 		}
@@ -210,37 +210,32 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 	}
 }
 
-// askPD repeats a request to PD until it succeeds, for at most pdLeaderMax.
-func (r *run) askPD(do func(world.Proc) error) {
-	err := errors.New("no answer")
-	r.do(pdRotationProc, pdLeaderMax+drainMax, func(p world.Proc) {
-		for end := p.Now().Add(pdLeaderMax); err != nil && p.Now() < end; p.Sleep(probePause) {
-			err = do(p)
-		}
-	})
-	if err != nil {
+// askPD repeats f, each time with a new client, until it succeeds. PD must respond within pdLeaderMax.
+func (r *run) askPD(f func(*kvclient.Client) error) {
+	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
 		r.violate(checkPDServes, "PD does not answer"+harness.AfterHealing+": %v", err)
 	}
 }
 
-// awaitRegionReports waits until PD has a heartbeat of every region's leader.
-func (r *run) awaitRegionReports() {
-	unheard := func() bool {
-		return slices.ContainsFunc(r.cluster.PD().Regions(), func(g *core.RegionInfo) bool { return g.Leader == nil })
-	}
-	limit := pdLeaderMax + 2*time.Duration(r.knobs.hibernate.reportTicks)*r.knobs.tick
-	if r.cfg.Regions > manyRegions {
-		return
-	}
-	for end := r.w.Now().Add(limit); unheard() && r.w.Now() < end; {
-		r.advance(progressStep)
-	}
-	if unheard() {
-		r.violate(checkPDIdle, "PD lacks heartbeats of some regions %v after it has got another leader", limit)
-	}
+// withPolicy is like askPD, but reads PD's policy before each call of f.
+func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
+	r.askPD(func(cl *kvclient.Client) error {
+		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
+		if err != nil {
+			return err
+		}
+		return f(cl, policy)
+	})
 }
 
-// transferPDLeader asks PD's leader to hand over, which it may refuse.
-func (r *run) transferPDLeader(n world.NodeID) {
-	r.do(pdRotationProc, pdLeaderMax, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) })
+// awaitRegionReports checks that a new PD leader gets a heartbeat from every region, even from those
+// that hibernate.
+func (r *run) awaitRegionReports() {
+	limit := pdLeaderMax + r.knobs.ticks(2*r.knobs.Store.HibernateReportTicks)
+	reported := func() bool {
+		return !slices.ContainsFunc(r.cluster.PD().Regions(), func(g *core.RegionInfo) bool { return g.Leader == nil })
+	}
+	if !r.poll(limit, progressStep, reported) {
+		r.violate(checkPDIdle, "PD lacks heartbeats of some regions %v after it has got another leader", limit)
+	}
 }

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -46,8 +47,9 @@ type placement struct {
 	brokenAt world.Time
 	// leaders counts how often a PD member began to lead.
 	leaders int
-	// plans counts operators by kind.
-	plans map[schedule.Kind]int
+	// operators counts the operators that PD has started, and plans counts them by kind.
+	operators int
+	plans     map[schedule.Kind]int
 }
 
 // membership is a region's epoch and where its peers are.
@@ -68,15 +70,6 @@ func newPlacement(now func() world.Time) *placement {
 		left: map[[2]uint64]world.Time{}, since: -1, plans: map[schedule.Kind]int{},
 		open: map[*schedule.Operator]bool{},
 	}
-}
-
-// operators is how many PD has started.
-func (p *placement) operators() (sum int) {
-	//tidy:maporder they are added up
-	for _, n := range p.plans {
-		sum += n
-	}
-	return sum
 }
 
 // begin starts counting moves: stores are about to join.
@@ -119,25 +112,20 @@ func (p *placement) storeChanged(s core.StoreInfo) {
 // started records an operator, one of all that are running, and checks it against PD's own view of the cluster.
 func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
 	p.plans[o.Kind]++
+	p.operators++
 	if forBalance(o) {
 		p.open[o] = true
 	}
 	for _, step := range o.Steps {
-		switch step := step.(type) {
-		case schedule.AddPeer:
-			p.comes[step.PeerID] = plan{o, p.now()}
-		case schedule.AddLearner:
-			p.comes[step.PeerID] = plan{o, p.now()}
-		case schedule.RemovePeer:
-			p.goes[step.PeerID] = plan{o, p.now()}
+		if peer, _, delta := peerChange(step); delta > 0 {
+			p.comes[peer] = plan{o, p.now()}
+		} else if delta < 0 {
+			p.goes[peer] = plan{o, p.now()}
 		}
 	}
-	why := unsafePlan(o, in.Snapshot)
-	if why == "" {
-		why = leadsEvictedStore(o, in.Rules.NoLeaders)
-	}
-	if r := in.Snapshot.Region(o.Region); why == "" && r != nil {
-		why = underReplicates(o, len(r.Region.GetPeers()), in.Replicas)
+	why := cmp.Or(unsafePlan(o, in.Snapshot), leadsEvictedStore(o, in.Rules.NoLeaders))
+	if why == "" { // so the region is known
+		why = underReplicates(o, len(in.Snapshot.Region(o.Region).Region.GetPeers()), in.Replicas)
 	}
 	if why == "" && (forBalance(o) || o.Kind == schedule.KindBalanceLeader) {
 		why = overshoots(o, in.Snapshot, all)
@@ -172,22 +160,18 @@ func (p *placement) changed(r *metapb.Region) {
 	if e.GetConfVer() <= known.confVer {
 		return
 	}
-	before := known.peers
+	before := &metapb.Region{Peers: known.peers}
 	known.confVer, known.peers = e.GetConfVer(), r.GetPeers()
-	for _, m := range known.peers {
-		if !holds(before, m) {
+	for _, m := range r.GetPeers() {
+		if region.FindPeerByID(before, m.GetId()) == nil {
 			p.came(r.GetId(), m)
 		}
 	}
-	for _, m := range before {
-		if !holds(known.peers, m) {
+	for _, m := range before.GetPeers() {
+		if region.FindPeerByID(r, m.GetId()) == nil {
 			p.went(r.GetId(), m)
 		}
 	}
-}
-
-func holds(peers []*metapb.Peer, m *metapb.Peer) bool {
-	return slices.ContainsFunc(peers, func(q *metapb.Peer) bool { return q.GetId() == m.GetId() })
 }
 
 func (p *placement) disturb() {
@@ -228,6 +212,20 @@ func (p *placement) went(region uint64, m *metapb.Peer) {
 	p.left[[2]uint64{region, m.GetStoreId()}] = left.at
 }
 
+// peerChange returns the peer that a step adds (delta is 1) or removes (-1), and its store. All
+// results are 0 for other steps.
+func peerChange(step schedule.Step) (peer, store uint64, delta int) {
+	switch step := step.(type) {
+	case schedule.AddPeer:
+		return step.PeerID, step.Store, 1
+	case schedule.AddLearner:
+		return step.PeerID, step.Store, 1
+	case schedule.RemovePeer:
+		return step.PeerID, step.Store, -1
+	}
+	return 0, 0, 0
+}
+
 // unsafePlan says why an operator is unsafe in PD's own view, "" if it is not: it must not rely on stores that are
 // not up, must not move an unhealthy region for balance, and must leave each region a healthy quorum.
 func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
@@ -237,20 +235,17 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 	}
 	added, gone := 0, map[uint64]bool{}
 	for _, step := range o.Steps {
-		target := uint64(0)
-		switch step := step.(type) {
-		case schedule.AddPeer:
-			target = step.Store
+		peer, target, delta := peerChange(step)
+		transfer, leads := step.(schedule.TransferLeader)
+		switch {
+		case delta > 0:
 			added++
-		case schedule.AddLearner:
-			target = step.Store
-			added++
-		case schedule.TransferLeader:
-			target = step.To
-		case schedule.RemovePeer:
-			gone[step.PeerID] = true
-		}
-		if target == 0 {
+		case delta < 0:
+			gone[peer] = true
+			continue
+		case leads:
+			target = transfer.To
+		default:
 			continue
 		}
 		at := region.FindPeer(r.Region, target)
@@ -260,7 +255,7 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 		if store := s.Store(target); at == nil && forBalance(o) && store.Stats.GetCapacity() > 0 && store.Stats.GetAvailable() == 0 {
 			return fmt.Sprintf("store %d has reported a full disk", target)
 		}
-		if _, leads := step.(schedule.TransferLeader); leads && at != nil && !healthy(s, r, at) {
+		if leads && at != nil && !healthy(s, r, at) {
 			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
 		}
 	}
@@ -305,13 +300,8 @@ func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
 func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	least := min(peers, wanted)
 	for i, step := range o.Steps {
-		switch step.(type) {
-		case schedule.AddPeer, schedule.AddLearner:
-			peers++
-		case schedule.RemovePeer:
-			peers--
-		}
-		if peers < least {
+		_, _, delta := peerChange(step)
+		if peers += delta; peers < least {
 			return fmt.Sprintf("step %d, %s, leaves %d of %d peers", i+1, step, peers, least)
 		}
 	}

@@ -3,18 +3,15 @@ package simtest
 import (
 	"fmt"
 	"io"
-	"math"
-	"reflect"
 	"strings"
 	"time"
-	"unicode"
 
 	"ordeal/harness"
 	"ordeal/nemesis"
 )
 
 // Explain prints what a run would do, without running it: the fault families that its seed draws and how
-// often they strike, all knobs, and the schedule as text.
+// often they strike, all knobs, the phases, and the schedule as text.
 func Explain(h harness.Config, w io.Writer) error {
 	cfg, err := Decode(h)
 	if err != nil {
@@ -32,7 +29,17 @@ func Explain(h harness.Config, w io.Writer) error {
 		cfg.Stores, cfg.Replicas, cfg.Regions, cfg.Clients, cfg.Duration)
 	r.explainFaults(w)
 	fmt.Fprintln(w, "\nknobs:")
-	eachKnob("", reflect.ValueOf(r.knobs), func(name, value string) { fmt.Fprintf(w, "  %-28s %s\n", name, value) })
+	for _, stream := range r.knobs.table(cfg) {
+		for _, row := range stream.rows {
+			fmt.Fprintf(w, "  %-28s %+v\n", row.name, row.value())
+		}
+	}
+	fmt.Fprintln(w, "\nphases after healing:")
+	for _, p := range r.phases() {
+		if p.selected {
+			fmt.Fprintf(w, "  %s\n", p.name)
+		}
+	}
 	fmt.Fprintf(w, "\nschedule, %d faults:\n", len(r.Schedule))
 	for _, e := range r.Schedule {
 		fmt.Fprintf(w, "  %v\n", e)
@@ -50,7 +57,7 @@ func (r *run) explainFaults(w io.Writer) {
 	in := map[string]bool{}
 	for _, s := range r.Plan.Shares {
 		in[s.Family] = true
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, mean(r.Plan.Gap, s.Of))
+		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, time.Duration(float64(r.Plan.Gap)/s.Of).Round(ms))
 	}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // some come beside those that have a share
@@ -67,51 +74,4 @@ func (r *run) explainFaults(w io.Writer) {
 	for _, why := range r.Unavailable {
 		fmt.Fprintf(w, "  %s\n", why)
 	}
-}
-
-// mean is the mean time between two faults of a family with this share, to the millisecond.
-func mean(gap time.Duration, share float64) time.Duration {
-	return time.Duration(math.Round(gap.Seconds()/share*1000)) * time.Millisecond
-}
-
-// eachKnob calls f for every leaf field of a struct, with its path as the name.
-func eachKnob(prefix string, v reflect.Value, f func(name, value string)) {
-	for i := range v.NumField() {
-		name := prefix + dashed(v.Type().Field(i).Name)
-		switch field := v.Field(i); {
-		case field.Kind() == reflect.Struct:
-			eachKnob(name+".", field, f)
-		default:
-			f(name, knobText(field))
-		}
-	}
-}
-
-// knobText formats a value for people.
-func knobText(v reflect.Value) string {
-	switch {
-	case v.Type() == reflect.TypeFor[time.Duration]():
-		return time.Duration(v.Int()).String()
-	case v.Kind() == reflect.Float64:
-		return fmt.Sprintf("%.4g", v.Float())
-	case v.Kind() == reflect.Slice:
-		var parts []string
-		for i := range v.Len() {
-			parts = append(parts, knobText(v.Index(i)))
-		}
-		return "[" + strings.Join(parts, " ") + "]"
-	}
-	return fmt.Sprint(v)
-}
-
-// dashed turns a Go name into lower-case words with hyphens: logBytes becomes log-bytes.
-func dashed(name string) string {
-	var b strings.Builder
-	for i, c := range name {
-		if unicode.IsUpper(c) && i > 0 && !unicode.IsUpper(rune(name[i-1])) {
-			b.WriteByte('-')
-		}
-		b.WriteRune(unicode.ToLower(c))
-	}
-	return b.String()
 }

@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -40,42 +39,39 @@ func probers(regions []nemesis.Region) [][]nemesis.Region {
 
 // probe writes and reads in every region of the healed cluster, which must answer within a time limit.
 func (r *run) probe() bool {
-	failed, wrong := "", finding{}
+	var failed, wrong finding
 	shares := probers(r.cluster.Regions())
-	probing := len(shares)
 	excused := time.Duration(0)
 	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
 		excused = r.snapshotsTake() // some runs send a few kB a second
 	}
 	limit := harness.RecoverMax + time.Duration(r.cfg.Regions)*recoverEach + excused
 	deadline := r.w.Now().Add(limit)
-	for _, share := range shares {
-		r.w.Go(cluster.ProbeNode, "probe", func(p world.Proc) {
-			r.countChecks(checkServes, len(share))
-			why := r.probeRegions(p, share, deadline)
-			if why == "" && !r.Load.Transactions {
-				r.countChecks(checkAnswers, min(len(share), comparedRegions))
-				found := compareWithMap(p, r.cluster.Client(p), share)
-				wrong = cmp.Or(wrong, found)
+	wait := r.spawn(cluster.ProbeNode, "probe", len(shares), func(p world.Proc, i int) {
+		share, kv := shares[i], r.cluster.KV(p, kvclient.Leader)
+		r.countChecks(checkServes, len(share))
+		for _, g := range share {
+			if why := r.probeRegion(p, kv, g, deadline); why != "" {
+				failed = finding{checkServes, why}
+				return
 			}
-			if why != "" {
-				failed = why
-			} else if wrong.check == nil {
-				misdirect(p, share, r.watch.inv)
-			}
-			probing--
-		})
-	}
-	if !r.Await(func() bool { return probing > 0 }, limit+compareMax+drainMax) {
-		failed = "not every region served reads and writes"
+		}
+		if !r.Load.Transactions {
+			r.countChecks(checkAnswers, min(len(share), comparedRegions))
+			found := compareWithMap(p, r.cluster.Client(p), share)
+			wrong = cmp.Or(wrong, found)
+		}
+		if wrong.check == nil {
+			misdirect(p, share, r.watch.inv)
+		}
+	})
+	if !wait(limit + compareMax + drainMax) {
+		failed = checkServes.found("not every region served reads and writes")
 	}
 	r.slowestProbe = max(0, r.slowestProbe-excused)
-	if failed != "" {
-		r.violate(checkServes, "%v"+harness.AfterHealing+": %s", limit, failed)
-	} else if wrong.check != nil {
-		r.violate(wrong.check, "%v"+harness.AfterHealing+": %s", limit, wrong.why)
-	}
-	return failed == "" && wrong.check == nil
+	wrong = cmp.Or(failed, wrong)
+	r.verify(wrong.check, wrong.why, "%v"+harness.AfterHealing, limit)
+	return wrong.check == nil
 }
 
 // quorumNeedsSnapshot says whether some leader can commit nothing before a voter has got a snapshot.
@@ -98,24 +94,14 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 	})
 }
 
-// probeRegions writes and reads a key of each region, and uses the keys at both of its ends, until deadline. It
-// returns what went wrong.
-func (r *run) probeRegions(p world.Proc, regions []nemesis.Region, deadline world.Time) string {
-	kv := r.cluster.KV(p, kvclient.Leader)
-	for _, g := range regions {
-		if why := r.probeRegion(p, kv, g, deadline); why != "" {
-			return why
-		}
-	}
-	return ""
-}
-
 // probeStep is one of the operations that a region must take.
 type probeStep struct {
 	what string
 	do   func() error
 }
 
+// probeRegion writes and reads a key of a region, and uses the keys at both of its ends, retrying
+// until deadline. It returns a description of the step that failed, or "".
 func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadline world.Time) string {
 	key, value, tries := r.cluster.FirstKey(g), "", 0
 	steps := []probeStep{
@@ -135,11 +121,8 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	for _, step := range steps {
 		began := p.Now()
 		// The steps are idempotent, so they are repeated after an unknown outcome too.
-		for err := step.do(); err != nil; err = step.do() {
-			if wrong := (*wrongAnswer)(nil); errors.As(err, &wrong) || p.Now() >= deadline {
-				return fmt.Sprintf("region %d does not take %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
-			}
-			p.Sleep(probePause)
+		if err := until(p, deadline, step.do); err != nil {
+			return fmt.Sprintf("region %d does not take %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
 		}
 		r.slowestProbe = max(r.slowestProbe, p.Now().Sub(began))
 	}

@@ -82,9 +82,7 @@ func (r *run) violated() bool {
 
 // checkQuiescent runs the checks that need a healed cluster without clients.
 func (r *run) checkQuiescent() {
-	r.untilViolated(r.compare, func() { r.measureRecovery(r.recovered) }, r.judgePlacement,
-		r.watchIdle, r.measureSmallOps, r.measureTimestamps, r.measureGarbage,
-		func() { r.awaitMostHibernate(RestEnd) }, r.pdLeaderRotation, r.longFaults, r.measureWrites, r.fillRegions)
+	r.untilViolated(r.compare, func() { r.measureRecovery(r.recovered) }, r.playPhases)
 }
 
 // failedLongAgo says whether the faults can end early. An unhealed run goes on, since shrinking looks for what clients saw.

@@ -1,7 +1,6 @@
 package simtest
 
 import (
-	"math/rand/v2"
 	"slices"
 
 	"ordeal/workloads"
@@ -29,7 +28,7 @@ func (c *Config) drawShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
 		return
 	}
-	rng := rand.New(rand.NewPCG(c.draws(), 0x5a9e))
+	rng := c.rand(0x5a9e)
 	// Small clusters come more often: a fault hits more of their regions, they have no store to spare, and they cost less.
 	const choices = drawnStoresMax - drawnStoresMin + 1
 	stores := drawnStoresMin + rng.IntN(choices)

@@ -49,14 +49,17 @@ func TestShapeIsDrawn(t *testing.T) {
 // TestBuffersAreOftenTiny: every bound is tiny in some runs and usual in others.
 func TestBuffersAreOftenTiny(t *testing.T) {
 	t.Parallel()
-	plain := defaultBuffers()
+	plain := productionKnobs(Config{})
 	tiny := [8]int{}
 	const seeds = 400
 	for seed := range uint64(seeds) {
-		b := drawBuffers(seed, 4)
+		k := drawKnobs(Config{Seed: seed, Regions: 4})
+		s, def := k.Store, plain.Store
 		for i, small := range [8]bool{
-			b.barriers < plain.barriers, b.ops < plain.ops, b.opsBytes < plain.opsBytes, b.messageBytes < plain.messageBytes,
-			b.applyBytes < plain.applyBytes, b.inflight < plain.inflight, b.ids < plain.ids, b.regionsPerTick < plain.regionsPerTick,
+			s.BarriersMax < def.BarriersMax, s.OpsPerEntryMax < def.OpsPerEntryMax,
+			s.OpsBytesPerEntryMax < def.OpsBytesPerEntryMax, s.Append.MessageBytes < def.Append.MessageBytes,
+			s.Append.ApplyBytes < def.Append.ApplyBytes, s.Append.InflightMessages < def.Append.InflightMessages,
+			k.PD.IDBatch < plain.PD.IDBatch, k.PD.RegionsPerTick < plain.PD.RegionsPerTick,
 		} {
 			if small {
 				tiny[i]++
@@ -68,7 +71,7 @@ func TestBuffersAreOftenTiny(t *testing.T) {
 		require.Less(t, n, seeds/2, i)
 	}
 	k := drawKnobs(Config{Workload: "register", Seed: 3, Clients: 1, Defaults: []string{"buffers"}})
-	require.Equal(t, plain, k.buffers)
+	require.Equal(t, knobValues(&plain, "buffers"), knobValues(&k, "buffers"))
 }
 
 // TestCrowds: some runs have all clients meet on a few keys, and most do not; none with many clients or many regions
@@ -80,16 +83,16 @@ func TestCrowds(t *testing.T) {
 	const seeds = 200
 	for seed := range uint64(seeds) {
 		few.Seed, many.Seed = seed, seed
-		n := drawHotKeys(few)
+		n := drawKnobs(few).crowdKeys
 		require.LessOrEqual(t, n, crowdKeysMax)
 		if n > 0 {
 			crowds++
 			require.Equal(t, n, drawKnobs(few).traffic.HotKeys)
 		}
 		many.Clients, many.Regions = crowdClientsMax+1, 4
-		require.Zero(t, drawHotKeys(many))
+		require.Zero(t, drawKnobs(many).crowdKeys)
 		many.Clients, many.Regions = 8, manyRegions+1
-		require.Zero(t, drawHotKeys(many))
+		require.Zero(t, drawKnobs(many).crowdKeys)
 	}
 	require.InDelta(t, seeds/crowdEvery, crowds, seeds/10)
 }
@@ -110,6 +113,7 @@ func TestExplain(t *testing.T) {
 	require.Contains(t, text, "snapshot-crash needs crash points of snapshots")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
+	require.Regexp(t, `\nphases after healing:\n(  [a-z-]+\n)*  pd-rotation\n`, text)
 	require.Regexp(t, `\nschedule, [0-9]+ faults:\n  \+[0-9.]+s `, text)
 	require.NotEqual(t, text, explain(Config{Workload: "churn", Seed: 8, Nemesis: cfg.Nemesis, Duration: cfg.Duration,
 		Stores: 5, Replicas: 3, Regions: 4, Clients: 8}))

@@ -33,109 +33,85 @@ var (
 		"Nothing that waited or was refused during a shortage is in the way after it.").countedAs(checkShortage)
 )
 
-const (
-	// shortageOdds: one run of so many has a shortage.
-	shortageOdds = 5
-	// shortageTicks is how long it lasts: two minutes with the default tick. Clients come back shortageRounds times.
-	shortageTicks, shortageRounds = 1200, 6
-)
+// A shortage lasts shortageTicks, which is two minutes with the default tick. Clients use the
+// cluster shortageRounds times after its start.
+const shortageTicks, shortageRounds = 1200, 6
 
 // shortage is what a cluster lacks. g is a region of the store that leads most.
 type shortage struct {
 	what  string
-	begin func(r *run, g nemesis.Region) error
+	begin func(r *run, g nemesis.Region)
 	// full says that the store refuses writes, silent that it does not answer, fatal that regions may not serve.
 	full, silent, fatal bool
 }
 
 var shortages = []shortage{
-	{what: "is cut off", silent: true, begin: func(r *run, g nemesis.Region) error {
-		r.isolate(g.Leader)
-		return nil
+	{what: "is cut off", silent: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
+	{what: "has a full disk", full: true, begin: func(r *run, g nemesis.Region) {
+		r.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
 	}},
-	{what: "has a full disk", full: true, begin: func(r *run, g nemesis.Region) error {
-		return r.cluster.InjectDiskFault(g.Leader, nemesis.DiskFault{Low: true})
+	{what: "has a slow disk", begin: func(r *run, g nemesis.Region) {
+		// A sync must be faster than the clients' timeouts, or no write would succeed.
+		c := r.knobs.Client
+		timeout := min(r.knobs.elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
+		r.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
 	}},
-	{what: "has a slow disk", begin: func(r *run, g nemesis.Region) error {
-		// Clients that give up on each write before its sync would see no success.
-		patience := min(r.knobs.callTimeout, cmp.Or(r.knobs.opTimeout, r.knobs.callTimeout))
-		return r.cluster.InjectDiskFault(g.Leader, nemesis.DiskFault{Slow: min(r.knobs.elections(1), patience) / 8})
-	}},
-	{what: "gets a new neighbour with a full disk", begin: func(r *run, _ nemesis.Region) error {
-		n, err := r.cluster.Extend()
-		if err != nil {
-			return err
+	{what: "gets a new neighbour with a full disk", begin: func(r *run, _ nemesis.Region) {
+		if n, err := r.cluster.Extend(); r.must(err, "add a store") {
+			r.breakDisks(nemesis.DiskFault{Low: true}, n)
 		}
-		return r.cluster.InjectDiskFault(n, nemesis.DiskFault{Low: true})
 	}},
-	{what: "has lost its followers", fatal: true, begin: func(r *run, g nemesis.Region) error {
+	{what: "has lost its followers", fatal: true, begin: func(r *run, g nemesis.Region) {
 		for _, m := range g.Peers {
 			if m.Store != g.Leader {
 				r.isolate(m.Store)
 			}
 		}
-		return nil
 	}},
-	{what: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) error {
+	{what: "and all others have lost PD", begin: func(r *run, _ nemesis.Region) {
 		for _, n := range r.cluster.PDs() {
-			for _, s := range r.cluster.Stores() {
-				r.cluster.Cut(n, s)
-				r.cluster.Cut(s, n)
-			}
+			r.partition(n, r.cluster.Stores()...)
 		}
-		return nil
 	}},
 }
 
-// isolate cuts a store off from all nodes and from the clients of a shortage.
+// isolate partitions a store from all nodes and from the clients of a shortage.
 func (r *run) isolate(on world.NodeID) {
-	for _, n := range append(r.cluster.Nodes(), nemesis.Node{ID: cluster.SetupNode}) {
-		if n.ID != on {
-			r.cluster.Cut(on, n.ID)
-			r.cluster.Cut(n.ID, on)
-		}
+	for _, n := range r.cluster.Nodes() {
+		r.partition(on, n.ID)
 	}
+	r.partition(on, cluster.SetupNode)
 }
 
-// lastingShortage lets the store that leads most regions suffer one. Where there are as many stores as replicas, PD has
-// no store to spare.
-func (r *run) lastingShortage() {
-	rng := rand.New(rand.NewPCG(r.cfg.draws(), 0x5407))
-	if rng.IntN(shortageOdds) > 0 && r.shortage == nil {
-		return
-	}
-	r.advance(r.knobs.elections(1)) // a merge of the phases before may be under way
-	if why := r.cluster.WaitQuiescent(settleMax + r.snapshotsTake()); why != "" {
-		r.Fail("the cluster is not at rest before a shortage: %s", why)
-		return
-	}
-	// A store that is cut off has twice the odds.
+// lastingShortage injects a random shortage into the store that leads the most regions. If there
+// are as many replicas as stores, PD has no store to replace it with.
+func (r *run) lastingShortage(rng *rand.Rand) {
+	r.advance(r.knobs.elections(1)) // a merge of an earlier phase may be in progress
+	r.settle(nil, "before a shortage")
+	// The first shortage is twice as likely as each of the others.
 	s, led := cmp.Or(r.shortage, &shortages[rng.IntN(len(shortages)+1)%len(shortages)]), r.busiestLeaderRegions()
-	if len(led) == 0 {
+	if len(led) == 0 || r.cfg.Regions > manyRegions || r.violated() {
 		return
 	}
-	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.watch.placement.operators()
-	about, lasts := fmt.Sprintf("store %d %s", led[0].Leader, s.what), shortageTicks*r.knobs.tick
+	stores, regions, operators := r.cluster.Stores(), len(r.cluster.Regions()), r.watch.placement.operators
+	about, lasts := fmt.Sprintf("store %d %s", led[0].Leader, s.what), r.knobs.ticks(shortageTicks)
 	timeouts, wrong := r.useDuring(s, led, lasts)
-	if r.countChecks(checkShortage, len(led)); wrong.check != nil {
-		r.violate(wrong.check, "%s: %s", about, wrong.why)
-	}
+	r.countChecks(checkShortage, len(led))
+	r.verify(wrong.check, wrong.why, "%s", about)
 	r.checkUnchanged(stores, regions, about)
-	if r.measured(costOperators, float64(r.watch.placement.operators()-operators)/float64(regions), about); s.silent {
+	if r.measured(costOperators, float64(r.watch.placement.operators-operators)/float64(regions), about); s.silent {
 		r.measured(costTimeouts, float64(timeouts), about)
 	}
 	r.cluster.HealNetwork()
 	r.cluster.HealDisks()
 	r.untilViolated(func() {
-		if why := r.writeTo(led, 1, harness.RecoverMax+r.snapshotsTake()); why != "" {
-			r.violate(checkAfterShortage, "for %v %s, and then %s", lasts, about, why)
-		}
+		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotsTake(), led...), "for %v %s, and then", lasts, about)
 	}, r.compare)
 }
 
 // checkUnchanged checks what so long a time must not change. stores and regions are those before the shortage.
 func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
-	if now := len(r.cluster.Regions()); now < regions && r.knobs.sizes.mergeBytes == 0 && r.knobs.pd.rules.MergeBytes == 0 {
+	if now := len(r.cluster.Regions()); now < regions && r.knobs.Store.RegionMergeBytes == 0 && r.knobs.PD.Rules.MergeBytes == 0 {
 		r.violate(checkNoMerges, "%d regions have become %d", regions, now)
 	}
 	for _, p := range r.cluster.Peers(nil) {
@@ -163,10 +139,7 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 		for ; round <= shortageRounds && wrong.check == nil; round++ {
 			if round == 0 {
 				began = p.Now()
-				if err := s.begin(r, regions[0]); err != nil {
-					r.Fail("begin a shortage: %v", err)
-					return
-				}
+				s.begin(r, regions[0])
 			}
 			p.Sleep(max(0, began.Add(lasts*time.Duration(round)/shortageRounds).Sub(p.Now())))
 			if round > 0 {

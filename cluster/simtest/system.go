@@ -3,7 +3,6 @@ package simtest
 import (
 	"cmp"
 	"encoding/json"
-	"math/rand/v2"
 	"slices"
 	"strings"
 
@@ -54,22 +53,22 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 		r.tune(k)
 	}
 	if s.Load.Transactions {
-		k.drift = 0 // PD's timestamps follow the wall clock, which must be the same for all members
+		k.Store.ClockDrift = 0 // PD's timestamps follow the wall clock, which must be the same for all members
 	}
 	*w = sim.Config{Seed: harness.WorldSeed(cfg.draws(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
-		ClockDrift: k.drift, KindOf: cluster.KindOf}
+		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}
 	k.traffic.Rate, k.traffic.Readers = cmp.Or(s.Knobs.Rate, k.traffic.Rate), cmp.Or(s.Knobs.Readers, k.traffic.Readers)
 	s.Knobs, s.Engine, s.Stores = k.traffic, cfg.Checker, cfg.Stores
 	s.Places = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
 	if k.burst {
 		s.Burst = &workloads.Burst{}
 	}
-	opts := nemesis.Options{Clients: cfg.Clients, Full: cfg.Replicas == cfg.Stores, PDs: k.pdGroup.members, States: awaited, Light: cfg.Join > 0}
+	opts := nemesis.Options{Clients: cfg.Clients, Full: cfg.Replicas == cfg.Stores, PDs: k.PDs, States: awaited, Light: cfg.Join > 0}
 	opts.CrashPoints, opts.ErrorPoints = nemesis.SplitPoints(cluster.Failpoints())
 	if cfg.Regions > manyRegions {
 		opts.Busy, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
 	}
-	s.FaultOptions, s.FaultRand = &opts, rand.New(rand.NewPCG(cfg.draws(), scheduleStream))
+	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
 	s.More = harness.Hooks{
 		Scheduled: r.scheduled, Enough: r.failedLongAgo, Summarize: r.summarize, Leaders: r.leaders, Looked: r.listChecks,
 		Violations: func(seen []checker.Violation) []checker.Violation {

@@ -14,6 +14,9 @@ var checkPDIdle = phaseCheck("PD does not come to rest",
 var checkStoreRemoval = phaseCheck("the removal of a store does not end",
 	"A store stays offline until its peers have moved, and then becomes a tombstone.").countedAs(checkSettles)
 
+var checkSizes = phaseCheck("a region does not get its size",
+	"Large regions are split and small ones merged, until none is left.").countedAs(checkSettles)
+
 // endsShown is how many of PD's last operators a failure lists.
 const endsShown = 4
 
@@ -28,22 +31,42 @@ func (r *run) snapshotsTake() time.Duration {
 	for _, x := range r.cluster.PD().Regions() {
 		bytes += x.ApproximateSize
 	}
-	return time.Duration(bytes*uint64(r.cfg.Replicas)/uint64(r.knobs.snapshots.rate)) * r.knobs.tick
+	return time.Duration(bytes*uint64(r.cfg.Replicas)/uint64(r.knobs.Store.SnapshotBytesPerTick)) * r.knobs.Store.TickInterval
 }
 
-// awaitRemovedStores waits until those stores are empty tombstones, and says whether they are.
-func (r *run) awaitRemovedStores() bool {
-	began, limit := r.w.Now(), removalMax
-	for r.cluster.UnfinishedRemovals() != "" && r.w.Now().Sub(began) < limit {
-		limit = max(limit, removalMax+r.snapshotsTake()) // PD learns the sizes of regions meanwhile
+// awaitResolved evaluates problem once per idleStep until it returns "" or limit has passed, and
+// then reports a violation of c. It returns whether the problem was resolved. Unlike poll, it does
+// not run the watchdog while it waits.
+func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
+	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idleStep)) {
+		if why := problem(); why == "" || r.w.Now().Sub(began) >= limit() {
+			r.verify(c, why, "%v"+harness.AfterHealing, limit())
+			return why == ""
+		}
 		r.Report()
-		r.w.Run(r.w.Now().Add(idleStep))
 	}
-	if why := r.cluster.UnfinishedRemovals(); why != "" {
-		r.violate(checkStoreRemoval, "%v"+harness.AfterHealing+", %s", limit, why)
-		return false
+}
+
+// awaitRemovedStores waits until the stores that are being removed are empty tombstones.
+func (r *run) awaitRemovedStores() bool {
+	longest := removalMax
+	limit := func() time.Duration {
+		longest = max(longest, removalMax+r.snapshotsTake()) // PD learns the sizes of regions meanwhile
+		return longest
 	}
-	return true
+	return r.awaitResolved(checkStoreRemoval, limit, r.cluster.UnfinishedRemovals)
+}
+
+// awaitSizes waits until no region remains to be measured, split or merged. With many regions, the
+// check of hibernation covers this.
+func (r *run) awaitSizes() bool {
+	pending := func() string {
+		if id, ok := r.cluster.SizeCheckPending(); ok {
+			return fmt.Sprintf("region %d is still to be measured, split or merged for its size", id)
+		}
+		return ""
+	}
+	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleMax }, pending)
 }
 
 // awaitPDIdle waits until PD's view is right and PD schedules nothing any more, which a healed cluster must come to:
@@ -75,12 +98,11 @@ func (r *run) awaitPDIdle() bool {
 		if running := m.Operators(); why == "" && len(running) > 0 {
 			why = "an operator is running: " + running[0].String()
 		}
-		labels := r.knobs.pd.rules.LocationLabels
-		if crowded := cluster.PoorlyIsolated(m, labels); why == "" && crowded != "" {
-			why = crowded
-		}
-		if uneven := cluster.Unbalanced(m, evenTolerance, labels); why == "" && uneven != "" {
-			why = "stores are uneven: " + uneven
+		if labels := r.knobs.PD.Rules.LocationLabels; why == "" {
+			why = cluster.PoorlyIsolated(m, labels)
+			if uneven := cluster.Unbalanced(m, evenTolerance, labels); why == "" && uneven != "" {
+				why = "stores are uneven: " + uneven
+			}
 		}
 		calm += idleStep
 		looks := m.Counters().ScheduleTicks

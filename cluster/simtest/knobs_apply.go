@@ -1,0 +1,82 @@
+package simtest
+
+import (
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/cluster/simrpc"
+	"ordeal/harness"
+	"ordeal/internal/event"
+	"ordeal/world"
+)
+
+// This file implements the knobs that are not settings of the cluster or the simulator.
+
+const (
+	// startLossMax is how long the network may be lossy during the bootstrap.
+	startLossMax = 2 * time.Second
+	// lateTries is the number of consecutive snapshot attempts that may fail for a region. An idle
+	// region makes one attempt per heartbeat.
+	lateTries = 12
+)
+
+// start bootstraps the cluster, on a lossy network if the knob is set.
+func (r *run) start() error {
+	if r.knobs.startLoss == 0 {
+		return r.cluster.Start()
+	}
+	lossy, started := r.knobs.net, false
+	lossy.Loss = max(lossy.Loss, r.knobs.startLoss)
+	r.w.SetNet(lossy)
+	r.w.After(startLossMax, func() {
+		if !started {
+			r.w.SetNet(r.knobs.net)
+		}
+	})
+	err := r.cluster.Start()
+	started = true
+	r.w.SetNet(r.knobs.net)
+	return err
+}
+
+// appOf returns the application that client i uses for TiKV's protocol, or nil if the client calls
+// stores directly.
+func (r *run) appOf(i int) *simrpc.App {
+	if i < r.cfg.Clients-r.knobs.frontClients {
+		return nil
+	}
+	if r.app == nil {
+		r.app = r.cluster.NewApp(cluster.FirstClient+world.NodeID(r.cfg.Clients-1),
+			harness.WorldSeed(r.cfg.draws(), r.cfg.SecondSeed), r.knobs.frontFaults, r.Stopped)
+	}
+	return r.app
+}
+
+// peerHere names a peer by its store and region.
+type peerHere struct {
+	store  world.NodeID
+	region uint64
+}
+
+// delaySnapshots makes stores generate snapshots in the middle of turns, if the knob is set.
+//
+// A leader generates a snapshot at the start of a turn when a follower needs one. If that fails, it
+// retries with the next entry, possibly in the middle of a turn in which it has applied entries
+// whose writes have not reached the disk. This function forces the retry.
+func (r *run) delaySnapshots() error {
+	if !r.knobs.lateSnapshots {
+		return nil
+	}
+	applied := map[peerHere]world.Time{} // when last: nothing else happens at the time of a turn
+	r.watch.stores.Applied.On(func(e event.Applied) { applied[peerHere{e.Store, e.Region}] = r.w.Now() })
+	tries := map[peerHere]int{}
+	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
+		p := peerHere{on, region}
+		if applied[p] == r.w.Now() || tries[p] >= lateTries {
+			tries[p] = 0
+			return false
+		}
+		tries[p]++
+		return true
+	})
+}

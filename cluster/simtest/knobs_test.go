@@ -1,0 +1,65 @@
+package simtest
+
+import (
+	"maps"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+// knobValues returns the values of the knobs in a group, by name.
+func knobValues(k *knobs, group string) map[string]any {
+	values := map[string]any{}
+	for _, stream := range k.table(Config{}) {
+		for _, row := range stream.rows {
+			if row.group == group {
+				values[row.name] = row.value()
+			}
+		}
+	}
+	return values
+}
+
+// TestKnobTable verifies that streams and names are unique, and that the table uses exactly the
+// declared groups and production sets.
+func TestKnobTable(t *testing.T) {
+	t.Parallel()
+	streams, names := map[uint64]bool{}, map[string]bool{}
+	groups, sets := map[string]bool{}, map[string]bool{}
+	for _, stream := range new(knobs).table(Config{}) {
+		require.NotContains(t, streams, stream.id)
+		streams[stream.id] = true
+		for _, row := range stream.rows {
+			require.NotContains(t, names, row.name)
+			names[row.name], groups[row.group], sets[row.set] = true, true, true
+		}
+	}
+	require.ElementsMatch(t, append(KnobGroups(), ""), slices.Collect(maps.Keys(groups)))
+	require.ElementsMatch(t, append([]string{""}, productionSets...), slices.Collect(maps.Keys(sets)))
+}
+
+// TestGroupsAreIndependent verifies that -defaults fixes the knobs of a group, and does not change
+// the knobs of other groups. Shrinking relies on both.
+func TestGroupsAreIndependent(t *testing.T) {
+	t.Parallel()
+	for _, group := range KnobGroups() {
+		var simplest map[string]any
+		for seed := range uint64(20) {
+			cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{drawnValue}}.For("scan", seed)
+			drawn := drawKnobs(cfg)
+			if drawn.pdSplits {
+				continue // PD takes over some of the sizes
+			}
+			cfg.Defaults = append(cfg.Defaults, group)
+			k := drawKnobs(cfg)
+			if simplest == nil {
+				simplest = knobValues(&k, group)
+			}
+			require.Equal(t, simplest, knobValues(&k, group), "seed %d", seed)
+			for _, other := range slices.DeleteFunc(KnobGroups(), func(g string) bool { return g == group }) {
+				require.Equal(t, knobValues(&drawn, other), knobValues(&k, other), "%s, seed %d", group, seed)
+			}
+		}
+	}
+}

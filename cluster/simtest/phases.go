@@ -1,0 +1,67 @@
+package simtest
+
+// A phase is a scripted scenario that runs on the healed, quiescent cluster: it injects faults,
+// waits, checks a property and heals the faults, using the steps in script.go. Phases cover
+// situations that random faults rarely produce or quickly mask, such as one long outage.
+type phase struct {
+	name string
+	// selected reports whether the run includes the phase. It depends only on the configuration and
+	// the knobs. A selected phase does nothing if the cluster has no suitable region or store.
+	selected bool
+	play     func()
+}
+
+// phases returns all phases in the order in which they run.
+func (r *run) phases() []phase {
+	k, seed := &r.knobs, r.cfg.draws()
+	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.Bounded(), r.Load.Transactions
+	hibernates, merges := k.Store.HibernateTicks > 0, small && seed%2 == 0
+	// Compacting a longer log would take too many writes.
+	shortLog, shortPDLog := k.Store.LogEntriesMax <= 32, k.PD.LogEntriesMax <= 16
+	fastSnapshots := k.Store.SnapshotBytesPerTick >= 1<<20 && k.Store.SnapshotChunkBytes >= 4<<10
+	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.splitsSmall()
+	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)
+	return []phase{
+		{"balance", r.cfg.Join > 0, r.judgePlacement},
+
+		{"time-to-hibernate", bounded && hibernates, r.measureAwake},
+		{"idle-costs", bounded, r.measureIdle},
+		{"idle-heartbeats", bounded && seed%3 == 0, r.awaitIdleReports},
+		{"small-operations", bounded && !txns, r.measureSmallOps},
+		{"timestamp-costs", bounded, r.measureTimestamps},
+		{"garbage", bounded && txns, r.measureGarbage},
+		{"hibernation", true, func() { r.awaitMostHibernate(RestEnd) }},
+
+		{"pd-removed-members", true, r.checkRetired},
+		{"pd-snapshot", k.PDs > 1 && shortPDLog, r.restorePDMember},
+		{"pd-isolated-member", seed%3 == 0, r.askIsolatedPDMember},
+		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyUnanswered},
+		{"pd-rotation", true, r.rotatePDLeader},
+		{"pd-heartbeats", small, r.awaitRegionReports},
+		{"pd-compare", true, func() { r.watch.comparePDMembers(r.cluster) }},
+
+		{"crash-while-hibernating", small && hibernates, r.crashWhileHibernating},
+		{"stalled-disk", small && seed%3 == 0, r.stallDisk},
+		{"merge-during-split", merges, r.mergeDuringSplit},
+		{"merge-with-slow-disk", merges, r.mergeWithSlowDisk},
+		{"merge-with-store-down", merges, r.mergeWithStoreDown},
+		{"missed-merge-rollback", merges && shortLog, r.missMergeRollback},
+		{"compact-while-down", small && shortLog && !txns, r.compactWhileDown},
+		{"single-voter", small && seed%2 == 1, r.reduceToOneVoter},
+		{"shortage", shortageRand.IntN(5) == 0 || r.shortage != nil, func() { r.lastingShortage(shortageRand) }},
+		{"compare", true, func() { r.watch.compareReplicas(r.cluster.Replicas()) }},
+
+		// These come last, because their values are too large for the slow snapshots of some runs.
+		{"write-costs", bounded, r.measureWrites},
+		{"bulk", takesBulk && (bulkRand.IntN(5) == 0 || r.bulk), func() { r.fillRegions(bulkRand) }},
+	}
+}
+
+// playPhases runs the selected phases until the run has failed.
+func (r *run) playPhases() {
+	for _, p := range r.phases() {
+		if p.selected {
+			r.untilViolated(p.play)
+		}
+	}
+}

@@ -1,0 +1,60 @@
+package simtest
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/workloads"
+)
+
+// TestEveryPhaseIsSelected verifies that phases have unique names, and that no condition is so
+// narrow that ordinary seeds never meet it.
+func TestEveryPhaseIsSelected(t *testing.T) {
+	t.Parallel()
+	selected := map[string]bool{}
+	for seed := range uint64(200) {
+		cfg := Config{Clients: 8, Regions: 4, Nemesis: []string{"kill"}, Defaults: []string{drawnValue}}
+		if seed == 0 {
+			cfg.Join = 1
+		}
+		r := newRun(cfg.For([]string{"register", "register", "txn"}[seed%7%3], seed))
+		var err error
+		r.Load, err = workloads.ByName(r.cfg.Workload)
+		require.NoError(t, err)
+		r.knobs = drawKnobs(r.cfg)
+		for _, p := range r.phases() {
+			selected[p.name] = selected[p.name] || p.selected
+		}
+		require.Len(t, selected, len(r.phases()))
+	}
+	for name, ok := range selected {
+		require.True(t, ok, name)
+	}
+}
+
+// TestStepsReportProblems verifies that steps notice a fault, its healing, and a violation.
+func TestStepsReportProblems(t *testing.T) {
+	r := shortRun(t, 3)
+	require.NoError(t, r.start())
+	g := r.cluster.Regions()[0]
+	heal := r.partition(1, 2, 3)
+	restart := r.crash(2)
+	require.Contains(t, r.write(1, time.Second, g), "takes no writes")
+	heal()
+	restart()
+	require.Empty(t, r.write(1, time.Minute, g))
+	r.settle(checkStallEnds, "after a restart")
+	require.Empty(t, r.Failures())
+
+	began := r.w.Now()
+	require.False(t, r.poll(time.Second, progressStep, func() bool { return false }))
+	require.Equal(t, time.Second, r.w.Now().Sub(began))
+
+	r.verify(checkStallEnds, "a problem", "store %d", 1)
+	r.verify(nil, "a problem", "store %d", 2)
+	require.Len(t, r.Failures(), 2)
+	require.Equal(t, "store 2: a problem", r.Failures()[1].Message)
+	require.Equal(t, checkStallEnds.Title, r.Failures()[0].Check)
+}

@@ -1,0 +1,159 @@
+package simtest
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"ordeal/cluster"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// This file has the steps that phases are written in. A step that injects a fault returns the
+// function that heals it.
+//
+// The name of a proc seeds its random numbers, so renaming a proc changes the trace hash.
+
+// must fails the run if a step that cannot fail in a healthy cluster has returned an error.
+func (r *run) must(err error, format string, args ...any) bool {
+	if err != nil {
+		r.Fail("%s: %v", fmt.Sprintf(format, args...), err)
+	}
+	return err == nil
+}
+
+// verify reports a violation of c unless problem is empty. format describes the situation. If c is
+// nil, the violation is a general failure to recover.
+func (r *run) verify(c *check, problem, format string, args ...any) {
+	if problem != "" && c == nil {
+		r.Fail("%s: %s", fmt.Sprintf(format, args...), problem)
+	} else if problem != "" {
+		r.violate(c, "%s: %s", fmt.Sprintf(format, args...), problem)
+	}
+}
+
+// settle waits until the cluster is quiescent, and otherwise reports a violation of c. format
+// describes when it should have been. A run that has already failed does not wait.
+func (r *run) settle(c *check, format string, args ...any) {
+	if limit := settleMax + r.snapshotsTake(); !r.violated() {
+		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not at rest %v %s", limit, fmt.Sprintf(format, args...))
+	}
+}
+
+// crash powers off a node.
+func (r *run) crash(n world.NodeID) (restart func()) {
+	_, err := r.cluster.Crash(n)
+	r.must(err, "power off node %d", n)
+	return func() { r.must(r.cluster.Restart(n), "node %d does not start again", n) }
+}
+
+// powerCycle powers off a node and restarts it immediately.
+func (r *run) powerCycle(n world.NodeID) { r.crash(n)() }
+
+// breakDisks injects f into the disks of the stores.
+func (r *run) breakDisks(f nemesis.DiskFault, stores ...world.NodeID) (healAll func()) {
+	for _, n := range stores {
+		r.must(r.cluster.InjectDiskFault(n, f), "inject a disk fault into store %d", n)
+	}
+	return func() { r.cluster.HealDisks() }
+}
+
+// partition cuts the links between n and the other nodes, in both directions.
+func (r *run) partition(n world.NodeID, others ...world.NodeID) (healAll func()) {
+	for _, other := range others {
+		if other != n {
+			r.cluster.Cut(n, other)
+			r.cluster.Cut(other, n)
+		}
+	}
+	return func() { r.cluster.HealNetwork() }
+}
+
+// onState runs f in a proc when the region reaches the declared state.
+func (r *run) onState(state string, region uint64, f func(world.Proc, nemesis.Match)) (cancel func()) {
+	cancel, err := r.cluster.Await(nemesis.Condition{State: state}, region, f)
+	if !r.must(err, "wait for state %s of region %d", state, region) {
+		return func() {}
+	}
+	return cancel
+}
+
+// advance lets virtual time pass.
+func (r *run) advance(d time.Duration) { r.Await(func() bool { return true }, d) }
+
+// poll evaluates done once per step until it is true or limit has passed, and returns its last value.
+func (r *run) poll(limit, step time.Duration, done func() bool) bool {
+	for end := r.w.Now().Add(limit); !done(); r.advance(step) {
+		if r.w.Now() >= end {
+			return false
+		}
+	}
+	return true
+}
+
+// spawn runs f in n procs on a node. wait reports whether all of them have returned within limit.
+func (r *run) spawn(on world.NodeID, name string, n int, f func(world.Proc, int)) (wait func(limit time.Duration) bool) {
+	running := n
+	for i := range n {
+		r.w.Go(on, name, func(p world.Proc) {
+			f(p, i)
+			running--
+		})
+	}
+	return func(limit time.Duration) bool { return r.Await(func() bool { return running > 0 }, limit) }
+}
+
+// do runs f in a proc, and waits until it returns or limit has passed.
+func (r *run) do(name string, limit time.Duration, f func(world.Proc)) {
+	r.spawn(cluster.SetupNode, name, 1, func(p world.Proc, _ int) { f(p) })(limit)
+}
+
+// retry repeats f in a proc until it succeeds or limit has passed, and returns its last error.
+func (r *run) retry(name string, limit time.Duration, f func(world.Proc) error) error {
+	err := errors.New("no response")
+	r.do(name, limit+drainMax, func(p world.Proc) {
+		for end := p.Now().Add(limit); err != nil && p.Now() < end; p.Sleep(probePause) {
+			err = f(p)
+		}
+	})
+	return err
+}
+
+// until repeats an operation until it succeeds, returns a wrongAnswer, or the time is past end.
+func until(p world.Proc, end world.Time, do func() error) error {
+	for ; ; p.Sleep(probePause) {
+		if err := do(); err == nil || errors.As(err, new(*wrongAnswer)) || p.Now() >= end {
+			return err
+		}
+	}
+}
+
+// startWrites starts n writes to each of the regions. wait returns a description of a write that
+// did not succeed within limit, or "".
+func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region) (wait func() string) {
+	end, problem := r.w.Now().Add(limit), ""
+	await := r.spawn(cluster.ProbeNode, "writer", len(regions), func(p world.Proc, i int) {
+		g, kv := regions[i], r.cluster.KV(p, kvclient.Leader)
+		for range n {
+			if err := until(p, end, func() error { return kv.Put(context.Background(), r.cluster.FirstKey(g), writtenNow(p)) }); err != nil {
+				problem = fmt.Sprintf("region %d takes no writes: %v (%s)", g.ID, err, r.cluster.Describe(g.ID))
+				return
+			}
+		}
+	})
+	return func() string {
+		await(limit + drainMax)
+		return problem
+	}
+}
+
+// write is like startWrites, but waits for the result.
+func (r *run) write(n int, limit time.Duration, regions ...nemesis.Region) string {
+	return r.startWrites(n, limit, regions...)()
+}
+
+// writtenNow returns a unique value. An invariant treats a repeated value as a repeated write.
+func writtenNow(p world.Proc) string { return fmt.Sprintf("written at %d", p.Now()) }
