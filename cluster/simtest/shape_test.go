@@ -110,7 +110,9 @@ func TestExplain(t *testing.T) {
 	require.Equal(t, text, explain(cfg))
 	require.True(t, strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
 	require.Regexp(t, `\nfaults, one in [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one in [0-9.]+m?s\n`, text)
-	require.Contains(t, text, "snapshot-crash needs crash points of snapshots")
+	alone := cfg
+	alone.Stores, alone.Replicas, alone.Nemesis = 1, 1, []string{"kill", "transfer-leader"}
+	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, there are 1")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
 	require.Regexp(t, `\nphases after healing:\n(  [a-z-]+\n)*  pd-rotation\n`, text)
