@@ -1,5 +1,7 @@
 package txn
 
+import "ordeal/world/heap"
+
 // graph has an edge from each node to those that come after it. The nodes are transactions, in levels of snapshots the
 // begin and the commit of each, and behind them what keeps edges few: moments in time, and places between readers and
 // writers.
@@ -88,69 +90,28 @@ func (g *graph) order(rank []int32) []int32 {
 		before[v]++
 	}
 	order := make([]int32, 0, g.nodes)
-	ready := heap{rank: rank}
-	for v, n := range before {
-		switch {
-		case n > 0:
-		case rank == nil:
-			order = append(order, int32(v))
-		default:
-			ready.push(int32(v))
+	var ready heap.Heap[int32, int32]
+	release := func(v int32) {
+		if rank == nil {
+			order = append(order, v)
+		} else {
+			ready.Push(rank[v], uint64(v), v)
 		}
 	}
-	for i := 0; i < len(order) || len(ready.nodes) > 0; i++ {
+	for v, n := range before {
+		if n == 0 {
+			release(int32(v))
+		}
+	}
+	for i := 0; i < len(order) || len(ready) > 0; i++ {
 		if rank != nil {
-			order = append(order, ready.pop())
+			order = append(order, ready.Pop())
 		}
 		for _, w := range g.next(order[i]) {
-			if before[w]--; before[w] > 0 {
-				continue
-			}
-			if rank == nil {
-				order = append(order, w)
-			} else {
-				ready.push(w)
+			if before[w]--; before[w] == 0 {
+				release(w)
 			}
 		}
 	}
 	return order
-}
-
-// heap gives out the node of the lowest rank first.
-type heap struct {
-	rank  []int32
-	nodes []int32
-}
-
-func (h *heap) less(a, b int32) bool {
-	return h.rank[a] < h.rank[b] || h.rank[a] == h.rank[b] && a < b
-}
-
-func (h *heap) push(v int32) {
-	h.nodes = append(h.nodes, v)
-	i := len(h.nodes) - 1
-	for i > 0 && h.less(v, h.nodes[(i-1)/2]) {
-		h.nodes[i] = h.nodes[(i-1)/2]
-		i = (i - 1) / 2
-	}
-	h.nodes[i] = v
-}
-
-func (h *heap) pop() int32 {
-	top, last := h.nodes[0], len(h.nodes)-1
-	v := h.nodes[last]
-	h.nodes = h.nodes[:last]
-	for i := 0; i < last; {
-		child := 2*i + 1
-		if child+1 < last && h.less(h.nodes[child+1], h.nodes[child]) {
-			child++
-		}
-		if child >= last || h.less(v, h.nodes[child]) {
-			h.nodes[i] = v
-			break
-		}
-		h.nodes[i] = h.nodes[child]
-		i = child
-	}
-	return top
 }

@@ -1,10 +1,11 @@
 package invariants
 
 import (
-	"container/heap"
 	"fmt"
 
 	"ordeal/checker"
+	"ordeal/world"
+	"ordeal/world/heap"
 )
 
 var checkLogOrder = property("stale read (by log order)",
@@ -22,7 +23,7 @@ var checkLogOrder = property("stale read (by log order)",
 // position is a violation as well, since it is part of the answer.
 type logOrder struct {
 	// open are answers that returned after the newest invocation, ordered by their return.
-	open byReturn
+	open heap.Heap[world.Time, *checker.Op]
 	// latest is the answer with the highest index of each region, of those that returned before the newest
 	// invocation. It is only looked up.
 	latest map[uint64]*checker.Op
@@ -51,13 +52,13 @@ func (w *logOrder) check(o *checker.Op) {
 	if o.Outcome != checker.Ok || o.Region == 0 {
 		return
 	}
-	for len(w.open) > 0 && w.open[0].Return < o.Invoke {
-		e := heap.Pop(&w.open).(*checker.Op)
+	for len(w.open) > 0 && w.open[0].Key < o.Invoke {
+		e := w.open.Pop()
 		if last := w.latest[e.Region]; last == nil || e.ApplyIndex > last.ApplyIndex {
 			w.latest[e.Region] = e
 		}
 	}
-	heap.Push(&w.open, o)
+	w.open.Push(o.Return, 0, o)
 	early := w.latest[o.Region]
 	if early != nil || w.truth != nil {
 		w.looked++
@@ -131,18 +132,4 @@ func (w *logOrder) result() checker.Result {
 		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale answers in all", w.total))
 	}
 	return r
-}
-
-// byReturn is a heap of answers.
-type byReturn []*checker.Op
-
-func (p byReturn) Len() int           { return len(p) }
-func (p byReturn) Less(a, b int) bool { return p[a].Return < p[b].Return }
-func (p byReturn) Swap(a, b int)      { p[a], p[b] = p[b], p[a] }
-func (p *byReturn) Push(x any)        { *p = append(*p, x.(*checker.Op)) }
-func (p *byReturn) Pop() any {
-	old := *p
-	last := old[len(old)-1]
-	*p = old[:len(old)-1]
-	return last
 }

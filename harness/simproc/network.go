@@ -73,7 +73,7 @@ func (w *World) send(from *Node, b []byte) {
 	p := packet{no: w.sent, from: from, to: from, b: b}
 	if ip == hostIP {
 		p.at, p.to = at+latencyMin, nil
-		w.queue.push(p)
+		w.queue.Push(p.at, p.no, p)
 		return
 	}
 	if ip[0] != 127 && ip != from.ip {
@@ -121,9 +121,9 @@ func (w *World) carry(l *link, p packet, at int64) {
 		again := p
 		again.at += w.rng.Int64N(jitterMax)
 		again.b = append([]byte(nil), p.b...)
-		w.queue.push(again)
+		w.queue.Push(again.at, again.no, again)
 	}
-	w.queue.push(p)
+	w.queue.Push(p.at, p.no, p)
 }
 
 // deliver puts a packet that arrives into the next turn of its receiver.

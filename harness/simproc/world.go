@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"ordeal/world/heap"
 )
 
 const (
@@ -44,7 +46,7 @@ type World struct {
 	now    int64
 	nodes  []*Node
 	byIP   map[[4]byte]*Node
-	queue  packetQueue
+	queue  heap.Heap[int64, packet]
 	sent   uint64
 	links  map[path]*link
 	counts PacketCounts
@@ -146,12 +148,12 @@ func (w *World) window(limit int64) {
 		}
 	}
 	if len(w.queue) > 0 {
-		next = min(next, w.queue[0].at)
+		next = min(next, w.queue[0].Key)
 	}
 	w.now = max(w.now, next)
 	until := w.now + latencyMin - 1
-	for len(w.queue) > 0 && w.queue[0].at <= until {
-		w.deliver(w.queue.pop())
+	for len(w.queue) > 0 && w.queue[0].Key <= until {
+		w.deliver(w.queue.Pop())
 	}
 	var busy []*Node
 	for _, n := range w.nodes {

@@ -3,12 +3,19 @@ package linear
 import (
 	"ordeal/checker/internal/register"
 	"ordeal/world"
+	"ordeal/world/heap"
 )
+
+// entry is an item that waits to be put into the order.
+type entry struct {
+	ref int32
+	way register.Value
+}
 
 // sweep is the state of the sweep over time.
 type sweep struct {
-	// pending holds the items whose window has begun, one queue a class.
-	pending [classes]queue
+	// pending holds the items whose window has begun, by class, keyed by the end of the window.
+	pending [classes]heap.Heap[world.Time, entry]
 	// absent says that the key is.
 	absent bool
 	// way is the value that the key holds, if there is an exit from it, else Absent.
@@ -27,8 +34,8 @@ func (c *Checker) place() bool {
 	for {
 		when, due := register.Never, classes
 		for k := range c.pending {
-			if q := c.pending[k]; len(q) > 0 && q[0].to < when {
-				when, due = q[0].to, k
+			if q := c.pending[k]; len(q) > 0 && q[0].Key < when {
+				when, due = q[0].Key, k
 			}
 		}
 		switch {
@@ -52,12 +59,12 @@ func (c *Checker) place() bool {
 
 // begin is called at the first instant of an item's window.
 func (c *Checker) begin(it item) {
-	e := entry{it.to, it.ref, it.way}
+	e := entry{it.ref, it.way}
 	if it.class == absentRead && c.absent {
 		c.emit(e)
 		return
 	}
-	c.pending[it.class].push(e)
+	c.pending[it.class].Push(it.to, 0, e)
 }
 
 // deadline is called at the last instant of the window of the first pending item of a class, which must be done now.
@@ -77,7 +84,7 @@ func (c *Checker) deadline(k class, now world.Time) bool {
 		c.create(now)
 	case definer:
 		c.useNil(now)
-		c.leave(c.emit(c.pending[definer].pop()))
+		c.leave(c.emit(c.pending[definer].Pop()))
 	}
 	return true
 }
@@ -116,7 +123,7 @@ func (c *Checker) makeNil(now world.Time) bool {
 }
 
 func (c *Checker) make() {
-	c.takeExit(c.emit(c.pending[maker].pop()))
+	c.takeExit(c.emit(c.pending[maker].Pop()))
 	c.becomeNil()
 }
 
@@ -140,7 +147,7 @@ func (c *Checker) useNil(now world.Time) {
 
 // create lets the first pending creator have absent, which comes back if there is an exit from what it leaves.
 func (c *Checker) create(now world.Time) {
-	c.leave(c.emit(c.pending[creator].pop()))
+	c.leave(c.emit(c.pending[creator].Pop()))
 	c.exit(now)
 }
 
@@ -156,7 +163,7 @@ func (c *Checker) exit(now world.Time) bool {
 
 func (c *Checker) emitAll(k class) {
 	for _, e := range c.pending[k] {
-		if way := c.emit(e); k == absentRead {
+		if way := c.emit(e.Value); k == absentRead {
 			c.takeExit(way)
 		}
 	}

@@ -1,12 +1,12 @@
 package reads
 
 import (
-	"container/heap"
 	"maps"
 	"slices"
 
 	"ordeal/checker/internal/register"
 	"ordeal/world"
+	"ordeal/world/heap"
 )
 
 // arrangement is an order of the writes that follows from who saw whom. A block is a write that follows no known value,
@@ -190,22 +190,6 @@ func (s *search) follow() (bad int32) {
 	return none
 }
 
-// blocks are those that wait for nobody that was seen before them, the one that must have been invoked last at the end.
-type blocks struct {
-	of  *search
-	all []int32
-}
-
-func (b *blocks) Len() int           { return len(b.all) }
-func (b *blocks) Less(i, k int) bool { return b.of.last[b.all[i]] < b.of.last[b.all[k]] }
-func (b *blocks) Swap(i, k int)      { b.all[i], b.all[k] = b.all[k], b.all[i] }
-func (b *blocks) Push(x any)         { b.all = append(b.all, x.(int32)) }
-func (b *blocks) Pop() any {
-	x := b.all[len(b.all)-1]
-	b.all = b.all[:len(b.all)-1]
-	return x
-}
-
 // sort puts the blocks into order, or returns some that form a circle. A block comes before all others that had not
 // ended when it had to have begun: if first of one is before last of the other. So only the two that are left with the
 // least first can be in the way.
@@ -222,21 +206,22 @@ func (s *search) sort() (circle []int32) {
 		waits[e.to]++
 		followers[e.from] = append(followers[e.from], e.to)
 	}
-	ready := &blocks{of: s}
+	// ready holds the blocks that wait for no other block, keyed by their last invocation.
+	var ready heap.Heap[world.Time, int32]
 	for _, b := range byFirst {
 		if waits[b] == 0 {
-			ready.all = append(ready.all, b)
+			ready = append(ready, heap.Item[world.Time, int32]{Key: s.last[b], Value: b})
 		}
 	}
-	heap.Init(ready)
+	ready.Init()
 	s.order = s.order[:0]
 	done := make([]bool, len(s.steps))
 	for left := byFirst; ; {
 		for len(left) > 0 && done[left[0]] {
 			left = left[1:]
 		}
-		for len(ready.all) > 0 && done[ready.all[0]] {
-			heap.Pop(ready)
+		for len(ready) > 0 && done[ready[0].Value] {
+			ready.Pop()
 		}
 		if len(left) == 0 {
 			return nil
@@ -253,8 +238,8 @@ func (s *search) sort() (circle []int32) {
 		switch {
 		case waits[least] == 0 && (second == none || s.last[least] <= s.first[second]):
 			b = least
-		case len(ready.all) > 0 && ready.all[0] != least && s.last[ready.all[0]] <= s.first[least]:
-			b = ready.all[0]
+		case len(ready) > 0 && ready[0].Value != least && ready[0].Key <= s.first[least]:
+			b = ready[0].Value
 		default:
 			return s.circle(least, second, done)
 		}
@@ -262,7 +247,7 @@ func (s *search) sort() (circle []int32) {
 		s.order = append(s.order, b)
 		for _, f := range followers[b] {
 			if waits[f]--; waits[f] == 0 {
-				heap.Push(ready, f)
+				ready.Push(s.last[f], 0, f)
 			}
 		}
 	}

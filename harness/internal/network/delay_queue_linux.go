@@ -2,18 +2,21 @@ package network
 
 import (
 	"bytes"
-	"container/heap"
 	"sync"
 	"time"
+
+	"ordeal/world/heap"
 )
 
 // delayQueue holds packets until they are due.
 type delayQueue struct {
 	send func([]byte)
+	// start is the origin of all due times.
+	start time.Time
 
 	mu     sync.Mutex
-	queue  packets
-	last   map[path]time.Time // when the last packet of a link is due that keeps the order
+	queue  heap.Heap[time.Duration, packet]
+	last   map[path]time.Duration // when the last packet of a link is due that keeps the order
 	seq    uint64
 	timer  *time.Timer
 	closed bool
@@ -21,13 +24,11 @@ type delayQueue struct {
 
 type packet struct {
 	path path
-	due  time.Time
-	seq  uint64
 	data []byte
 }
 
 func newWaiting(send func([]byte)) *delayQueue {
-	w := &delayQueue{send: send, last: make(map[path]time.Time)}
+	w := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
 	w.timer = time.AfterFunc(time.Hour, w.wake)
 	return w
 }
@@ -37,17 +38,14 @@ func newWaiting(send func([]byte)) *delayQueue {
 func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := time.Now()
-	due := now.Add(delay)
-	if last := w.last[p]; due.Before(last) {
-		due = last
-	}
+	now := time.Since(w.start)
+	due := max(now+delay, w.last[p])
 	if overtaken {
-		due = due.Add(overtakeBy)
+		due += overtakeBy
 	} else {
 		w.last[p] = due
 	}
-	if !due.After(now) {
+	if due <= now {
 		w.send(data)
 		return true
 	}
@@ -55,8 +53,8 @@ func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken boo
 		return false
 	}
 	w.seq++
-	heap.Push(&w.queue, packet{p, due, w.seq, bytes.Clone(data)})
-	w.timer.Reset(w.queue[0].due.Sub(now))
+	w.queue.Push(due, w.seq, packet{p, bytes.Clone(data)})
+	w.timer.Reset(w.queue[0].Key - now)
 	return true
 }
 
@@ -64,27 +62,28 @@ func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken boo
 func (w *delayQueue) flush(p path) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	var rest packets
-	for len(w.queue) > 0 {
-		if next := heap.Pop(&w.queue).(packet); next.path == p {
-			w.send(next.data)
+	all := w.queue
+	w.queue = nil
+	for len(all) > 0 {
+		next := all[0]
+		if all.Pop().path == p {
+			w.send(next.Value.data)
 		} else {
-			rest = append(rest, next) // sorted, and so a heap
+			w.queue = append(w.queue, next) // sorted, and so a heap
 		}
 	}
-	w.queue = rest
 	delete(w.last, p)
 }
 
 func (w *delayQueue) wake() {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	now := time.Now()
-	for len(w.queue) > 0 && !w.queue[0].due.After(now) {
-		w.send(heap.Pop(&w.queue).(packet).data)
+	now := time.Since(w.start)
+	for len(w.queue) > 0 && w.queue[0].Key <= now {
+		w.send(w.queue.Pop().data)
 	}
 	if len(w.queue) > 0 && !w.closed {
-		w.timer.Reset(w.queue[0].due.Sub(now))
+		w.timer.Reset(w.queue[0].Key - now)
 	}
 }
 
@@ -93,20 +92,4 @@ func (w *delayQueue) close() {
 	defer w.mu.Unlock()
 	w.closed = true
 	w.timer.Stop()
-}
-
-// packets is a heap: what is due first is at its top, and of two at the same time the one that came first.
-type packets []packet
-
-func (q packets) Len() int { return len(q) }
-func (q packets) Less(i, j int) bool {
-	return q[i].due.Before(q[j].due) || q[i].due.Equal(q[j].due) && q[i].seq < q[j].seq
-}
-func (q packets) Swap(i, j int) { q[i], q[j] = q[j], q[i] }
-func (q *packets) Push(p any)   { *q = append(*q, p.(packet)) }
-func (q *packets) Pop() any {
-	old := *q
-	last := old[len(old)-1]
-	*q = old[:len(old)-1]
-	return last
 }
