@@ -7,21 +7,16 @@ import (
 	"ordeal/world"
 )
 
-// holding is the target of a nemesis that can hold back the trial's clients.
-type holding struct {
-	nemesis.Target
+// clientHolds is the nemesis capability to hold back the clients of a run.
+type clientHolds struct {
 	session *Session
-	p       world.Proc
 	turn    func(func())
 }
 
-// Unwrap says where nemesis.As looks for all other powers.
-func (h holding) Unwrap() nemesis.Target { return h.Target }
-
 // Hold implements nemesis.Holds.
-func (h holding) Hold(of world.NodeID) {
+func (h clientHolds) Hold(of world.NodeID) {
 	var stores []world.NodeID
-	for _, n := range h.Nodes() {
+	for _, n := range h.session.Target.Nodes() {
 		if n.Role == nemesis.RoleStore {
 			stores = append(stores, n.ID)
 		}
@@ -33,10 +28,10 @@ func (h holding) Hold(of world.NodeID) {
 }
 
 // Follow implements nemesis.Holds.
-func (h holding) Follow() { h.turn(func() { h.session.hold.Follow(h.session.Stage.Now()) }) }
+func (h clientHolds) Follow() { h.turn(func() { h.session.hold.Follow(h.session.Stage.Now()) }) }
 
 // Release implements nemesis.Holds.
-func (h holding) Release() (reads uint64) {
+func (h clientHolds) Release() (reads uint64) {
 	h.turn(func() { reads = h.session.hold.End() })
 	return reads
 }

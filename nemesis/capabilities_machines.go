@@ -6,6 +6,16 @@ import (
 	"ordeal/world"
 )
 
+// These types are defined in package world, so that they reach disks and links unchanged.
+type (
+	// DiskFault describes how a disk misbehaves. A fault of a schedule sets one field.
+	DiskFault = world.DiskFault
+	// LinkFault describes what happens on the links from and to a node.
+	LinkFault = world.LinkFault
+	// LinkEffects counts the messages that a LinkFault has affected.
+	LinkEffects = world.LinkEffects
+)
+
 // Links are the power to cut nodes off from each other.
 type Links interface {
 	// Cut drops messages in this direction from now on. It is idempotent.
@@ -26,17 +36,6 @@ type LinkQuality interface {
 	// RestoreLinks ends that for all nodes, and returns what was done by it.
 	RestoreLinks(family string) LinkEffects
 }
-
-// LinkFault is what happens on the links from and to a node, beyond what the network does to all, in percent of the
-// messages: they are lost, come twice, overtake others; with some an earlier one of the same link comes again, however
-// old. Everything is late by up to Slow.
-type LinkFault struct {
-	Loss, Duplicate, Reorder, Replay uint64
-	Delay                            time.Duration
-}
-
-// LinkEffects counts the messages that something was done to.
-type LinkEffects struct{ Lost, Again, Overtook, Old, Slowed uint64 }
 
 // HeldMessages are the power to hold back some of the messages between stores while all others arrive.
 type HeldMessages interface {
@@ -85,27 +84,8 @@ type Disks interface {
 	HealDisks() (touched uint64)
 }
 
-// Storage is the power over what disks hold: they run full, nearly full, or can't be read. HealDisks ends that as well.
-type Storage interface {
-	InjectStorageFault(n world.NodeID, d DiskFault) error
-}
-
-// DiskFault is what a disk does to those who wait for it; one of the six.
-type DiskFault struct {
-	// Slow is by how much each fsync takes longer.
-	Slow time.Duration
-	// Stalls means that no fsync ends.
-	Stalls bool
-	// Fails makes the next fsync fail. The data may be on the disk or not, so the node must go down.
-	Fails bool
-	// Full refuses all writes: the node must go down, and can't start.
-	Full bool
-	// Low leaves only a reserve of room: the node must refuse what would take more.
-	Low bool
-	// Unreadable makes the data on the disk unreadable: the node restarts, so that it has nothing in memory, and goes
-	// down again when it needs data that it can't read.
-	Unreadable bool
-}
+// Storage marks Disks that also support faults of space and reads: Full, Low and Unreadable.
+type Storage interface{ SupportsStorageFaults() }
 
 // Clocks are the power to move the clocks of nodes.
 type Clocks interface {

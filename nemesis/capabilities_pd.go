@@ -32,10 +32,11 @@ type PDRemovals interface {
 
 // PDMessages are the power to tamper with messages between stores and PD.
 type PDMessages interface {
-	// Tamper begins, or changes how.
-	Tamper(t Tampering)
+	// Tamper begins or changes the fault. Reordered, duplicated and replayed messages are late by up
+	// to f.Delay; the others are on time, and none is lost.
+	Tamper(f LinkFault)
 	// EndTamper ends it and returns what was done since the last time.
-	EndTamper() Tampered
+	EndTamper() LinkEffects
 }
 
 // PDOrders are the power to order operators of PD.

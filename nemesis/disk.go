@@ -29,9 +29,6 @@ type Disk struct {
 	DiskFault
 }
 
-// ofStorage says that the trouble is with what the disk holds, not with its fsyncs.
-func (d DiskFault) ofStorage() bool { return d.Full || d.Low || d.Unreadable }
-
 // Apply begins.
 func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
@@ -39,7 +36,7 @@ func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	for _, n := range nodes {
-		if f.Unreadable {
+		if f.Unreadable { // restart the node, so that it has nothing cached
 			if _, err := t.Crash(n); err != nil {
 				return Evidence{}, err
 			}
@@ -47,11 +44,7 @@ func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 				return Evidence{}, err
 			}
 		}
-		hurt := capability[Disks](t).InjectDiskFault
-		if f.ofStorage() {
-			hurt = capability[Storage](t).InjectStorageFault
-		}
-		if err := hurt(n, f.DiskFault); err != nil {
+		if err := capability[Disks](t).InjectDiskFault(n, f.DiskFault); err != nil {
 			return Evidence{}, err
 		}
 	}

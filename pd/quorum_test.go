@@ -127,12 +127,12 @@ func (s *quorumScript) step() {
 			s.boot(i)
 		}
 	case 4:
-		q := sim.LinkQuality{}
+		q := world.LinkFault{}
 		if s.rng.IntN(3) > 0 {
-			q = sim.LinkQuality{Loss: 0.1, Duplicate: 0.3, Reorder: 0.3, Replay: 0.3, Delay: time.Duration(s.rng.Int64N(int64(lateMax)))}
+			q = world.LinkFault{Loss: 10, Duplicate: 30, Reorder: 30, Replay: 30, Delay: time.Duration(s.rng.Int64N(int64(lateMax)))}
 		}
 		s.tell("links of %d %+v", i, q)
-		s.w.SetLinkQuality(memberAddr(i).Node, q)
+		require.NoError(s.t, s.w.DegradeLinks("script", memberAddr(i).Node, q))
 	case 5:
 		if len(s.members) < 8 {
 			i = len(s.members)
@@ -237,8 +237,8 @@ func (s *quorumScript) boot(i int) {
 // finish ends all faults. Then there has to be a leader.
 func (s *quorumScript) finish() {
 	s.tell("all faults end")
+	s.w.RestoreLinks("script")
 	for i := range s.members {
-		s.w.SetLinkQuality(memberAddr(i).Node, sim.LinkQuality{})
 		s.boot(i)
 	}
 	s.pass(lateMax)

@@ -53,8 +53,8 @@ func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
 	require.NoError(c.t, err)
 	w := c.sim.World
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
-		w.SetLinkQuality(cluster.FirstClient, sim.LinkQuality{Loss: 0.1})
-		w.After(d, func() { w.ResetLinkQuality(cluster.FirstClient) })
+		require.NoError(c.t, w.DegradeLinks("test", cluster.FirstClient, world.LinkFault{Loss: 10}))
+		w.After(d, func() { w.RestoreLinks("test") })
 		nemesis.Run(p, c.sim, nemesis.Draw(p.Rand(), families, d, len(c.sim.Stores()), nemesis.Options{}), d, nil)
 	})
 }

@@ -14,6 +14,7 @@ import (
 	"ordeal/harness/internal/network"
 	"ordeal/harness/internal/sandbox"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // computer is what a node's process runs on: a part of this machine, or a simulated one.
@@ -25,8 +26,9 @@ type computer interface {
 	cutPower(p program, acked func() time.Time)
 	// settle takes back what was not synced when the power was cut. The program has ended.
 	settle() (nemesis.LostWrites, error)
-	// hurt gives the disk trouble, which outlives the program. heal ends it, and says how often the program met it.
-	hurt(t disk.Trouble)
+	// injectDiskFault sets the fault of the disk, which outlives the program. heal ends the fault and
+	// returns how often the program met it.
+	injectDiskFault(f world.DiskFault)
 	heal() (touched uint64)
 	// wipe takes away all that is on the disk.
 	wipe() error
@@ -50,8 +52,8 @@ type localComputer struct {
 	log *journal
 	// disk is nil where none can be simulated: then the kernel keeps what a killed process has written.
 	disk *disk.Disk
-	// trouble is what the disk has now.
-	trouble disk.Trouble
+	// diskFault is the current fault of the disk.
+	diskFault world.DiskFault
 	// clocks says that the clocks of the node's processes can be moved.
 	clocks bool
 	ahead  time.Duration
@@ -175,7 +177,7 @@ const (
 
 func (l *localComputer) cutPower(p program, acked func() time.Time) {
 	if l.disk != nil && p != nil {
-		l.disk.Hurt(disk.Trouble{Slow: lastSync})
+		l.disk.Inject(world.DiskFault{Slow: lastSync})
 		for end := time.Now().Add(lastSyncs); time.Now().Before(end); time.Sleep(lastLook) {
 			if waits := l.disk.Holds(); !waits.IsZero() && acked().After(waits) {
 				break
@@ -198,17 +200,17 @@ func (l *localComputer) settle() (nemesis.LostWrites, error) {
 	for _, note := range l.disk.Notes() {
 		l.log.note("this power loss may lose less than a real one: " + note)
 	}
-	l.disk.Hurt(l.trouble)
+	l.disk.Inject(l.diskFault)
 	return nemesis.LostWrites{Count: uint64(lost.Pages), Of: "page"}, err
 }
 
-func (l *localComputer) hurt(t disk.Trouble) {
-	l.trouble = t
-	l.disk.Hurt(t)
+func (l *localComputer) injectDiskFault(f world.DiskFault) {
+	l.diskFault = f
+	l.disk.Inject(f)
 }
 
 func (l *localComputer) heal() uint64 {
-	l.hurt(disk.Trouble{})
+	l.injectDiskFault(world.DiskFault{})
 	return l.disk.Heal()
 }
 

@@ -3,7 +3,6 @@ package process
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -13,161 +12,144 @@ import (
 	"ordeal/world"
 )
 
-// linkFaults puts together what several faults do to a directed link at a time: it may be cut, made worse and late, each by
-// another one.
-type linkFaults struct {
-	net network.Network
-	ids []world.NodeID
+// links implements the nemesis capabilities for links. Different faults may cut, degrade and delay
+// a link at the same time; links combines them into one world.Link for the network.
+//
+// Only DegradeLinks can return the network's errors. If another change fails, its fault is left
+// without evidence.
+type links struct {
+	net   network.Network
+	nodes []nemesis.Node
 
 	mu   sync.Mutex
 	cut  map[directedLink]bool
 	late map[directedLink]time.Duration
-	// lateSince is how many pieces were late before the first of these delays.
+	// lateSince is the network's Late count before the first of these delays.
 	lateSince uint64
-	trouble   []badLinks
-	// failed is what the network could not do. Most calls can't say so themselves.
-	failed error
+	// degraded is ordered oldest first. The newest fault on either end of a link applies.
+	degraded []degradation
 }
 
 type directedLink struct{ from, to world.NodeID }
 
-// badLinks is what a family of faults has done to all links of a node. Where several have, the newest counts.
-type badLinks struct {
+// degradation is a fault that one family has injected into all links of a node.
+type degradation struct {
 	family string
-	on     world.NodeID
-	what   nemesis.LinkFault
-	since  network.PacketCounts
+	node   world.NodeID
+	fault  world.LinkFault
+	// since holds the network's counts when the fault began.
+	since world.LinkEffects
 }
 
-func newWires(net network.Network, ids []world.NodeID) *linkFaults {
-	return &linkFaults{net: net, ids: ids, cut: map[directedLink]bool{}, late: map[directedLink]time.Duration{}}
+func newLinks(net network.Network, nodes []nemesis.Node) *links {
+	return &links{net: net, nodes: nodes, cut: map[directedLink]bool{}, late: map[directedLink]time.Duration{}}
 }
 
-// set tells the network how a link is now. The lock is held.
-func (w *linkFaults) set(l directedLink) {
-	link := network.Link{Cut: w.cut[l], StreamDelay: w.late[l]}
-	for _, t := range w.trouble {
-		if t.on == l.from || t.on == l.to {
-			link.Loss, link.Duplicate, link.Reorder, link.Delay = t.what.Loss, t.what.Duplicate, t.what.Reorder, t.what.Delay
+// update passes the current state of a link to the network. The caller holds s.mu.
+func (s *links) update(l directedLink) error {
+	link := world.Link{Cut: s.cut[l], Latency: s.late[l]}
+	for _, d := range s.degraded {
+		if d.node == l.from || d.node == l.to {
+			link.LinkFault = d.fault
 		}
 	}
-	if err := w.net.Set(int(l.from), int(l.to), link); err != nil {
-		w.failed = errors.Join(w.failed, fmt.Errorf("the link from node %d to %d: %w", l.from, l.to, err))
+	link.Replay = 0 // unsupported: it must not make a link count as faulty
+	if err := s.net.Set(int(l.from), int(l.to), link); err != nil {
+		return fmt.Errorf("set link from node %d to %d: %w", l.from, l.to, err)
 	}
-}
-
-// setAll does so for all links from and to a node.
-func (w *linkFaults) setAll(n world.NodeID) {
-	for _, m := range w.ids {
-		if m != n {
-			w.set(directedLink{n, m})
-			w.set(directedLink{m, n})
-		}
-	}
-}
-
-func (w *linkFaults) setCut(from, to world.NodeID, cut bool) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if l := (directedLink{from, to}); w.cut[l] != cut {
-		w.cut[l] = cut
-		w.set(l)
-	}
-}
-
-func (w *linkFaults) uncutAll() {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	for l, cut := range w.cut {
-		if cut {
-			w.cut[l] = false
-			w.set(l)
-		}
-	}
-}
-
-func (w *linkFaults) worsen(family string, n world.NodeID, t nemesis.LinkFault) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	w.trouble = slices.DeleteFunc(w.trouble, func(b badLinks) bool { return b.family == family && b.on == n })
-	w.trouble = append(w.trouble, badLinks{family: family, on: n, what: t, since: w.net.Done()})
-	w.setAll(n)
-}
-
-// endWorsen returns what was done to links since the family's first fault that is still on. The network counts for all
-// families together.
-func (w *linkFaults) endWorsen(family string) nemesis.LinkEffects {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	at := slices.IndexFunc(w.trouble, func(b badLinks) bool { return b.family == family })
-	if at < 0 {
-		return nemesis.LinkEffects{}
-	}
-	since, now := w.trouble[at].since, w.net.Done()
-	ended := slices.Clone(w.trouble)
-	w.trouble = slices.DeleteFunc(w.trouble, func(b badLinks) bool { return b.family == family })
-	for _, b := range ended {
-		if b.family == family {
-			w.setAll(b.on)
-		}
-	}
-	return nemesis.LinkEffects{
-		Lost: now.Lost - since.Lost, Again: now.Again - since.Again, Overtook: now.Overtaken - since.Overtaken,
-		Slowed: now.Slowed - since.Slowed,
-	}
-}
-
-type links struct{ sys *System }
-
-// Cut implements nemesis.Links.
-func (s links) Cut(from, to world.NodeID) { s.sys.wires.setCut(from, to, true) }
-
-// Uncut implements nemesis.Links.
-func (s links) Uncut(from, to world.NodeID) { s.sys.wires.setCut(from, to, false) }
-
-// HealNetwork implements nemesis.Links.
-func (s links) HealNetwork() { s.sys.wires.uncutAll() }
-
-// MessagesCut implements nemesis.Links. It counts packets, or pieces of a stream.
-func (s links) MessagesCut() uint64 { return s.sys.net.Done().Cut }
-
-// DegradeLinks implements nemesis.LinkQuality.
-func (s links) DegradeLinks(family string, n world.NodeID, t nemesis.LinkFault) error {
-	s.sys.wires.worsen(family, n, t)
 	return nil
 }
 
-// RestoreLinks implements nemesis.LinkQuality.
-func (s links) RestoreLinks(family string) nemesis.LinkEffects { return s.sys.wires.endWorsen(family) }
+// updateNode updates all links from and to a node.
+func (s *links) updateNode(n world.NodeID) (err error) {
+	for _, m := range s.nodes {
+		if m.ID != n {
+			err = errors.Join(err, s.update(directedLink{n, m.ID}), s.update(directedLink{m.ID, n}))
+		}
+	}
+	return err
+}
+
+func (s *links) setCut(l directedLink, cut bool) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.cut[l] != cut {
+		s.cut[l] = cut
+		_ = s.update(l)
+	}
+}
+
+// Cut implements nemesis.Links.
+func (s *links) Cut(from, to world.NodeID) { s.setCut(directedLink{from, to}, true) }
+
+// Uncut implements nemesis.Links.
+func (s *links) Uncut(from, to world.NodeID) { s.setCut(directedLink{from, to}, false) }
+
+// HealNetwork implements nemesis.Links.
+func (s *links) HealNetwork() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for l, cut := range s.cut {
+		if cut {
+			s.cut[l] = false
+			_ = s.update(l)
+		}
+	}
+}
+
+// MessagesCut implements nemesis.Links. It counts packets, or segments of a stream.
+func (s *links) MessagesCut() uint64 { return s.net.Done().Cut }
+
+// DegradeLinks implements nemesis.LinkQuality.
+func (s *links) DegradeLinks(family string, n world.NodeID, f world.LinkFault) error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family && d.node == n })
+	s.degraded = append(s.degraded, degradation{family: family, node: n, fault: f, since: s.net.Done()})
+	return s.updateNode(n)
+}
+
+// RestoreLinks implements nemesis.LinkQuality. It returns the effects since the family's oldest
+// fault began. They include those of other families, because the network counts all together.
+func (s *links) RestoreLinks(family string) world.LinkEffects {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	ended := slices.DeleteFunc(slices.Clone(s.degraded), func(d degradation) bool { return d.family != family })
+	if len(ended) == 0 {
+		return world.LinkEffects{}
+	}
+	since, now := ended[0].since, s.net.Done()
+	s.degraded = slices.DeleteFunc(s.degraded, func(d degradation) bool { return d.family == family })
+	for _, d := range ended {
+		_ = s.updateNode(d.node)
+	}
+	return world.LinkEffects{
+		Lost: now.Lost - since.Lost, Duplicated: now.Duplicated - since.Duplicated,
+		Reordered: now.Reordered - since.Reordered, Delayed: now.Delayed - since.Delayed,
+	}
+}
 
 // Delay implements nemesis.Latencies.
-func (s links) Delay(from, to world.NodeID, late time.Duration) {
-	s.sys.wires.delay(directedLink{from, to}, late)
+func (s *links) Delay(from, to world.NodeID, late time.Duration) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.late) == 0 {
+		s.lateSince = s.net.Done().Late
+	}
+	s.late[directedLink{from, to}] = late
+	_ = s.update(directedLink{from, to})
 }
 
 // EndDelays implements nemesis.Latencies.
-func (s links) EndDelays() (late uint64) { return s.sys.wires.endDelays() }
-
-func (w *linkFaults) delay(l directedLink, late time.Duration) {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.late) == 0 {
-		w.lateSince = w.net.Done().Late
-	}
-	w.late[l] = late
-	w.set(l)
-}
-
-func (w *linkFaults) endDelays() uint64 {
-	w.mu.Lock()
-	defer w.mu.Unlock()
-	if len(w.late) == 0 {
+func (s *links) EndDelays() (late uint64) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if len(s.late) == 0 {
 		return 0
 	}
-	delayed := slices.Collect(maps.Keys(w.late))
-	clear(w.late)
-	for _, l := range delayed {
-		w.set(l)
+	for l := range s.late {
+		delete(s.late, l)
+		_ = s.update(l)
 	}
-	return w.net.Done().Late - w.lateSince
+	return s.net.Done().Late - s.lateSince
 }

@@ -7,8 +7,8 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness/internal/disk"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // machine is a node with its power switch, disk and clock. Its methods may be called from any goroutine.
@@ -180,11 +180,11 @@ func (m *machine) settle() (nemesis.LostWrites, error) {
 	return m.computer.settle()
 }
 
-// hurt gives the node's disk trouble, which outlives the node's process.
-func (m *machine) hurt(t disk.Trouble) {
+// injectDiskFault sets the fault of the node's disk, which outlives the node's process.
+func (m *machine) injectDiskFault(f world.DiskFault) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.computer.hurt(t)
+	m.computer.injectDiskFault(f)
 }
 
 // healDisk ends the trouble, and says how often processes have met it.

@@ -11,10 +11,9 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness/internal/disk"
-	"ordeal/harness/internal/network"
 	"ordeal/harness/simproc"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // In a simulated trial the trial itself is one of the simulated processes: its clients, faults and waits live in the same
@@ -33,8 +32,8 @@ type request struct {
 	Signal    int
 	// A link is that from Node to To.
 	To   int
-	Link simproc.Link
-	Disk simproc.Disk
+	Link world.Link
+	Disk world.DiskFault
 	// Ahead is by how much the wall clock is ahead.
 	Ahead time.Duration
 }
@@ -57,7 +56,7 @@ type response struct {
 	Err string `json:",omitempty"`
 	// Unsupported says that the simulation can't do this for anybody.
 	Unsupported bool `json:",omitempty"`
-	Counts      simproc.PacketCounts
+	Counts      world.LinkEffects
 	// Lost is how many writes a loss of power took.
 	Lost   int    `json:",omitempty"`
 	Node   int    `json:",omitempty"`
@@ -157,9 +156,9 @@ type simulatedComputer struct {
 	*simulation
 	node *Node
 	log  *journal
-	// trouble is what the disk has now, lost what the last loss of power took.
-	trouble disk.Trouble
-	lost    int
+	// diskFault is the current fault of the disk, lost what the last loss of power took.
+	diskFault world.DiskFault
+	lost      int
 }
 
 func (s *simulation) computer(n *Node, log *journal) (computer, error) {
@@ -196,7 +195,7 @@ func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 	if p == nil {
 		return
 	}
-	c.setDisk(disk.Trouble{Slow: lastSync})
+	c.setDisk(world.DiskFault{Slow: lastSync})
 	slow := time.Now()
 	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastLook) {
 	}
@@ -205,26 +204,25 @@ func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 }
 
 func (c *simulatedComputer) settle() (nemesis.LostWrites, error) {
-	c.setDisk(c.trouble)
+	c.setDisk(c.diskFault)
 	return nemesis.LostWrites{Count: uint64(c.lost), Of: "write"}, nil
 }
 
-func (c *simulatedComputer) setDisk(t disk.Trouble) {
-	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID,
-		Disk: simproc.Disk{Slow: t.Slow, Hangs: t.Stalls, Fails: t.Fails, Full: t.Full, Broken: t.Broken}}) // it can't fail
+func (c *simulatedComputer) setDisk(f world.DiskFault) {
+	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID, Disk: f}) // it can't fail
 }
 
-func (c *simulatedComputer) hurt(t disk.Trouble) {
-	c.trouble = t
-	c.setDisk(t)
+func (c *simulatedComputer) injectDiskFault(f world.DiskFault) {
+	c.diskFault = f
+	c.setDisk(f)
 }
 
 // heal can't tell what the process met, but that there was trouble.
 func (c *simulatedComputer) heal() (touched uint64) {
-	if c.trouble != (disk.Trouble{}) {
+	if c.diskFault != (world.DiskFault{}) {
 		touched = 1
 	}
-	c.hurt(disk.Trouble{})
+	c.injectDiskFault(world.DiskFault{})
 	return touched
 }
 
@@ -251,19 +249,17 @@ func (simulatedNetwork) Start(_ int, start func() (int, error)) error {
 	return err
 }
 
-func (n simulatedNetwork) Set(from, to int, l network.Link) error {
-	_, err := n.ask(request{Do: doLink, Node: from, To: to, Link: simproc.Link{
-		Cut: l.Cut, Loss: l.Loss, Duplicate: l.Duplicate, Reorder: l.Reorder, Delay: l.Delay, Latency: l.StreamDelay}})
+func (n simulatedNetwork) Set(from, to int, l world.Link) error {
+	_, err := n.ask(request{Do: doLink, Node: from, To: to, Link: l})
 	return err
 }
 
-func (n simulatedNetwork) Done() network.PacketCounts {
+func (n simulatedNetwork) Done() world.LinkEffects {
 	a, err := n.ask(request{Do: doCount})
 	if err != nil {
 		panic(err) // there is no way for this to fail
 	}
-	c := a.Counts
-	return network.PacketCounts{Cut: c.Cut, Lost: c.Lost, Again: c.Duplicated, Overtaken: c.Reordered, Slowed: c.Delayed, Late: c.Late}
+	return a.Counts
 }
 
 func (simulatedNetwork) Close() error { return nil }

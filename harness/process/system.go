@@ -46,7 +46,7 @@ type System struct {
 	net      network.Network
 	nodes    []*machine
 	workload workloads.Workload
-	wires    *linkFaults
+	links    *links
 	leaders  *leaders
 	ready    atomic.Bool
 	// lastAck is when a client last heard that something was written, as time.Time.UnixNano has it.
@@ -93,11 +93,7 @@ func (s *System) Start(room *harness.Testbed) error {
 		}
 		s.nodes = append(s.nodes, m)
 	}
-	var ids []world.NodeID
-	for _, n := range s.Nodes() {
-		ids = append(ids, n.ID)
-	}
-	s.wires = newWires(net, ids)
+	s.links = newLinks(net, s.Nodes())
 	s.workload = room.Workload
 	if n, ok := s.cfg.Adapter.(Native); ok {
 		n.Reach(s.nodes[0].All, room)

@@ -8,7 +8,6 @@ import (
 	"syscall"
 	"time"
 
-	"ordeal/harness/internal/disk"
 	"ordeal/harness/internal/network"
 	"ordeal/nemesis"
 	"ordeal/world"
@@ -55,7 +54,7 @@ func (s *System) Restart(id world.NodeID) error {
 func (s *System) Unwrap() []any {
 	parts := []any{processes{s}}
 	if _, plain := s.net.(*network.NoFaults); !plain {
-		parts = append(parts, links{s})
+		parts = append(parts, s.links)
 	}
 	if s.cfg.Disks {
 		parts = append(parts, disks{s})
@@ -145,15 +144,12 @@ type disks struct{ sys *System }
 
 // InjectDiskFault implements nemesis.Disks.
 func (s disks) InjectDiskFault(id world.NodeID, d nemesis.DiskFault) error {
-	s.sys.node(id).hurt(disk.Trouble{Slow: d.Slow, Stalls: d.Stalls, Fails: d.Fails})
+	s.sys.node(id).injectDiskFault(d)
 	return nil
 }
 
-// InjectStorageFault implements nemesis.Storage.
-func (s disks) InjectStorageFault(id world.NodeID, d nemesis.DiskFault) error {
-	s.sys.node(id).hurt(disk.Trouble{Full: d.Full || d.Low, Broken: d.Unreadable})
-	return nil
-}
+// SupportsStorageFaults implements nemesis.Storage.
+func (disks) SupportsStorageFaults() {}
 
 // HealDisks implements nemesis.Disks.
 func (s disks) HealDisks() (touched uint64) {

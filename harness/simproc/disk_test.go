@@ -16,6 +16,7 @@ import (
 	"ordeal/harness/internal/disk/disktest"
 	"ordeal/harness/simproc/toolchain"
 	"ordeal/internal/testutil"
+	"ordeal/world"
 )
 
 // Each case runs with seedsMin seeds, and with up to seedsMax until all its outcomes have occurred.
@@ -78,7 +79,7 @@ func powerLoss(t *testing.T, program string, seed uint64, c *disktest.Case) stri
 	require.NoError(t, err)
 	defer w.Close()
 	n := w.AddNode("server")
-	n.SetDisk(Disk{Fails: c.SyncFails})
+	n.SetDisk(world.DiskFault{Fails: c.SyncFails})
 	for i, script := range c.Scripts {
 		var out bytes.Buffer
 		require.NoError(t, n.Start(Command{Path: program, Args: []string{script}, Output: &out}))

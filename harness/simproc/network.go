@@ -3,20 +3,9 @@ package simproc
 import (
 	"encoding/binary"
 	"time"
+
+	"ordeal/world"
 )
-
-// Link is how packets pass from one node to another. The zero value is a good link, which takes 1 to 2 ms.
-type Link struct {
-	// Cut lets nothing pass. Streams go on when it ends; datagrams are lost.
-	Cut bool
-	// Loss, Duplicate and Reorder are in percent of the packets. A stream that loses one waits until it is sent again.
-	Loss, Duplicate, Reorder uint64
-	// Delay is how much longer a packet may take, Latency how much longer each one takes.
-	Delay, Latency time.Duration
-}
-
-// PacketCounts is what was done to packets so far: the evidence of faults.
-type PacketCounts struct{ Cut, Lost, Duplicated, Reordered, Delayed, Late uint64 }
 
 // resendMax is how long a sender of TCP takes at most to send again what was lost on a link that is good again.
 const resendMax = int64(200 * time.Millisecond)
@@ -25,7 +14,7 @@ type path struct{ from, to *Node }
 
 // link is the state of a path that is not only good.
 type link struct {
-	Link
+	world.Link
 	// held is what waits for the end of a cut.
 	held []packet
 	// last is when the newest packet of a stream arrives: streams keep their order.
@@ -41,8 +30,9 @@ func (w *World) link(from, to *Node) *link {
 	return l
 }
 
-// SetLink says how packets pass from now on.
-func (w *World) SetLink(from, to *Node, how Link) {
+// SetLink sets how packets pass from now on. A healthy link takes 1 to 2 ms. A stream that loses a
+// packet waits for its retransmission.
+func (w *World) SetLink(from, to *Node, how world.Link) {
 	l := w.link(from, to)
 	if l.Link == how {
 		return
@@ -59,7 +49,7 @@ func (w *World) SetLink(from, to *Node, how Link) {
 }
 
 // PacketCounts counts what was done to packets so far.
-func (w *World) PacketCounts() PacketCounts { return w.counts }
+func (w *World) PacketCounts() world.LinkEffects { return w.counts }
 
 // send takes a packet from a process.
 func (w *World) send(from *Node, b []byte) {

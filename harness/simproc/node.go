@@ -15,6 +15,7 @@ import (
 	"time"
 
 	"ordeal/harness/simproc/toolchain"
+	"ordeal/world"
 )
 
 // Node is a machine with an address and a folder. It runs one process at a time.
@@ -32,7 +33,7 @@ type Node struct {
 	inbox [][]byte
 	// paused says that the process gets no turns, off that the machine has no power; calls are connections that wait for it.
 	paused, off bool
-	disk        Disk
+	disk        world.DiskFault
 	ahead       time.Duration
 	// lost is how many writes the last loss of power took.
 	lost    int
@@ -132,7 +133,7 @@ func (n *Node) Start(c Command) error {
 	c.Env = append(append([]string{"TZ=UTC", "HOME=/", "PATH=/usr/bin:/bin"}, c.Env...),
 		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
 		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.lives),
-		fmt.Sprint("SIM_AHEAD=", int64(n.ahead)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.disk.flags()), "SIM_KEPT="+n.dir+".kept",
+		fmt.Sprint("SIM_AHEAD=", int64(n.ahead)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
 		"SIM_HOSTS="+w.hosts())
 	run, err := startProcess(c, n.out, &w.core)
 	if err != nil {
@@ -268,20 +269,9 @@ func (n *Node) Resume() {
 	n.inbox = append([][]byte{newPacket(kindJump, n.w.now, n.ip)}, n.inbox...)
 }
 
-// Disk is how a node's disk behaves; the zero value is a good one, whose syncs take 0.1 to 13 ms.
-type Disk struct {
-	// Slow is by how much each sync takes longer.
-	Slow time.Duration
-	// Hangs lets no sync end until the disk is changed.
-	Hangs bool
-	// Fails makes the next sync fail with EIO: what it should have made durable may be lost.
-	Fails bool
-	// Full refuses writes that need room with ENOSPC, Broken all with EIO.
-	Full, Broken bool
-}
-
-func (d Disk) flags() (all byte) {
-	for i, on := range []bool{d.Hangs, d.Fails, d.Full, d.Broken} {
+// diskFlags encodes the boolean faults of the node's disk for the simulated runtime.
+func (n *Node) diskFlags() (all byte) {
+	for i, on := range []bool{n.disk.Stalls, n.disk.Fails, n.disk.OutOfSpace(), n.disk.Unreadable} {
 		if on {
 			all |= 1 << i
 		}
@@ -289,8 +279,9 @@ func (d Disk) flags() (all byte) {
 	return all
 }
 
-// SetDisk changes the node's disk, for this process and those to come.
-func (n *Node) SetDisk(d Disk) {
+// SetDisk sets the fault of the node's disk, for this process and later ones. A sync on a healthy
+// disk takes 0.1 to 13 ms.
+func (n *Node) SetDisk(d world.DiskFault) {
 	n.disk = d
 	n.tellMachine()
 }
@@ -312,6 +303,6 @@ func (n *Node) tellMachine() {
 		return
 	}
 	clock := binary.LittleEndian.AppendUint64(nil, uint64(n.ahead))
-	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.disk.flags())
+	disk := append(binary.LittleEndian.AppendUint64(nil, uint64(n.disk.Slow)), n.diskFlags())
 	n.inbox = append(n.inbox, newPacket(kindClock, n.w.now, n.ip, clock...), newPacket(kindDisk, n.w.now, n.ip, disk...))
 }

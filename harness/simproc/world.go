@@ -10,6 +10,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"ordeal/world"
 	"ordeal/world/heap"
 )
 
@@ -49,7 +50,7 @@ type World struct {
 	queue  heap.Heap[int64, packet]
 	sent   uint64
 	links  map[path]*link
-	counts PacketCounts
+	counts world.LinkEffects
 	serve  func(from *Node, port int, request []byte)
 	trace  *xxhash.Digest
 	turns  uint64

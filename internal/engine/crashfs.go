@@ -268,7 +268,7 @@ func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	u := vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}
-	if fs.trouble.Full || fs.trouble.Low {
+	if fs.trouble.OutOfSpace() {
 		fs.trouble.refused++
 		u.AvailBytes = 0
 	}

@@ -52,35 +52,27 @@ func (e *FailedError) DiskFailure() string {
 
 // diskTrouble is the current fault of a simulated disk. It is guarded by the mutex of the file system.
 type diskTrouble struct {
-	DiskFault
+	world.DiskFault
+	// dead makes everything fail permanently.
+	dead bool
 	// refused counts the operations that failed, and the reports of no free space.
 	refused uint64
 }
 
-// DiskFault is a fault of a simulated disk.
-type DiskFault struct {
-	// Full makes commits and opening fail. Low makes it report no free space, though there is some.
-	Full, Low bool
-	// Unreadable makes reads of its tables fail, except for cached blocks, and reads of the Raft entries that an earlier
-	// life has written.
-	Unreadable bool
-	// dead makes everything fail, for good.
-	dead bool
-}
-
-// InjectFault injects a fault; the zero value ends it.
-func (d *SimDisk) InjectFault(t DiskFault) {
+// InjectFault injects a fault; the zero value ends it. Full makes commits and opening fail. Low
+// makes the disk report no free space. Unreadable fails reads of tables, except for cached blocks,
+// and reads of the Raft entries of earlier incarnations. Faults of fsyncs are up to the simulator.
+func (d *SimDisk) InjectFault(f world.DiskFault) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	t.dead = d.fs.trouble.dead
-	d.fs.trouble.DiskFault = t
+	d.fs.trouble.DiskFault = f
 }
 
 // FailPermanently makes all reads and writes fail with EIO, for good: only Wipe ends that, not Heal or Hurt.
 func (d *SimDisk) FailPermanently() {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	d.fs.trouble = diskTrouble{DiskFault: DiskFault{dead: true}}
+	d.fs.trouble = diskTrouble{dead: true}
 }
 
 // Refused returns how many operations have failed since the fault began.

@@ -9,6 +9,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
 )
 
 // failure returns the *FailedError that f panics with.
@@ -30,7 +32,7 @@ func TestFullDisk(t *testing.T) {
 	numbered(e, 0, 5, 10)
 	room := e.FreeBytes()
 	require.Positive(t, room)
-	d.InjectFault(DiskFault{Full: true})
+	d.InjectFault(world.DiskFault{Full: true})
 	require.Zero(t, e.FreeBytes())
 	bad := failure(t, func() { numbered(e, 5, 6, 10) })
 	require.Equal(t, DiskFull, bad.DiskFailure())
@@ -59,7 +61,7 @@ func TestDeadDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 	e := open(t, d)
 	d.FailPermanently()
-	d.InjectFault(DiskFault{Low: true})
+	d.InjectFault(world.DiskFault{Low: true})
 	require.Zero(t, d.ClearFaults())
 	require.Zero(t, d.Refused())
 	for _, ask := range []func(){
@@ -88,7 +90,7 @@ func TestUnreadableDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 	e = open(t, d) // nothing of the tables is in memory
 	commit(e, [2]string{string(RaftLogKey(1, 2)), "new"})
-	d.InjectFault(DiskFault{Unreadable: true})
+	d.InjectFault(world.DiskFault{Unreadable: true})
 	for name, read := range map[string]func(){
 		"get":  func() { e.Get([]byte("000007")) },
 		"read": func() { _, _, _ = e.Read([]byte("000008")) },
@@ -132,7 +134,7 @@ func TestUnreadableDiskWhileOpening(t *testing.T) {
 		}
 		numbered(e, i, i+1, 10)
 		require.Zero(t, d.Crash(d.Position(), false))
-		d.InjectFault(DiskFault{Unreadable: true})
+		d.InjectFault(world.DiskFault{Unreadable: true})
 	}
 	require.Positive(t, failed)
 	d.ClearFaults()

@@ -75,7 +75,7 @@ func (fs *crashFS) release() {
 	fs.frozen, fs.locked = false, false
 }
 
-// FailSync implements world.Forgetter.
+// FailSync implements world.SyncFailer.
 func (d *SimDisk) FailSync(durable, upTo uint64) (left uint64) {
 	if d.db == nil {
 		return d.committed.Load()

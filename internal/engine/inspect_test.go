@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
 )
 
 // TestLook: an observer sees all that an open disk has, though the disk can't be read, and leaves nothing in the cache.
@@ -14,7 +16,7 @@ func TestLook(t *testing.T) {
 	d.Crash(d.Position(), false)
 	e := open(t, d)
 	pairs := 0
-	d.InjectFault(DiskFault{Unreadable: true})
+	d.InjectFault(world.DiskFault{Unreadable: true})
 	cached := e.db.Metrics().BlockCache.Count
 	require.NoError(t, d.Inspect(func(g *DiskReader) error {
 		return g.Scan([]byte("000000"), []byte("1"), func(_, _ []byte) bool {

@@ -69,9 +69,10 @@ func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
 		}
 		healed = true
 	})
-	c.World.SetLinkQuality(cluster.FirstClient, sim.LinkQuality{Loss: 0.1, Reorder: 0.5, Delay: 100 * time.Millisecond})
+	lossy := world.LinkFault{Loss: 10, Reorder: 50, Delay: 100 * time.Millisecond}
+	require.NoError(t, c.World.DegradeLinks("test", cluster.FirstClient, lossy))
 	f()
-	c.World.ResetLinkQuality(cluster.FirstClient)
+	c.World.RestoreLinks("test")
 	for stop = true; !healed; {
 		p.Sleep(time.Second)
 	}

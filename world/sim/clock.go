@@ -27,20 +27,18 @@ func (w *World) ClockAhead(id world.NodeID) time.Duration {
 	return w.nodeOf[id].clock.read(w.now).Sub(w.now)
 }
 
-// ClockDrift is the largest part by which clocks may run faster than others.
-func (w *World) ClockDrift() float64 { return w.cfg.ClockDrift }
-
-// SetDrift changes by which part the clock of a node runs faster than the world's, from now on: at most
+// SpeedClock makes the clock of a node run faster than the world's from now on, by a percentage of
 // Config.ClockDrift. Timers that were set keep their time in the world.
-func (w *World) SetDrift(id world.NodeID, drift float64) error {
-	w.mustNotStep("SetDrift")
+func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
+	w.mustNotStep("SpeedClock")
 	n := w.nodeOf[id]
 	switch {
 	case n == nil || !n.added:
 		return fmt.Errorf("the clock of node %d: there is no such node", id)
-	case !(drift >= 0 && drift <= w.cfg.ClockDrift):
-		return fmt.Errorf("the clock of node %d: a drift of %v, want 0 to %v", id, drift, w.cfg.ClockDrift)
+	case percent > 100:
+		return fmt.Errorf("the clock of node %d: a drift of %d percent, want 0 to 100", id, percent)
 	}
+	drift := w.cfg.ClockDrift * share(percent)
 	n.clock = n.clock.at(w.now, int64(drift*million))
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Hash: uint64(n.clock.fast)})
 	return nil

@@ -2,7 +2,6 @@ package sim
 
 import (
 	"fmt"
-	"time"
 
 	"ordeal/world"
 )
@@ -10,28 +9,20 @@ import (
 // FsyncFailed is the Crash.Point of a node that went down because its disk refused an fsync.
 const FsyncFailed = "fsync failed"
 
-// DiskFault is a fault of one disk, in addition to what Config.Disk says.
-type DiskFault struct {
-	// Slow is the additional time that each fsync takes.
-	Slow time.Duration
-	// Stalled lets no fsync end.
-	Stalled bool
-	// Fails lets the next fsync fail: the node goes down, since it no longer knows what is on its disk. With a disk that
-	// is a world.Forgetter only its process ends. Otherwise it loses power, and a part of what the fsync was for may be
-	// durable.
-	Fails bool
-}
-
-// InjectDiskFault injects a fault into the disk of a node. It outlives crashes of the node; the zero value ends it. InjectDiskFault
-// fails if the node has no disk.
-func (w *World) InjectDiskFault(id world.NodeID, what DiskFault) error {
-	w.mustNotStep("HurtDisk")
-	mustBeRange("DiskTrouble.Slow", 0, what.Slow)
+// InjectDiskFault injects a fault into the fsyncs of a node, in addition to Config.Disk. The fault
+// outlives crashes; the zero value ends it. It fails if the node has no disk.
+//
+// A failed fsync stops the node. If the disk is a world.SyncFailer, only the process ends;
+// otherwise the node loses power. Faults of space and reads are up to the node's world.Disk, and
+// are ignored here.
+func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
+	w.mustNotStep("InjectDiskFault")
+	mustBeRange("DiskFault.Slow", 0, what.Slow)
 	n := w.nodeOf[id]
 	if n == nil || n.disk == nil {
 		return fmt.Errorf("node %d has no disk", id)
 	}
-	n.syncs.trouble = what
+	n.syncs.fault = what
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindDisk, Node: id})
 	w.endHeldSync(n)
 	return nil
@@ -44,8 +35,16 @@ func (w *World) HealDisk(id world.NodeID) (touched uint64) {
 		return 0
 	}
 	touched, n.syncs.touched = n.syncs.touched, 0
-	if n.syncs.trouble != (DiskFault{}) {
-		_ = w.InjectDiskFault(id, DiskFault{}) // it has a disk
+	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
+		_ = w.InjectDiskFault(id, world.DiskFault{}) // it has a disk
+	}
+	return touched
+}
+
+// HealDisks calls HealDisk for every node and returns the sum.
+func (w *World) HealDisks() (touched uint64) {
+	for _, id := range w.nodeIDs() {
+		touched += w.HealDisk(id)
 	}
 	return touched
 }
@@ -53,16 +52,16 @@ func (w *World) HealDisk(id world.NodeID) (touched uint64) {
 // holdsSync says whether the fsync of a node that would end now has to wait, and notes that it does.
 func (n *node) holdsSync() bool {
 	q := &n.syncs
-	if q.trouble.Stalled {
+	if q.fault.Stalls {
 		q.touched++
 	}
-	q.held = q.held || n.paused || q.trouble.Stalled
+	q.held = q.held || n.paused || q.fault.Stalls
 	return q.held
 }
 
 // endHeldSync lets the fsync that waits end, unless something else holds it.
 func (w *World) endHeldSync(n *node) {
-	if n.syncs.held && !n.paused && !n.syncs.trouble.Stalled {
+	if n.syncs.held && !n.paused && !n.syncs.fault.Stalls {
 		n.syncs.held = false
 		w.queue.push(w.now, &event{kind: KindSync, to: n, life: n.life})
 	}
@@ -71,10 +70,10 @@ func (w *World) endHeldSync(n *node) {
 // refusesSync says whether the fsync that would end now fails. The node is down then.
 func (w *World) refusesSync(n *node) bool {
 	q := &n.syncs
-	if !q.trouble.Fails {
+	if !q.fault.Fails {
 		return false
 	}
-	q.trouble.Fails = false
+	q.fault.Fails = false
 	q.touched++
 	c := &world.Crash{Node: n.id, Point: FsyncFailed}
 	f, ok := n.disk.(world.SyncFailer)

@@ -16,7 +16,7 @@ func TestPause(t *testing.T) {
 	w, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {
 		w.After(200*time.Millisecond, func() { require.NoError(t, w.Pause(2)); require.True(t, w.Paused(2)) })
 		w.After(600*time.Millisecond, func() { first = int(w.nodeOf[2].actors[0].inbox[0].Payload[7]) })
-		w.After(700*time.Millisecond, func() { resumed = w.Resume(2); require.Zero(t, w.Resume(2)) })
+		w.After(700*time.Millisecond, func() { resumed = w.ResumeNode(2); require.Zero(t, w.ResumeNode(2)) })
 	})
 	require.InDelta(t, 500, resumed, 2)
 	require.InDelta(t, 199, first, 2)
@@ -29,7 +29,7 @@ func TestPauseHoldsNoMoreThanItsBuffers(t *testing.T) {
 	t.Parallel()
 	_, got := burst(t, calm(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
 		require.NoError(t, w.Pause(2))
-		w.After(time.Minute, func() { require.Equal(t, pausedInboxMax, w.Resume(2)) })
+		w.After(time.Minute, func() { require.Equal(t, pausedInboxMax, w.ResumeNode(2)) })
 	})
 	require.Len(t, got, pausedInboxMax)
 }
@@ -55,7 +55,7 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	require.NoError(t, w.Pause(1))
 	w.Run(at(time.Second))
 	require.Empty(t, heard)
-	w.Resume(1)
+	w.ResumeNode(1)
 	w.Run(at(2 * time.Second))
 	require.Len(t, heard, 1)
 	require.NoError(t, w.Pause(1))
@@ -97,14 +97,14 @@ func TestDiskTrouble(t *testing.T) {
 	disk := &memDisk{}
 	w := newWorld(t, Config{Net: calm()})
 	times := syncer(t, w, disk)
-	require.ErrorContains(t, w.InjectDiskFault(7, DiskFault{}), "no disk")
+	require.ErrorContains(t, w.InjectDiskFault(7, world.DiskFault{}), "no disk")
 
-	require.NoError(t, w.InjectDiskFault(1, DiskFault{Slow: 100 * time.Millisecond}))
+	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Slow: 100 * time.Millisecond}))
 	w.Run(at(time.Second))
 	require.InDelta(t, 10, w.HealDisk(1), 1)
 	require.Less(t, len(*times), 1000, "those that wait together are told together")
 
-	require.NoError(t, w.InjectDiskFault(1, DiskFault{Stalled: true}))
+	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Stalls: true}))
 	w.Run(at(1100 * time.Millisecond))
 	before := len(*times)
 	w.Run(at(2 * time.Second))
@@ -124,7 +124,7 @@ func TestRefusedFsync(t *testing.T) {
 	w.OnCrash(func(_ world.NodeID, c *world.Crash) { points = append(points, c.Point) })
 	w.Run(at(time.Second))
 	safe := w.nodeOf[1].syncs.durable
-	require.NoError(t, w.InjectDiskFault(1, DiskFault{Fails: true}))
+	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Fails: true}))
 	w.Run(at(2 * time.Second))
 	require.False(t, w.Up(1))
 	require.Equal(t, []string{FsyncFailed}, points)
@@ -135,36 +135,60 @@ func TestRefusedFsync(t *testing.T) {
 	require.True(t, w.Up(1), "it fails once")
 }
 
-func TestLinkQuality(t *testing.T) {
+func TestDegradeLinks(t *testing.T) {
 	t.Parallel()
-	impaired := func(what LinkQuality) (got []uint64, done LinkEffects) {
+	impaired := func(what world.LinkFault) (got []uint64, done world.LinkEffects) {
 		_, got = burst(t, calm(), 3000, time.Millisecond, func(w *World) {
-			w.After(time.Second, func() { w.SetLinkQuality(2, what) })
-			w.After(2*time.Second, func() { done = w.ResetLinkQuality(2) })
-			w.After(time.Minute, func() { require.Zero(t, w.ResetLinkQuality(2)) })
+			w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("test", 2, what)) })
+			w.After(2*time.Second, func() { done = w.RestoreLinks("test") })
+			w.After(time.Minute, func() { require.Zero(t, w.RestoreLinks("test")) })
 		})
 		return got, done
 	}
-	got, done := impaired(LinkQuality{Loss: 0.2})
+	got, done := impaired(world.LinkFault{Loss: 20})
 	require.InDelta(t, 200, done.Lost, 50)
 	require.Len(t, got, 3000-int(done.Lost))
 	require.IsIncreasing(t, got)
 
-	got, done = impaired(LinkQuality{Duplicate: 0.2, Delay: 10 * time.Millisecond})
-	require.InDelta(t, 200, done.Again, 50)
-	require.Len(t, got, 3000+int(done.Again))
-	require.Greater(t, done.Slowed, uint64(1000))
+	got, done = impaired(world.LinkFault{Duplicate: 20, Delay: 10 * time.Millisecond})
+	require.InDelta(t, 200, done.Duplicated, 50)
+	require.Len(t, got, 3000+int(done.Duplicated))
+	require.Greater(t, done.Delayed, uint64(1000))
 
-	got, done = impaired(LinkQuality{Delay: 100 * time.Millisecond})
+	got, done = impaired(world.LinkFault{Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000)
 	require.IsIncreasing(t, got, "what is slow holds up what is behind it")
-	require.InDelta(t, 1000, done.Slowed, 2)
+	require.InDelta(t, 1000, done.Delayed, 2)
 
-	got, done = impaired(LinkQuality{Reorder: 0.5, Delay: 20 * time.Millisecond})
-	require.InDelta(t, 500, done.Overtook, 80)
+	got, done = impaired(world.LinkFault{Reorder: 50, Delay: 20 * time.Millisecond})
+	require.InDelta(t, 500, done.Reordered, 80)
 	require.Len(t, got, 3000)
 	require.IsIncreasing(t, got[:900])
 	require.False(t, isIncreasing(got))
+}
+
+func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t, Config{})
+	require.ErrorContains(t, w.DegradeLinks("test", 1, world.LinkFault{Loss: 101}), "invalid fault")
+	require.ErrorContains(t, w.DegradeLinks("test", 1, world.LinkFault{Delay: -1}), "invalid fault")
+	require.False(t, w.LinksDegraded())
+}
+
+// The newest fault on a node applies, and the one before it applies again when it ends.
+func TestDegradeLinksOfTwoOwners(t *testing.T) {
+	t.Parallel()
+	var older, newer world.LinkEffects
+	w, _ := burst(t, calm(), 4000, time.Millisecond, func(w *World) {
+		require.NoError(t, w.DegradeLinks("older", 2, world.LinkFault{Loss: 100}))
+		w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("newer", 2, world.LinkFault{Duplicate: 100})) })
+		w.After(2*time.Second, func() { newer = w.RestoreLinks("newer") })
+		w.After(3*time.Second, func() { older = w.RestoreLinks("older") })
+	})
+	require.InDelta(t, 2000, older.Lost, 3)
+	require.InDelta(t, 1000, newer.Duplicated, 3)
+	require.Zero(t, older.Duplicated+newer.Lost)
+	require.False(t, w.LinksDegraded())
 }
 
 func isIncreasing(got []uint64) bool {
@@ -196,14 +220,14 @@ func TestClockTrouble(t *testing.T) {
 		shown = append(shown, now)
 		out.After(10*time.Millisecond, 0)
 	})
-	for i, drift := range []float64{0, 0.5, 0.1, 0} {
-		w.After(time.Duration(i)*time.Second, func() { require.NoError(t, w.SetDrift(1, drift)) })
+	for i, percent := range []uint64{0, 100, 20, 0} {
+		w.After(time.Duration(i)*time.Second, func() { require.NoError(t, w.SpeedClock(1, percent)) })
 	}
 	w.After(2500*time.Millisecond, func() { require.NoError(t, w.JumpClock(1, time.Minute)) })
 	w.Run(at(5 * time.Second))
 	require.IsIncreasing(t, shown)
 	require.InDelta(t, 65.6, shown[len(shown)-1].Sub(shown[0]).Seconds(), 0.1)
-	require.ErrorContains(t, w.SetDrift(1, 0.6), "want 0 to 0.5")
+	require.ErrorContains(t, w.SpeedClock(1, 120), "want 0 to 100")
 	require.ErrorContains(t, w.JumpClock(1, -1), "can't go back")
 	require.ErrorContains(t, w.JumpClock(9, 1), "no such node")
 }

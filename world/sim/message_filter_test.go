@@ -59,7 +59,7 @@ func TestForgetfulFsync(t *testing.T) {
 	downs := 0
 	w.OnCrash(func(world.NodeID, *world.Crash) { downs++ })
 	w.Run(at(time.Second))
-	require.NoError(t, w.InjectDiskFault(1, DiskFault{Fails: true}))
+	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Fails: true}))
 	w.Run(at(2 * time.Second))
 	require.False(t, w.Up(1))
 	require.Equal(t, 1, downs)

@@ -3,7 +3,9 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync/atomic" //tidy:sync a watchdog outside of the simulation finds turns that do not end
 	"time"
 
@@ -16,10 +18,11 @@ import (
 type node struct {
 	id    world.NodeID
 	index int // in World.nodes
-	// tamper changes messages from and to the node beyond what the network does; nil for nothing.
-	tamper  *tamper
-	quality *linkQuality // of its links; nil if they are normal
-	links   []*link      // to the node with that index; nil if never used
+	// degraded and tampered are the faults of DegradeLinks and Tamper that apply, or nil. The node's
+	// successive faults of DegradeLinks all draw from linkRand.
+	degraded, tampered *linkFault
+	linkRand           *rand.Rand
+	links              []*link // to the node with that index; nil if never used
 
 	// The rest means something only once AddNode was called.
 	added     bool
@@ -116,7 +119,8 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	if n.up {
 		w.crash(n)
 	}
-	n.spec, n.disk, n.syncs, n.tamper, n.quality, n.links = world.Node{}, nil, syncQueue{}, nil, nil, nil
+	n.spec, n.disk, n.syncs, n.links = world.Node{}, nil, syncQueue{}, nil
+	n.degraded, n.tampered, n.linkRand = nil, nil, nil
 	for _, o := range w.nodes {
 		if n.index < len(o.links) {
 			o.links[n.index] = nil
@@ -127,6 +131,9 @@ func (w *World) RemoveNode(id world.NodeID) error {
 
 // removed says whether RemoveNode has taken the machine.
 func (n *node) removed() bool { return n.added && n.spec.Boot == nil }
+
+// nodeIDs returns the ids of all nodes in ascending order.
+func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodeOf)) }
 
 // Up says whether a node was added and runs.
 func (w *World) Up(id world.NodeID) bool {

@@ -32,9 +32,17 @@ func (w *World) Paused(id world.NodeID) bool {
 	return n != nil && n.paused
 }
 
-// Resume lets a node that is paused go on, and returns how many events wait for it.
-func (w *World) Resume(id world.NodeID) (waiting int) {
-	w.mustNotStep("Resume")
+// Resume calls ResumeNode for every node and returns the sum.
+func (w *World) Resume() (waiting uint64) {
+	for _, id := range w.nodeIDs() {
+		waiting += uint64(w.ResumeNode(id))
+	}
+	return waiting
+}
+
+// ResumeNode continues a paused node and returns how many events wait for it.
+func (w *World) ResumeNode(id world.NodeID) (waiting int) {
+	w.mustNotStep("ResumeNode")
 	n := w.nodeOf[id]
 	if n == nil || !n.paused {
 		return 0

@@ -55,11 +55,3 @@ func (b *replayBuffer) draw(rng *rand.Rand) *event {
 	old := k.kept[rng.IntN(len(k.kept))]
 	return &old
 }
-
-// replayed returns, with probability p, an earlier message to deliver again with ev.
-func (l *link) replayed(rng *rand.Rand, ev *event, p float64) *event {
-	if ev.kind != KindMessage || !chance(rng, p) {
-		return nil
-	}
-	return l.replays.draw(rng)
-}

@@ -5,11 +5,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
 )
 
 // tampered sends messages from node 1 to node 2, of which those from the start on are kept, tampers with some of them,
 // and returns what arrived.
-func tampered(t *testing.T, what Tampering) (got []uint64, done, after Tampered) {
+func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after world.LinkEffects) {
 	_, got = burst(t, calm(), 3000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
 		w.After(time.Second, func() { w.Tamper(2, what) })
@@ -24,11 +26,11 @@ func kindOf(payload []byte) uint64 { return min(numberOf(payload)%1000, 1) }
 
 func TestTamperLate(t *testing.T) {
 	t.Parallel()
-	got, done, after := tampered(t, Tampering{Late: 0.2, Within: 100 * time.Millisecond})
+	got, done, after := tampered(t, world.LinkFault{Reorder: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000, "nothing is lost")
-	require.InDelta(t, 200, done.Late, 50)
-	require.Zero(t, done.Again+done.Old)
-	require.Equal(t, Tampered{}, after)
+	require.InDelta(t, 200, done.Reordered, 50)
+	require.Zero(t, done.Duplicated+done.Replayed)
+	require.Equal(t, world.LinkEffects{}, after)
 	require.IsIncreasing(t, got[:1000])
 	overtaken := 0
 	for i := 1; i < len(got); i++ {
@@ -41,9 +43,9 @@ func TestTamperLate(t *testing.T) {
 
 func TestTamperAgain(t *testing.T) {
 	t.Parallel()
-	got, done, _ := tampered(t, Tampering{Again: 0.2, Within: 100 * time.Millisecond})
-	require.Len(t, got, 3000+int(done.Again))
-	require.InDelta(t, 200, done.Again, 50)
+	got, done, _ := tampered(t, world.LinkFault{Duplicate: 20, Delay: 100 * time.Millisecond})
+	require.Len(t, got, 3000+int(done.Duplicated))
+	require.InDelta(t, 200, done.Duplicated, 50)
 	times := map[uint64]int{}
 	for _, n := range got {
 		times[n]++
@@ -54,9 +56,9 @@ func TestTamperAgain(t *testing.T) {
 // Old messages are as old as the world, not as the tampering.
 func TestTamperOld(t *testing.T) {
 	t.Parallel()
-	got, done, _ := tampered(t, Tampering{Old: 0.2, Within: 100 * time.Millisecond})
-	require.Len(t, got, 3000+int(done.Old))
-	require.InDelta(t, 200, done.Old, 50)
+	got, done, _ := tampered(t, world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond})
+	require.Len(t, got, 3000+int(done.Replayed))
+	require.InDelta(t, 200, done.Replayed, 50)
 	oldest, high := uint64(0), uint64(0)
 	for _, n := range got {
 		if n < high {
@@ -70,12 +72,14 @@ func TestTamperOld(t *testing.T) {
 // Requests belong to a call, and other nodes are left alone.
 func TestTamperLeavesOthersAlone(t *testing.T) {
 	t.Parallel()
-	_, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {
+	w, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
-		w.Tamper(7, Tampering{Late: 1, Again: 1, Old: 1, Within: time.Second})
-		require.Equal(t, Tampered{}, w.EndTamper(7))
+		w.Tamper(7, world.LinkFault{Reorder: 100, Duplicate: 100, Replay: 100, Delay: time.Second})
+		require.Equal(t, world.LinkEffects{}, w.EndTamper(7))
 	})
 	require.Len(t, got, 1000)
 	require.IsIncreasing(t, got)
-	require.Nil(t, tamperOf(&event{kind: KindRequest, src: &node{tamper: &tamper{}}, to: &node{}}))
+	w.Tamper(7, world.LinkFault{Reorder: 100, Duplicate: 100, Delay: time.Second})
+	require.Zero(t, w.tamperWith(&link{}, &event{kind: KindRequest, src: w.node(7), to: w.node(1)}))
+	require.Zero(t, w.EndTamper(7))
 }

@@ -26,7 +26,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 		return verdict{kind: hangs}
 	}
 	d.counts.Writes++
-	if d.trouble.Broken {
+	if d.fault.Unreadable { // reads are not intercepted, so writes fail instead
 		d.touched++
 		return done(unix.EIO)
 	}
@@ -48,7 +48,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	switch {
 	case !ok:
 		return asUsual // the kernel will refuse it
-	case d.trouble.Full && needsRoom(&st, f, e):
+	case d.fault.OutOfSpace() && needsRoom(&st, f, e):
 		d.touched++
 		return done(unix.ENOSPC)
 	case e.durable:
@@ -127,7 +127,7 @@ func needsRoom(st *unix.Stat_t, f *file, e extent) bool {
 
 // allocate is fallocate. It is done here, because only its end tells whether the size changed.
 func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64) verdict {
-	if d.trouble.Full && mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
+	if d.fault.OutOfSpace() && mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 		d.touched++
 		return done(unix.ENOSPC)
 	}

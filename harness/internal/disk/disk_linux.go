@@ -8,6 +8,8 @@ import (
 	"path/filepath"
 	"sync"
 	"time"
+
+	"ordeal/world"
 )
 
 // Disk is the disk of one node. It outlives the node's processes. It is safe for concurrent use.
@@ -17,7 +19,7 @@ type Disk struct {
 
 	mu      sync.Mutex
 	undo    undo
-	trouble Trouble
+	fault   world.DiskFault
 	touched uint64
 	trap    *armed
 	// off says that the power is cut. changed is closed, and made anew, when this or the trouble changes.
@@ -50,11 +52,11 @@ func New(dir string) (*Disk, error) {
 	return &Disk{dir: dir, real: real, changed: make(chan struct{}), watches: map[*watch]struct{}{}}, nil
 }
 
-// Hurt makes the disk behave badly from now on, in place of how it did before.
-func (d *Disk) Hurt(t Trouble) {
+// Inject replaces the fault of the disk.
+func (d *Disk) Inject(f world.DiskFault) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.trouble = t
+	d.fault = f
 	d.wake()
 }
 
@@ -63,7 +65,7 @@ func (d *Disk) Heal() (touched uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	touched, d.touched = d.touched, 0
-	d.trouble = Trouble{}
+	d.fault = world.DiskFault{}
 	d.wake()
 	return touched
 }

@@ -8,6 +8,8 @@ import (
 	"fmt"
 	"os/exec"
 	"time"
+
+	"ordeal/world"
 )
 
 // Disk is what other systems than Linux on amd64 and arm64 do not have.
@@ -18,7 +20,7 @@ var errOther = fmt.Errorf("disks that lose power need Linux on amd64 or arm64: %
 func New(string) (*Disk, error)                    { return nil, errOther }
 func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
 func (*Disk) Await(context.Context, Trap) string   { return "" }
-func (*Disk) Hurt(Trouble)                         {}
+func (*Disk) Inject(world.DiskFault)               {}
 func (*Disk) Heal() uint64                         { return 0 }
 func (*Disk) Holds() time.Time                     { return time.Time{} }
 func (*Disk) CutPower()                            {}

@@ -16,6 +16,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"ordeal/world"
 )
 
 func init() {
@@ -86,7 +88,7 @@ func TestSlowSyncs(t *testing.T) {
 	d, dir := newDisk(t)
 	p := begin(t, d, "obeys")
 	p.until("ready")
-	d.Hurt(Trouble{Slow: syncsTake})
+	d.Inject(world.DiskFault{Slow: syncsTake})
 	p.order("write", "D")
 	p.expect("write", 0)
 	p.order("sync", "-")
@@ -102,7 +104,7 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 	d, dir := newDisk(t)
 	p := begin(t, d, "obeys")
 	p.until("ready")
-	d.Hurt(Trouble{Stalls: true})
+	d.Inject(world.DiskFault{Stalls: true})
 	p.order("sync", "-")
 	require.Eventually(t, func() bool {
 		d.mu.Lock()
@@ -113,7 +115,7 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 	require.EqualValues(t, 1, d.Heal())
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncsTake)
 	// One that is under way when the power goes has no effect.
-	d.Hurt(Trouble{Stalls: true})
+	d.Inject(world.DiskFault{Stalls: true})
 	p.order("write", "D")
 	p.expect("write", 0)
 	p.order("sync", "-")
@@ -142,7 +144,7 @@ func TestFailedSyncLosesWhatItHadToWrite(t *testing.T) {
 				p.expect("append", 0)
 			}
 			if text == "DUR" {
-				d.Hurt(Trouble{Fails: true})
+				d.Inject(world.DiskFault{Fails: true})
 				p.order("sync", "-")
 				p.expect("sync", unix.EIO)
 			}
@@ -167,18 +169,18 @@ func TestFullAndBrokenDisks(t *testing.T) {
 	p := begin(t, d, "obeys")
 	p.until("ready")
 	for _, step := range []struct {
-		trouble  Trouble
+		trouble  world.DiskFault
 		order    string
 		expected unix.Errno
 	}{
-		{Trouble{Full: true}, "write", 0}, // it has its blocks
-		{Trouble{Full: true}, "append", unix.ENOSPC},
-		{Trouble{Full: true}, "allocate", unix.ENOSPC},
-		{Trouble{Full: true}, "sync", 0},
-		{Trouble{Broken: true}, "write", unix.EIO},
-		{Trouble{}, "append", 0},
+		{world.DiskFault{Full: true}, "write", 0}, // it has its blocks
+		{world.DiskFault{Full: true}, "append", unix.ENOSPC},
+		{world.DiskFault{Full: true}, "allocate", unix.ENOSPC},
+		{world.DiskFault{Full: true}, "sync", 0},
+		{world.DiskFault{Unreadable: true}, "write", unix.EIO},
+		{world.DiskFault{}, "append", 0},
 	} {
-		d.Hurt(step.trouble)
+		d.Inject(step.trouble)
 		p.order(step.order, "text")
 		p.expect(step.order, step.expected)
 	}

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sys/unix"
 
 	"ordeal/harness/internal/disk/disktest"
+	"ordeal/world"
 )
 
 // losses supplement the shared cases of package disktest with those that only this package runs.
@@ -142,7 +143,7 @@ func TestSharedCases(t *testing.T) {
 		t.Run(c.Name, func(t *testing.T) {
 			t.Parallel()
 			d, dir := newDisk(t)
-			d.Hurt(Trouble{Fails: c.SyncFails})
+			d.Inject(world.DiskFault{Fails: c.SyncFails})
 			runScripts(c.Scripts, func(script string) *process { return begin(t, d, "script", script) }).losePower()
 			require.Equal(t, c.Outcomes[0], describe(t, dir))
 			if strings.Contains(c.Scripts[0], "mmap") {

@@ -74,7 +74,7 @@ func (w *watch) answer(c call) {
 	d.counts.Calls++
 	v := w.judge(&c)
 	if v.kind == syncs || v.kind == syncsFirst {
-		if d.trouble.Slow > 0 || d.trouble.Stalls {
+		if d.fault.Slow > 0 || d.fault.Stalls {
 			d.touched++
 			w.busy.Go(func() { w.syncLate(c, v) })
 			v.kind = isAnswered
@@ -106,13 +106,13 @@ func (w *watch) syncLate(c call, v verdict) {
 	}
 	defer func() { d.held-- }()
 	for !d.off {
-		rest := d.trouble.Slow - time.Since(begin)
-		if !d.trouble.Stalls && rest <= 0 {
+		rest := d.fault.Slow - time.Since(begin)
+		if !d.fault.Stalls && rest <= 0 {
 			w.send(&c, w.sync(v))
 			return
 		}
 		var enough <-chan time.Time
-		if !d.trouble.Stalls {
+		if !d.fault.Stalls {
 			enough = time.After(rest)
 		}
 		changed := d.changed
@@ -131,8 +131,8 @@ func (w *watch) syncLate(c call, v verdict) {
 // sync makes durable what has to be, or not.
 func (w *watch) sync(v verdict) verdict {
 	d := w.d
-	if d.trouble.Fails {
-		d.trouble.Fails = false
+	if d.fault.Fails {
+		d.fault.Fails = false
 		d.touched++
 		d.undo.failed(v.sync)
 		return verdict{kind: isDone, errno: unix.EIO}

@@ -1,11 +1,15 @@
 package network
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"ordeal/world"
+)
 
 // counters are the evidence of faults.
 type counters struct{ cut, lost, again, overtaken, slowed, late atomic.Uint64 }
 
-func (c *counters) done() PacketCounts {
-	return PacketCounts{Cut: c.cut.Load(), Lost: c.lost.Load(), Again: c.again.Load(), Overtaken: c.overtaken.Load(),
-		Slowed: c.slowed.Load(), Late: c.late.Load()}
+func (c *counters) done() world.LinkEffects {
+	return world.LinkEffects{Cut: c.cut.Load(), Lost: c.lost.Load(), Duplicated: c.again.Load(),
+		Reordered: c.overtaken.Load(), Delayed: c.slowed.Load(), Late: c.late.Load()}
 }

@@ -1,37 +1,41 @@
 package network
 
-import "sync"
+import (
+	"sync"
+
+	"ordeal/world"
+)
 
 // path is a directed link.
 type path struct{ from, to int }
 
 func (p path) back() path { return path{p.to, p.from} }
 
-// packets says whether the link does anything to single packets.
-func (l Link) packets() bool {
+// affectsPackets reports whether the link does anything to single packets.
+func affectsPackets(l world.Link) bool {
 	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0
 }
 
 // links holds what is not good. Who waits for a change closes over the channel that get returns.
 type links struct {
 	mu      sync.RWMutex
-	hurt    map[path]Link
+	hurt    map[path]world.Link
 	changed chan struct{}
 }
 
-func newLinks() *links { return &links{hurt: make(map[path]Link), changed: make(chan struct{})} }
+func newLinks() *links { return &links{hurt: make(map[path]world.Link), changed: make(chan struct{})} }
 
 // get returns the link, and a channel that is closed when any link changes.
-func (s *links) get(p path) (Link, <-chan struct{}) {
+func (s *links) get(p path) (world.Link, <-chan struct{}) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return s.hurt[p], s.changed
 }
 
-func (s *links) set(p path, l Link) {
+func (s *links) set(p path, l world.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if l == (Link{}) {
+	if l == (world.Link{}) {
 		delete(s.hurt, p)
 	} else {
 		s.hurt[p] = l
@@ -60,5 +64,5 @@ func (s *links) all() []path {
 func (s *links) late(p path) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.hurt[p].StreamDelay > 0 || s.hurt[p.back()].StreamDelay > 0
+	return s.hurt[p].Latency > 0 || s.hurt[p.back()].Latency > 0
 }

@@ -10,6 +10,8 @@ import (
 
 	"github.com/vishvananda/netlink"
 	"golang.org/x/sys/unix"
+
+	"ordeal/world"
 )
 
 const (
@@ -212,7 +214,7 @@ func (n *namespaces) quiet(port netlink.Link, mac net.HardwareAddr) error {
 func (n *namespaces) direct(p path) error {
 	l, _ := n.links.get(p)
 	mac := n.end(p)
-	if l.packets() {
+	if affectsPackets(l) {
 		mac = hurtMAC(p)
 	}
 	if p.from == Clients {
@@ -265,7 +267,7 @@ func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
 	})
 }
 
-func (n *namespaces) Set(from, to int, l Link) error {
+func (n *namespaces) Set(from, to int, l world.Link) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	p := path{from, to}
@@ -277,7 +279,7 @@ func (n *namespaces) Set(from, to int, l Link) error {
 		}
 	}
 	before := n.links.late(p)
-	if !before && l.StreamDelay > 0 {
+	if !before && l.Latency > 0 {
 		if err := n.late.begin(p); err != nil {
 			return err
 		}
@@ -291,7 +293,7 @@ func (n *namespaces) Set(from, to int, l Link) error {
 	return err
 }
 
-func (n *namespaces) Done() PacketCounts { return n.did.done() }
+func (n *namespaces) Done() world.LinkEffects { return n.did.done() }
 
 func (n *namespaces) Close() error {
 	n.mu.Lock()

@@ -11,6 +11,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
 )
 
 func TestNodesReachEachOther(t *testing.T) {
@@ -32,11 +34,11 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	_, err := ask(c, 2*time.Second)
 	require.NoError(t, err)
 	before := n.Done().Cut
-	require.NoError(t, n.Set(4, 3, Link{Cut: true}))
+	require.NoError(t, n.Set(4, 3, world.Link{Cut: true}))
 	_, err = ask(c, 100*time.Millisecond)
 	require.Error(t, err)
 	require.Greater(t, n.Done().Cut, before)
-	require.NoError(t, n.Set(4, 3, Link{}))
+	require.NoError(t, n.Set(4, 3, world.Link{}))
 	c.SetDeadline(time.Now().Add(2 * time.Second))
 	_, err = c.Read(make([]byte, 100))
 	require.NoError(t, err, "TCP sends again what was cut")
@@ -47,15 +49,15 @@ func TestSlowLossAgainOvertake(t *testing.T) {
 	n := useNamespaces(t)
 	at := n.serve(t, 5)
 	c := n.dial(t, 6, at)
-	require.NoError(t, n.Set(6, 5, Link{Delay: 20 * time.Millisecond, Loss: 5, Duplicate: 20, Reorder: 20}))
+	require.NoError(t, n.Set(6, 5, world.Link{LinkFault: world.LinkFault{Delay: 20 * time.Millisecond, Loss: 5, Duplicate: 20, Reorder: 20}}))
 	for range 50 {
 		_, err := ask(c, 5*time.Second)
 		require.NoError(t, err)
 	}
 	did := n.Done()
-	require.Positive(t, did.Slowed)
-	require.Positive(t, did.Again)
-	require.Positive(t, did.Overtaken)
+	require.Positive(t, did.Delayed)
+	require.Positive(t, did.Duplicated)
+	require.Positive(t, did.Reordered)
 	t.Logf("%+v", did)
 }
 
@@ -67,7 +69,7 @@ func TestLateMessages(t *testing.T) {
 		old := n.dial(t, from, at)
 		_, err := ask(old, 2*time.Second)
 		require.NoError(t, err)
-		require.NoError(t, n.Set(from, 7, Link{StreamDelay: 250 * time.Millisecond}))
+		require.NoError(t, n.Set(from, 7, world.Link{Latency: 250 * time.Millisecond}))
 		_, err = ask(old, 2*time.Second)
 		require.ErrorContains(t, err, "reset", "the connection has to be made again")
 
@@ -83,10 +85,10 @@ func TestLateMessages(t *testing.T) {
 		require.NoError(t, err)
 		require.InDelta(t, 0.25, time.Since(began).Seconds(), 0.1)
 
-		require.NoError(t, n.Set(from, 7, Link{StreamDelay: 10 * time.Millisecond, Cut: true}))
+		require.NoError(t, n.Set(from, 7, world.Link{Latency: 10 * time.Millisecond, Cut: true}))
 		_, err = ask(c, 100*time.Millisecond)
 		require.Error(t, err)
-		require.NoError(t, n.Set(from, 7, Link{}))
+		require.NoError(t, n.Set(from, 7, world.Link{}))
 		_, err = ask(c, 2*time.Second)
 		require.Error(t, err)
 		_, err = ask(n.dial(t, from, at), 2*time.Second)
@@ -115,7 +117,7 @@ func TestMuchDataOverHurtLinks(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
 	at := n.serve(t, 9)
-	for _, l := range []Link{{}, {Duplicate: 1}, {StreamDelay: 10 * time.Millisecond}} {
+	for _, l := range []world.Link{{}, {LinkFault: world.LinkFault{Duplicate: 1}}, {Latency: 10 * time.Millisecond}} {
 		require.NoError(t, n.Set(10, 9, l))
 		require.NoError(t, n.Set(9, 10, l))
 		c := n.dial(t, 10, at)

@@ -1,6 +1,6 @@
 package network
 
-import "time"
+import "ordeal/world"
 
 // Clients is the id of the place from which all clients dial: the process of the trial itself.
 const Clients = 100
@@ -15,27 +15,11 @@ type Network interface {
 	// are then in the node's network.
 	Start(node int, start func() (pid int, err error)) error
 	// Set says how a directed link behaves from now on. The zero Link is a good one.
-	Set(from, to int, l Link) error
+	Set(from, to int, l world.Link) error
 	// Done counts what was done to links so far: the evidence of faults.
-	Done() PacketCounts
+	Done() world.LinkEffects
 	Close() error
 }
-
-// Link is how a directed link behaves.
-type Link struct {
-	// Cut drops everything.
-	Cut bool
-	// Loss, Again and Reorder are in percent of the packets: lost, come twice, overtaken by later ones.
-	Loss, Duplicate, Reorder uint64
-	// Delay delays packets by up to so much. Beyond 0.2 s TCP sends again, and slows down.
-	Delay time.Duration
-	// StreamDelay delays messages, and not packets: bytes arrive so much later, in their order, while the sender is told by TCP
-	// that all is well. Connections may be reset when a link gets or loses this.
-	StreamDelay time.Duration
-}
-
-// PacketCounts counts packets, or pieces of a stream where a network sees no packets.
-type PacketCounts struct{ Cut, Lost, Again, Overtaken, Slowed, Late uint64 }
 
 // Options say what kind of network is wanted.
 type Options struct {

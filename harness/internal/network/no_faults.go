@@ -3,6 +3,8 @@ package network
 import (
 	"net"
 	"strconv"
+
+	"ordeal/world"
 )
 
 // NoFaults is the machine's own loopback: nothing stands between nodes, so nothing can be done to their links. It is what
@@ -38,10 +40,10 @@ func (p *NoFaults) Start(_ int, start func() (int, error)) error {
 }
 
 // Set implements Network.
-func (p *NoFaults) Set(int, int, Link) error { return nil }
+func (p *NoFaults) Set(int, int, world.Link) error { return nil }
 
 // Done implements Network.
-func (p *NoFaults) Done() PacketCounts { return PacketCounts{} }
+func (p *NoFaults) Done() world.LinkEffects { return world.LinkEffects{} }
 
 // Close implements Network.
 func (p *NoFaults) Close() error {

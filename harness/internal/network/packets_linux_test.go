@@ -8,11 +8,13 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/world"
 )
 
 // datagrams sends numbers from one node to another and returns what arrives, and how long that took. UDP shows what
 // happens to each packet.
-func (n *namespaces) datagrams(t *testing.T, from, to int, l Link) (got []int, took time.Duration) {
+func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []int, took time.Duration) {
 	t.Helper()
 	require.NoError(t, n.Set(from, to, l))
 	listen := func(node int) (c *net.UDPConn) {
@@ -62,31 +64,31 @@ func TestWhatHappensToPackets(t *testing.T) {
 	}
 	distinct := func(got []int) []int { return slices.Compact(slices.Sorted(slices.Values(got))) }
 
-	got, _ := n.datagrams(t, 11, 12, Link{})
+	got, _ := n.datagrams(t, 11, 12, world.Link{})
 	require.Equal(t, all, got)
 
-	got, _ = n.datagrams(t, 11, 12, Link{Loss: 50})
+	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Loss: 50}})
 	require.Less(t, len(got), 90)
 	require.Greater(t, len(got), 10)
 	require.True(t, slices.IsSorted(got), "loss keeps the order")
 
-	got, _ = n.datagrams(t, 11, 12, Link{Duplicate: 50})
+	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Duplicate: 50}})
 	require.Equal(t, all, distinct(got))
 	require.Greater(t, len(got), packetsSent+10)
 
-	got, _ = n.datagrams(t, 11, 12, Link{Reorder: 30})
+	got, _ = n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Reorder: 30}})
 	require.Equal(t, all, distinct(got))
 	require.False(t, slices.IsSorted(got))
 
-	got, took := n.datagrams(t, 11, 12, Link{Delay: 50 * time.Millisecond})
+	got, took := n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}})
 	require.Equal(t, all, got, "slow packets keep their order")
 	require.Greater(t, took, 25*time.Millisecond, "the slowest of many")
 
-	got, _ = n.datagrams(t, 11, 12, Link{Cut: true})
+	got, _ = n.datagrams(t, 11, 12, world.Link{Cut: true})
 	require.Empty(t, got)
-	got, _ = n.datagrams(t, 12, 11, Link{})
+	got, _ = n.datagrams(t, 12, 11, world.Link{})
 	require.Equal(t, all, got, "the other direction is not cut")
-	require.NoError(t, n.Set(11, 12, Link{}))
-	got, _ = n.datagrams(t, 11, 12, Link{})
+	require.NoError(t, n.Set(11, 12, world.Link{}))
+	got, _ = n.datagrams(t, 11, 12, world.Link{})
 	require.Equal(t, all, got)
 }

@@ -8,6 +8,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"ordeal/world"
 )
 
 const (
@@ -152,7 +154,7 @@ func (d *stream) passNow(data []byte) bool {
 	d.mu.Lock()
 	waits := d.draining || d.over
 	d.mu.Unlock()
-	if l, _ := d.pipes.links.get(d.path); waits || l != (Link{}) {
+	if l, _ := d.pipes.links.get(d.path); waits || l != (world.Link{}) {
 		return false
 	}
 	d.write(data)
@@ -190,8 +192,8 @@ func (d *stream) add(p piece) bool {
 
 func (d *stream) delay() time.Duration {
 	l, _ := d.pipes.links.get(d.path)
-	wait := l.StreamDelay
-	if l.StreamDelay > 0 {
+	wait := l.Latency
+	if l.Latency > 0 {
 		d.pipes.did.late.Add(1)
 	}
 	if l.Cut {
@@ -241,7 +243,7 @@ func (d *stream) await(p piece) {
 			until = breaks
 		}
 		wait := time.Until(until)
-		if d.isClosed() || l == (Link{}) || !l.Cut && wait <= 0 {
+		if d.isClosed() || l == (world.Link{}) || !l.Cut && wait <= 0 {
 			return
 		}
 		if l.Cut && wait <= 0 {

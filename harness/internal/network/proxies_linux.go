@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"golang.org/x/sys/unix"
+
+	"ordeal/world"
 )
 
 const (
@@ -178,12 +180,12 @@ func (x *proxies) Start(node int, start func() (pid int, err error)) error {
 	})
 }
 
-func (x *proxies) Set(from, to int, l Link) error {
+func (x *proxies) Set(from, to int, l world.Link) error {
 	x.links.set(path{from, to}, l)
 	return nil
 }
 
-func (x *proxies) Done() PacketCounts { return x.did.done() }
+func (x *proxies) Done() world.LinkEffects { return x.did.done() }
 
 func (x *proxies) Close() error {
 	x.mu.Lock()

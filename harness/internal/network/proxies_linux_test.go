@@ -11,6 +11,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
+
+	"ordeal/world"
 )
 
 // dialVariable has an address for a process of the tests to dial. What it gets on file 3 it passes on, and back. With
@@ -103,7 +105,7 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		t.Logf("first round trip from %d: %v", from, took)
 	}
 	for cut := range all {
-		require.NoError(t, x.Set(cut, 1, Link{Cut: true}))
+		require.NoError(t, x.Set(cut, 1, world.Link{Cut: true}))
 		for from, c := range all {
 			if from != cut {
 				_, err := ask(c, 5*time.Second)
@@ -112,7 +114,7 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		}
 		_, err := ask(all[cut], 50*time.Millisecond)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "%d is cut", cut)
-		require.NoError(t, x.Set(cut, 1, Link{}))
+		require.NoError(t, x.Set(cut, 1, world.Link{}))
 		all[cut].SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = all[cut].Read(make([]byte, 100))
 		require.NoError(t, err, "bytes are held back, not lost")
@@ -125,30 +127,30 @@ func TestProxiesAreLate(t *testing.T) {
 	x := useProxies(t)
 	c := x.dial(t, Clients, x.serve7(t, 1), "")
 	for _, p := range []path{{Clients, 1}, {1, Clients}} { // one way is as good as the other
-		require.NoError(t, x.Set(p.from, p.to, Link{StreamDelay: 100 * time.Millisecond}))
+		require.NoError(t, x.Set(p.from, p.to, world.Link{Latency: 100 * time.Millisecond}))
 		took, err := ask(c, 5*time.Second)
 		require.NoError(t, err)
 		require.Greater(t, took, 100*time.Millisecond)
-		require.NoError(t, x.Set(p.from, p.to, Link{}))
+		require.NoError(t, x.Set(p.from, p.to, world.Link{}))
 	}
-	require.NoError(t, x.Set(Clients, 1, Link{Delay: time.Millisecond, Loss: 100}))
+	require.NoError(t, x.Set(Clients, 1, world.Link{LinkFault: world.LinkFault{Delay: time.Millisecond, Loss: 100}}))
 	took, err := ask(c, 5*time.Second)
 	require.NoError(t, err)
 	require.Greater(t, took, stallFor)
 	did := x.Done()
-	require.Equal(t, PacketCounts{Lost: 1, Slowed: 1, Late: 2}, did)
+	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, did)
 }
 
 func TestCutProxyLetsNobodyIn(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	at := x.serve7(t, 1)
-	require.NoError(t, x.Set(1, Clients, Link{Cut: true}))
+	require.NoError(t, x.Set(1, Clients, world.Link{Cut: true}))
 	gone, stays := x.dial(t, Clients, at, ""), x.dial(t, Clients, at, "")
 	_, err := ask(stays, 50*time.Millisecond)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	require.NoError(t, gone.Close())
-	require.NoError(t, x.Set(1, Clients, Link{}))
+	require.NoError(t, x.Set(1, Clients, world.Link{}))
 	stays.SetDeadline(time.Now().Add(5 * time.Second))
 	_, err = stays.Read(make([]byte, 100))
 	require.NoError(t, err)
@@ -177,7 +179,7 @@ func TestLongCutBreaksConnections(t *testing.T) {
 	open := x.dial(t, Clients, at, "")
 	_, err := ask(open, 5*time.Second)
 	require.NoError(t, err)
-	require.NoError(t, x.Set(Clients, 1, Link{Cut: true}))
+	require.NoError(t, x.Set(Clients, 1, world.Link{Cut: true}))
 	for _, c := range []net.Conn{open, x.dial(t, Clients, at, "")} {
 		_, err = ask(c, 20*time.Second)
 		require.ErrorIs(t, err, syscall.ECONNRESET)

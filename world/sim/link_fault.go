@@ -1,0 +1,161 @@
+package sim
+
+import (
+	"cmp"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/world"
+)
+
+// linkFault is a fault on all links from and to one node, with its effects so far.
+type linkFault struct {
+	world.LinkFault
+	node *node
+	// owner is the name given to DegradeLinks.
+	owner string
+	rng   *rand.Rand
+	done  world.LinkEffects
+}
+
+// DegradeLinks injects a fault into the links of a node, in addition to Config.Net. The fault
+// replaces an earlier one of the same owner on that node. If several owners degrade one node, the
+// newest fault applies, and the previous one applies again when it ends. Replay needs
+// Config.KindOf.
+func (w *World) DegradeLinks(owner string, id world.NodeID, f world.LinkFault) error {
+	w.mustNotStep("DegradeLinks")
+	if max(f.Loss, f.Duplicate, f.Reorder, f.Replay) > 100 || f.Delay < 0 {
+		return fmt.Errorf("degrade links of node %d: invalid fault %+v", id, f)
+	}
+	n := w.node(id)
+	fault := &linkFault{LinkFault: f, node: n, owner: owner, done: w.endLinkFault(owner, n)}
+	w.linkFaults = append(w.linkFaults, fault)
+	w.activate(fault)
+	return nil
+}
+
+// RestoreLinks ends all link faults of an owner and returns their effects.
+func (w *World) RestoreLinks(owner string) (done world.LinkEffects) {
+	w.mustNotStep("RestoreLinks")
+	for _, f := range slices.Clone(w.linkFaults) {
+		if f.owner == owner {
+			done.Add(w.endLinkFault(owner, f.node))
+		}
+	}
+	return done
+}
+
+// LinksDegraded reports whether any fault of DegradeLinks is in force.
+func (w *World) LinksDegraded() bool { return len(w.linkFaults) > 0 }
+
+// activate makes f the fault that applies to its node.
+func (w *World) activate(f *linkFault) {
+	n := f.node
+	if n.linkRand == nil {
+		n.linkRand = stream(w.cfg.Seed, "weather", uint64(n.id))
+	}
+	n.degraded, f.rng = f, n.linkRand
+	w.traceNet(n)
+}
+
+// endLinkFault removes an owner's fault from a node, if there is one, and returns its effects. The
+// newest of the node's remaining faults becomes active.
+func (w *World) endLinkFault(owner string, n *node) (done world.LinkEffects) {
+	if n.degraded.active() {
+		w.traceNet(n)
+	}
+	n.degraded = nil
+	owned := func(f *linkFault) bool { return f.node == n && f.owner == owner }
+	if i := slices.IndexFunc(w.linkFaults, owned); i >= 0 {
+		done = w.linkFaults[i].done
+		w.linkFaults = slices.Delete(w.linkFaults, i, i+1)
+	}
+	for _, f := range slices.Backward(w.linkFaults) {
+		if f.node == n {
+			w.activate(f)
+			break
+		}
+	}
+	return done
+}
+
+// Tamper injects a fault into the one-way messages from and to a node, or changes that fault. It
+// differs from DegradeLinks in three ways: requests and replies are exempt, Loss is ignored, and
+// only reordered, duplicated and replayed messages are delayed.
+func (w *World) Tamper(id world.NodeID, f world.LinkFault) {
+	w.mustNotStep("Tamper")
+	n := w.node(id)
+	if n.tampered == nil {
+		n.tampered = &linkFault{node: n, rng: stream(w.cfg.Seed, "tamper", uint64(id))}
+	}
+	n.tampered.LinkFault = f
+	w.traceNet(n)
+}
+
+// EndTamper ends the fault of Tamper and returns its effects since the last call.
+func (w *World) EndTamper(id world.NodeID) (done world.LinkEffects) {
+	if f := w.node(id).tampered; f != nil {
+		w.Tamper(id, world.LinkFault{})
+		done, f.done = f.done, done
+	}
+	return done
+}
+
+func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: KindNet, Node: n.id}) }
+
+// active reports whether f, which may be nil, affects any message.
+func (f *linkFault) active() bool { return f != nil && f.LinkFault != world.LinkFault{} }
+
+// hits reports true in the given percentage of calls, and counts those calls.
+func (f *linkFault) hits(percent uint64, count *uint64) bool {
+	if !chance(f.rng, share(percent)) {
+		return false
+	}
+	*count++
+	return true
+}
+
+// delay draws the additional latency of one message.
+func (f *linkFault) delay() time.Duration {
+	if f.Delay == 0 {
+		return 0
+	}
+	f.done.Delayed++
+	return between(f.rng, 0, f.Delay)
+}
+
+// replayed draws an earlier message of the link to deliver again with ev, or returns nil.
+func (f *linkFault) replayed(l *link, ev *event) *event {
+	if ev.kind != KindMessage || !chance(f.rng, share(f.Replay)) {
+		return nil
+	}
+	old := l.replays.draw(f.rng)
+	if old != nil {
+		f.done.Replayed++
+	}
+	return old
+}
+
+// tamperWith applies the fault of Tamper to ev and returns ev's delay. If both ends of the link
+// have a fault, the sender's applies.
+func (w *World) tamperWith(l *link, ev *event) (late time.Duration) {
+	f := cmp.Or(ev.src.tampered, ev.to.tampered)
+	if f == nil || ev.kind != KindMessage {
+		return 0
+	}
+	if old := f.replayed(l, ev); old != nil {
+		w.queue.push(w.later(between(f.rng, 0, f.Delay)), old)
+	}
+	if f.hits(f.Duplicate, &f.done.Duplicated) {
+		w.queue.push(w.later(between(f.rng, 0, f.Delay)), ev)
+	}
+	if f.hits(f.Reorder, &f.done.Reordered) {
+		return between(f.rng, 1, f.Delay)
+	}
+	return 0
+}
+
+// share converts a percentage to a fraction.
+func share(percent uint64) float64 { return float64(percent) / 100 }
