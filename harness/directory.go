@@ -150,18 +150,7 @@ func (s *Session) Page() report.Data {
 	if len(d.Violations) > 0 {
 		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
 	}
-	for _, r := range s.Records {
-		if r.Skipped != "" {
-			continue
-		}
-		to := r.HealedAt
-		if to == nemesis.Open {
-			to = s.Stage.Now()
-		}
-		d.Faults = append(d.Faults, report.Fault{
-			Name: nemesis.Text(r.Fault), From: r.AppliedAt, To: to, Evidence: s.faultOf(r).Evidence, TookEffect: r.TookEffect,
-		})
-	}
+	d.Faults = slices.DeleteFunc(s.faults(), func(f Fault) bool { return f.Skipped != "" })
 	return d
 }
 

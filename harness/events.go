@@ -12,7 +12,6 @@ import (
 	"strings"
 
 	"ordeal/checker"
-	"ordeal/world"
 	"ordeal/world/nodelog"
 )
 
@@ -63,7 +62,7 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 		return nil, err
 	}
 	for _, f := range s.Faults {
-		all = append(all, nodelog.Line{At: world.Time(f.AtS * 1e9), Text: "fault " + f.Fault})
+		all = append(all, nodelog.Line{At: f.From(), Text: "fault " + f.Fault})
 	}
 	history, err := dir.Open(HistoryFile)
 	if errors.Is(err, fs.ErrNotExist) {

@@ -135,14 +135,11 @@ func (c Config) with(common shrink.Common) Config {
 
 // outcome returns what the shrinker needs to know about a run.
 func (s *Summary) outcome() shrink.Outcome {
-	o := shrink.Outcome{
+	return shrink.Outcome{
 		Failed: s.Verdict == checker.FAIL, Kinds: append([]string{s.Kind}, s.Also...),
 		FailedAfter: time.Duration(s.FailedS * float64(time.Second)), Ops: s.Ops.All(),
+		Faults: s.Faults, EndS: s.VirtualS,
 	}
-	for _, f := range s.Faults {
-		o.Faults = append(o.Faults, shrink.Fault{Text: f.Fault, TookEffect: f.TookEffect, Late: f.AtS >= s.VirtualS})
-	}
-	return o
 }
 
 // size describes the size of a run.

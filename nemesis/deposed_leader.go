@@ -198,7 +198,7 @@ func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) 
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // that long answers may go on coming in
 	return withoutEffect("s%d, which leads region %d, heard and was heard late, and now is not heard; %d slow", r.Leader,
-		r.ID, done.Slowed), nil
+		r.ID, done.Delayed), nil
 }
 
 // cutClients cuts a node off from the clients that are not in the mask.

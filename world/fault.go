@@ -1,6 +1,9 @@
 package world
 
-import "time"
+import (
+	"math"
+	"time"
+)
 
 // DiskFault describes how a disk misbehaves. The zero value is a healthy disk. The same value
 // goes from the nemesis to a simulated disk, a simulated process or a real process.
@@ -62,4 +65,32 @@ func (e *LinkEffects) Add(o LinkEffects) {
 	e.Lost, e.Duplicated = e.Lost+o.Lost, e.Duplicated+o.Duplicated
 	e.Reordered, e.Replayed = e.Reordered+o.Reordered, e.Replayed+o.Replayed
 	e.Delayed, e.Cut, e.Late = e.Delayed+o.Delayed, e.Cut+o.Cut, e.Late+o.Late
+}
+
+// FaultRecord is the outcome of one fault of a run. Summaries, reports and shrinking share it.
+type FaultRecord struct {
+	// Kind is the fault's family.
+	Kind string `json:"kind"`
+	// Fault is the fault's source text, as in the schedule.
+	Fault string `json:"fault"`
+	// AtS and HealS are when the fault began and ended, in seconds on the clock of the world.
+	AtS   float64 `json:"at_s"`
+	HealS float64 `json:"heal_s"`
+	// Evidence describes what the fault did, followed by the error that it met, if any.
+	Evidence string `json:"evidence,omitempty"`
+	// TookEffect reports whether the fault had an effect on the system.
+	TookEffect bool `json:"took_effect"`
+	// Skipped is why the fault could not be injected, or "" if it was tried.
+	Skipped string `json:"skipped,omitempty"`
+}
+
+// From returns AtS as a Time.
+func (r FaultRecord) From() Time { return Time(math.Round(r.AtS * 1e9)) }
+
+// To returns HealS as a Time.
+func (r FaultRecord) To() Time { return Time(math.Round(r.HealS * 1e9)) }
+
+// During reports whether the fault was in force at any moment of [from, to].
+func (r FaultRecord) During(from, to Time) bool {
+	return r.Skipped == "" && r.From() <= to && r.To() >= from
 }

@@ -104,8 +104,8 @@ func backwards(v *checker.Violation) []string {
 func faultsAround(d *Data, from, to world.Time) []string {
 	var all []string
 	for _, f := range d.Faults {
-		if f.From <= to && f.To >= from {
-			s := fmt.Sprintf("Fault %s, %s to %s", f.Name, checker.Clock(f.From), checker.Clock(f.To))
+		if f.During(from, to) {
+			s := fmt.Sprintf("Fault %s, %s to %s", f.Fault, checker.Clock(f.From()), checker.Clock(f.To()))
 			if f.Evidence != "" {
 				s += ": " + f.Evidence
 			}

@@ -107,14 +107,14 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		}
 	}
 	for _, f := range d.Faults {
-		if !f.TookEffect || f.From > end || f.To < begin.Add(-aroundBefore) {
+		if !f.TookEffect || f.From() > end || f.To() < begin.Add(-aroundBefore) {
 			continue
 		}
 		of := regionsNamed(f.Evidence)
 		if len(of) > 0 && len(regions) > 0 && !slices.ContainsFunc(of, func(id uint64) bool { return slices.Contains(regions, id) }) {
 			continue
 		}
-		all = append(all, link{at: f.From, Kind: linkFault, What: fmt.Sprintf("%s: %s", f.Name, clipTo(f.Evidence, evidenceMax))})
+		all = append(all, link{at: f.From(), Kind: linkFault, What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax))})
 	}
 	slices.SortStableFunc(all, func(a, b link) int { return cmp.Compare(a.at, b.at) })
 	// Faults that came after the node's wrong step can't have led to it.

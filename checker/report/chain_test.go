@@ -13,11 +13,11 @@ import (
 // what clients saw.
 func TestChain(t *testing.T) {
 	t.Parallel()
-	fault := func(name string, at int, evidence string, effect bool) Fault {
-		return Fault{Name: name, From: world.Time(at) * second, To: 9 * second, Evidence: evidence, TookEffect: effect}
+	fault := func(name string, at int, evidence string, effect bool) world.FaultRecord {
+		return world.FaultRecord{Fault: name, AtS: float64(at), HealS: 9, Evidence: evidence, TookEffect: effect}
 	}
 	d := Data{
-		Faults: []Fault{
+		Faults: []world.FaultRecord{
 			fault("net", 1, "slow", true), fault("kill store(2)", 2, "s2 down", true), fault("split", 3, "region 8 was split", true),
 			fault("merge", 4, "region 7 became part of region 9", true), fault("pause", 4, "", false), fault("wipe", 8, "s1", true),
 		},

@@ -288,11 +288,11 @@ func opRows(v *checker.Violation) []opRow {
 func (v *view) faults(d *Data) {
 	var kinds []string
 	for _, f := range d.Faults[:min(len(d.Faults), faultRowsMax)] {
-		kind := kindOf(f.Name)
+		kind := kindOf(f.Fault)
 		if !slices.Contains(kinds, kind) {
 			kinds = append(kinds, kind)
 		}
-		v.Faults = append(v.Faults, faultRow{Name: clip(f.Name), From: checker.Clock(f.From), To: checker.Clock(f.To),
+		v.Faults = append(v.Faults, faultRow{Name: clip(f.Fault), From: checker.Clock(f.From()), To: checker.Clock(f.To()),
 			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%colours)})
 	}
 	v.MoreFaults = len(d.Faults) - len(v.Faults)

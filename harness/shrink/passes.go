@@ -134,7 +134,7 @@ func (s *Shrinker[C, S]) withoutIdle(int) []candidate[C] {
 func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
 	late := 0
 	for _, f := range s.outcome.Faults {
-		if f.Late {
+		if f.AtS >= s.outcome.EndS {
 			late++
 		}
 	}
@@ -151,7 +151,7 @@ func (s *Shrinker[C, S]) effective(all nemesis.Schedule) nemesis.Schedule {
 	left := map[string]int{}
 	for _, f := range s.outcome.Faults {
 		if f.TookEffect {
-			left[f.Text]++
+			left[f.Fault]++
 		}
 	}
 	return slices.DeleteFunc(slices.Clone(all), func(e nemesis.Entry) bool {

@@ -21,6 +21,7 @@ import (
 	"time"
 
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // DurationMin is the shortest time under faults that is tried, bareTime that of a trial without any.
@@ -49,17 +50,9 @@ type Outcome struct {
 	FailedAfter time.Duration
 	// Ops is how many operations clients did.
 	Ops    int
-	Faults []Fault
-}
-
-// Fault is one of a trial's faults.
-type Fault struct {
-	// Text is as in the schedule.
-	Text string
-	// TookEffect says that it did something.
-	TookEffect bool
-	// Late says that the trial was over before it had its turn.
-	Late bool
+	Faults []world.FaultRecord
+	// EndS is when the run ended, in seconds on the clock of its world. Later faults had no turn.
+	EndS float64
 }
 
 // Shrinker is a search among trials that are made of C, and leave S. Its fields are set before Shrink and not changed

@@ -13,6 +13,7 @@ import (
 
 	"ordeal/harness/shrink"
 	"ordeal/nemesis"
+	"ordeal/world"
 )
 
 // config is a trial of a system that has shards, beside what all have.
@@ -160,8 +161,8 @@ func TestShrinkLeavesOutIdleFaultsInTheEnd(t *testing.T) {
 	schedule, err := nemesis.ParseSchedule("+0.100s for 0.100s " + struck + "\n+0.200s for 0.100s " + idle)
 	require.NoError(t, err)
 	all := shrink.Common{Duration: time.Second, Clients: 5, Schedule: schedule}
-	first := shrink.Outcome{Failed: true, Kinds: []string{"stale read"}, Ops: opsOf(all),
-		Faults: []shrink.Fault{{Text: struck, TookEffect: true}, {Text: idle}}}
+	first := shrink.Outcome{Failed: true, Kinds: []string{"stale read"}, Ops: opsOf(all), EndS: 1,
+		Faults: []world.FaultRecord{{Fault: struck, TookEffect: true}, {Fault: idle}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
 	best, err := s.Shrink(ctx, shrink.Found[config, shrink.Outcome]{Config: config{all, 16}, Summary: &first}, all)
