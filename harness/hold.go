@@ -15,12 +15,7 @@ type clientHolds struct {
 
 // Hold implements nemesis.Holds.
 func (h clientHolds) Hold(of world.NodeID) {
-	var stores []world.NodeID
-	for _, n := range h.session.Target.Nodes() {
-		if n.Role == nemesis.RoleStore {
-			stores = append(stores, n.ID)
-		}
-	}
+	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
 	at := slices.Index(stores, of)
 	h.turn(func() {
 		h.session.hold.Begin(func(client int) bool { return AsksNode(client, len(stores)) == at })

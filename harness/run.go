@@ -149,14 +149,7 @@ func NewSession(c Config) *Session {
 }
 
 // stores returns the number of nodes that hold data.
-func (s *Session) stores() (n int) {
-	for _, node := range s.Target.Nodes() {
-		if node.Role == nemesis.RoleStore {
-			n++
-		}
-	}
-	return n
-}
+func (s *Session) stores() int { return len(nemesis.NodesOf(s.Target, nemesis.RoleStore)) }
 
 // recoverPanic records a panic. It must be deferred directly.
 func (s *Session) recoverPanic() {

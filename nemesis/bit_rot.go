@@ -100,13 +100,9 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
 	for end := p.Now().Add(sendWithin); len(regions) > 0 && p.Now() < end; p.Sleep(settleEvery) {
-		i := slices.IndexFunc(regionsOf(t), func(r Region) bool { return r.ID == regions[0] })
-		if i < 0 {
-			break
-		}
-		r := regionsOf(t)[i]
+		r, ok := regionByID(t, regions[0])
 		free := roomFor(t, r)
-		if len(free) == 0 {
+		if !ok || len(free) == 0 {
 			break
 		}
 		if r.Leader != on {

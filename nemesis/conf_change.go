@@ -71,12 +71,7 @@ func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 		steps = 2
 	}
 	err := f.change(p, t, before.ID, holders, free)
-	now, _ := awaitRegion(p, t, before.ID, err == nil, func(r Region) bool { return r.ConfVer >= before.ConfVer+steps })
-	if now.ConfVer <= before.ConfVer {
-		return withoutEffect("region %d stayed at conf_ver %d", before.ID, before.ConfVer), err
-	}
-	return withEffect("region %d %s to %s (conf_ver %d to %d)",
-		before.ID, names(t, holders), names(t, now.stores()), before.ConfVer, now.ConfVer), err
+	return changedMembers(p, t, before, steps, err == nil), err
 }
 
 // change gives the commands.

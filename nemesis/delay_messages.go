@@ -121,11 +121,10 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 
 // awaitCaught waits a while until there is a message that is held back.
 func awaitCaught(p world.Proc, t Target) {
-	for end := p.Now().Add(heldMax); p.Now() < end; p.Sleep(heldLook) {
-		if n, _ := capability[HeldMessages](t).HeldCount(); n > 0 {
-			return
-		}
-	}
+	waitUntil(p, heldMax, heldLook, func() bool {
+		n, _ := capability[HeldMessages](t).HeldCount()
+		return n > 0
+	})
 }
 
 // releaseMessages lets all messages go.

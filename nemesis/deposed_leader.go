@@ -101,15 +101,13 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).of(deposedQuiet))
-	cutBoth(t, next, r.Leader)
+	cutAll(t, others[:1], []world.NodeID{r.Leader})
 	p.Sleep(f.After)
 	cutAll(t, storesOf(t), []world.NodeID{r.Leader})
-	var err error
-	for _, n := range upOnly(t, others[1:]) {
-		if _, e := t.Crash(n); e != nil {
-			err = joinErrors(err, fmt.Errorf("crash s%d: %w", n, e))
-		}
-	}
+	_, err := each(t, upOnly(t, others[1:]), "crash", func(n world.NodeID) error {
+		_, err := t.Crash(n)
+		return err
+	})
 	_, e := restart(t, others[1:])
 	return withoutEffect("s%d against s%d, which leads region %d; %s restarted", next, r.Leader, r.ID, names(t, others[1:])),
 		joinErrors(err, e)
@@ -203,11 +201,8 @@ func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) 
 
 // cutClients cuts a node off from the clients that are not in the mask.
 func cutClients(t Target, mask uint64, from world.NodeID) {
-	for i, n := range clientsOf(t) {
-		if !inMask(mask, i) {
-			cutBoth(t, n, from)
-		}
-	}
+	_, others := splitByMask(mask, clientsOf(t))
+	cutAll(t, others, []world.NodeID{from})
 }
 
 // How long a replica is cut off before the others restart, and how late a leader hears before it is not heard any more.
@@ -275,7 +270,7 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	cutAll(t, behind, storesOf(t))
-	if err := (Joint{}).enter(p, t, r, []PeerChange{{MakeVoter, comes}, {MakeLearner, goes}}); err != nil {
+	if err := (Joint{}).enter(p, t, r.ID, []PeerChange{{MakeVoter, comes}, {MakeLearner, goes}}); err != nil {
 		return Evidence{Text: names(t, behind) + " cut off"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })

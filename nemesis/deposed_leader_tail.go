@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"slices"
 	"time"
 
 	"ordeal/world"
@@ -48,18 +49,17 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 		f.lengthen(p, t, r.ID)
 	}
 	cutAll(t, others, []world.NodeID{old})
-	for i, c := range clientsOf(t) {
+	_, cutOff := splitByMask(f.Clients, clientsOf(t))
+	for _, c := range clientsOf(t) {
 		cutAll(t, []world.NodeID{c}, others)
-		if !inMask(f.Clients, i) {
-			cutBoth(t, c, old)
+		if slices.Contains(cutOff, c) {
+			cutAll(t, []world.NodeID{c}, []world.NodeID{old})
 		}
 	}
 	next := world.NodeID(0)
 	for end := p.Now().Add(timeScaleOf(t).of(tailMax)); next == 0 && p.Now() < end; p.Sleep(tailLook) {
-		for _, now := range regionsOf(t) {
-			if now.ID == r.ID && now.Leader != old && now.Leader != 0 {
-				next = now.Leader
-			}
+		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
+			next = now.Leader
 		}
 	}
 	if next == 0 {
@@ -117,10 +117,7 @@ func awaitState(p world.Proc, t Target, state string, region uint64, within time
 	if err != nil {
 		return // this target does not show that state
 	}
-	for end := p.Now().Add(within); !seen && p.Now() < end; {
-		p.Sleep(conflictLook)
-	}
-	if !seen {
+	if !waitUntil(p, within, conflictLook, func() bool { return seen }) {
 		forget()
 	}
 }

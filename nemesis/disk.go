@@ -56,7 +56,7 @@ func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	touched := capability[Disks](t).HealDisks()
 	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " slow, held or refused"}
 	up, err := restartStores(t)
-	pds, e := restartPDs(nil, nil, t)
+	pds, e := restartPDs(t)
 	return r.and(up).and(pds), joinErrors(err, e)
 }
 

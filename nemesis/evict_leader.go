@@ -27,7 +27,7 @@ func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if why != "" {
 		return skipped("%s", why)
 	}
-	led := leadersOn(t, store)
+	led := countRegions(t, func(r Region) bool { return r.Leader == store })
 	if err := retryChange(p, func() error { return capability[Evictions](t).EvictLeaders(p, store) }); err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
 	}
@@ -61,17 +61,6 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 		}
 		return Evidence{Text: names(t, stores) + " may lead again"}, nil
 	}
-}
-
-// leadersOn counts the regions that a store leads.
-func leadersOn(t Target, store world.NodeID) uint64 {
-	n := uint64(0)
-	for _, r := range regionsOf(t) {
-		if r.Leader == store {
-			n++
-		}
-	}
-	return n
 }
 
 // drawEvictLeader mostly chooses a store that leads something.

@@ -4,7 +4,8 @@ import "ordeal/world"
 
 var pdKills = Family{
 	Name: "pd-kill", About: "power loss of the placement driver: its leader, a member, all", Weight: 1,
-	storesMin: 1, heal: restartPDs, needs: []Capability{needPD}, draw: drawKillPD,
+	storesMin: 1, needs: []Capability{needPD}, draw: drawKillPD,
+	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
 		{text: "kill pd [{Nodes}]", is: KillPD{}, about: "PD members lose power, and start again when the fault ends"},
 		{text: "wipe pd {Nodes}", is: WipePD{}, needs: []Capability{needPDWipes},
@@ -25,13 +26,7 @@ func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
 }
 
 // restartPDs starts every member that is down.
-func restartPDs(_ Fault, _ world.Proc, t Target) (Evidence, error) {
-	up, err := restart(t, pdsOf(t))
-	if len(up) == 0 {
-		return Evidence{}, err
-	}
-	return Evidence{Text: pdNames(t, up) + " up again"}, err
-}
+func restartPDs(t Target) (Evidence, error) { return restartAll(t, pdsOf(t), pdNames) }
 
 // drawKillPD takes the disk as well, one time in wipePDOdds, where others can go on.
 func drawKillPD(d *generator) Fault {

@@ -1,6 +1,8 @@
 package nemesis
 
 import (
+	"slices"
+
 	"ordeal/world"
 )
 
@@ -32,30 +34,17 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	if why != "" {
 		return skipped("%s", why)
 	}
-	var others, stores []world.NodeID
+	var others []world.NodeID
 	if f.Members {
 		if others = pdsOf(t); f.Nodes.Kind != PDAll {
 			others = without(others, nodes)
 		}
 	}
-	for i, n := range storesOf(t) {
-		if inMask(f.Stores, i) {
-			stores = append(stores, n)
-		}
-	}
-	cut := 0
-	for _, a := range nodes {
-		for _, b := range append(without(others, []world.NodeID{a}), stores...) {
-			cut++
-			capability[Links](t).Cut(a, b)
-			if !f.OneWay {
-				capability[Links](t).Cut(b, a)
-			}
-		}
-	}
-	if cut == 0 {
+	stores, _ := splitByMask(f.Stores, storesOf(t))
+	if len(stores) == 0 && len(without(others, nodes[:1])) == 0 {
 		return skipped("the placement driver has one member, and no store is named")
 	}
+	cutLinks(t, nodes, slices.Concat(others, stores), f.OneWay)
 	text := pdNames(t, nodes)
 	if len(others) > 0 {
 		text += " | " + pdNames(t, others)

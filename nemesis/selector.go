@@ -157,12 +157,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 		}
 		return others, ""
 	case SelectStores:
-		for i, n := range storesOf(t) {
-			if inMask(w.N, i) {
-				nodes = append(nodes, n)
-			}
-		}
-		if len(nodes) == 0 {
+		if nodes, _ = splitByMask(w.N, storesOf(t)); len(nodes) == 0 {
 			return nil, fmt.Sprintf("mask %#x names no store", w.N)
 		}
 		return nodes, ""
@@ -190,8 +185,18 @@ func ledRegion(t Target, k uint64) (Region, bool) {
 	return Region{}, false
 }
 
-// inMask tells whether the i-th node is set in a mask; nodes beyond the 64th share bits.
-func inMask(mask uint64, i int) bool { return mask>>(uint(i)%64)&1 == 1 }
+// splitByMask separates the nodes whose positions are set in a mask from the others. Nodes beyond
+// the 64th share bits.
+func splitByMask(mask uint64, nodes []world.NodeID) (in, out []world.NodeID) {
+	for i, n := range nodes {
+		if mask>>(uint(i)%64)&1 == 1 {
+			in = append(in, n)
+		} else {
+			out = append(out, n)
+		}
+	}
+	return in, out
+}
 
 // NodeSelector names nodes that a fault strikes: stores, or PD members.
 type NodeSelector struct {

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"time"
 
@@ -74,11 +75,5 @@ func drawSnapshotCrash(d *generator) Fault {
 
 // snapshotPoints are the crash points on the way of a snapshot.
 func snapshotPoints(all []string) []string {
-	var out []string
-	for _, p := range all {
-		if strings.Contains(p, "Snapshot") {
-			out = append(out, p)
-		}
-	}
-	return out
+	return slices.DeleteFunc(slices.Clone(all), func(p string) bool { return !strings.Contains(p, "Snapshot") })
 }
