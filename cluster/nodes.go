@@ -9,69 +9,53 @@ import (
 	"ordeal/world"
 )
 
-// pdHooks are what a world adds to the PD members; nil for nothing.
-type pdHooks struct {
-	// configure adjusts the configuration of a life.
-	configure func(*pd.Config, world.Env)
-	// booted is given the member of every life.
-	booted func(*pd.Member)
+// bootHooks customize each incarnation of an actor A whose configuration is a C. Both may be nil.
+type bootHooks[C, A any] struct {
+	// configure adjusts the configuration before the actor is created.
+	configure func(*C, world.Env)
+	// booted receives the new actor.
+	booted func(A)
 }
 
-// pdNode is the node of one member of PD.
+type (
+	pdHooks    = bootHooks[pd.Config, *pd.Member]
+	storeHooks = bootHooks[store.Config, *store.Store]
+)
+
+// pdNode returns the node of one member of PD.
 func (c Config) pdNode(id world.NodeID, disk engine.Disk, hooks pdHooks) world.Node {
-	return world.Node{
-		ID: id, Name: PDName(id), Disk: disk, Actors: 1,
-		Boot: func(envs []world.Env) ([]world.Actor, error) {
-			eng, err := disk.Open()
-			if err != nil {
-				return nil, fmt.Errorf("%s: %w", PDName(id), err)
-			}
-			cfg := c.pdConfig()
-			if hooks.configure != nil {
-				hooks.configure(&cfg, envs[0])
-			}
-			m, err := pd.New(cfg, envs[0], eng)
-			if err != nil {
-				return nil, err
-			}
-			if hooks.booted != nil {
-				hooks.booted(m)
-			}
-			return []world.Actor{m}, nil
-		},
-	}
+	boot := bootActor(PDName(id), disk, c.pdConfig, pd.New, hooks)
+	return world.Node{ID: id, Name: PDName(id), Disk: disk, Actors: 1, Boot: boot}
 }
 
-// storeHooks are what a world adds to the stores of its cluster; nil for nothing.
-type storeHooks struct {
-	// configure adjusts the configuration of a life.
-	configure func(*store.Config, world.Env)
-	// booted is given the store of every life.
-	booted func(*store.Store)
-}
-
-// storeNode is the node of one store.
+// storeNode returns the node of one store.
 func (c Config) storeNode(id world.NodeID, disk engine.Disk, hooks storeHooks) world.Node {
-	return world.Node{
-		ID: id, Name: storeName(id), Disk: disk, Actors: 1,
-		Boot: func(envs []world.Env) ([]world.Actor, error) {
-			eng, err := disk.Open()
-			if err != nil {
-				return nil, fmt.Errorf("store %d: %w", id, err)
-			}
-			cfg := c.storeConfig(id)
-			if hooks.configure != nil {
-				hooks.configure(&cfg, envs[0])
-			}
-			s, err := store.New(cfg, envs[0], eng)
-			if err != nil {
-				return nil, err
-			}
-			if hooks.booted != nil {
-				hooks.booted(s)
-			}
-			return []world.Actor{s}, nil
-		},
+	config := func() store.Config { return c.storeConfig(id) }
+	boot := bootActor(fmt.Sprintf("store %d", id), disk, config, store.New, hooks)
+	return world.Node{ID: id, Name: storeName(id), Disk: disk, Actors: 1, Boot: boot}
+}
+
+// bootActor returns the Boot function of a node that opens its disk and creates one actor on it.
+func bootActor[C any, A world.Actor](name string, disk engine.Disk, config func() C,
+	create func(C, world.Env, *engine.Engine) (A, error), hooks bootHooks[C, A],
+) func([]world.Env) ([]world.Actor, error) {
+	return func(envs []world.Env) ([]world.Actor, error) {
+		eng, err := disk.Open()
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", name, err)
+		}
+		cfg := config()
+		if hooks.configure != nil {
+			hooks.configure(&cfg, envs[0])
+		}
+		actor, err := create(cfg, envs[0], eng)
+		if err != nil {
+			return nil, err
+		}
+		if hooks.booted != nil {
+			hooks.booted(actor)
+		}
+		return []world.Actor{actor}, nil
 	}
 }
 
