@@ -12,9 +12,8 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"text/tabwriter"
 	"time"
-
-	"github.com/jedib0t/go-pretty/v6/table"
 
 	"ordeal/cluster"
 	"ordeal/cluster/daemon"
@@ -207,11 +206,10 @@ func (s *session) print(v any, plain func()) error {
 }
 
 // table prints rows, the first one as a header.
-func (s *session) table(rows ...table.Row) {
-	t := table.NewWriter()
-	t.SetStyle(table.StyleLight)
-	t.Style().Format.Header = 0
-	t.AppendHeader(rows[0])
-	t.AppendRows(rows[1:])
-	fmt.Fprintln(s.Out, t.Render())
+func (s *session) table(rows ...[]any) {
+	w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
+	for _, row := range rows {
+		fmt.Fprintf(w, strings.Repeat("%v\t", len(row)-1)+"%v\n", row...)
+	}
+	w.Flush()
 }

@@ -5,8 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 )
@@ -44,7 +42,7 @@ func viewOf(r *pdpb.Region) regionView {
 
 func (s *session) showRegions(all []regionView) error {
 	return s.print(all, func() {
-		rows := []table.Row{{"region", "from", "to", "leader", "replicas", "epoch"}}
+		rows := [][]any{{"region", "from", "to", "leader", "replicas", "epoch"}}
 		for _, v := range all {
 			to, replicas := text(v.End), names(v.Voters)
 			if len(v.End) == 0 {
@@ -60,7 +58,7 @@ func (s *session) showRegions(all []regionView) error {
 			if len(v.Start) == 0 {
 				from = "the beginning"
 			}
-			rows = append(rows, table.Row{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas,
+			rows = append(rows, []any{v.ID, from, to, fmt.Sprintf("store %d", v.Leader), replicas,
 				fmt.Sprintf("%d.%d", v.ConfVer, v.Version)})
 		}
 		s.table(rows...)
@@ -129,9 +127,9 @@ func stores(s *session, _ []string) error {
 		}
 	}
 	return s.print(views, func() {
-		rows := []table.Row{{"store", "state", "leaders", "replicas"}}
+		rows := [][]any{{"store", "state", "leaders", "replicas"}}
 		for _, v := range views {
-			rows = append(rows, table.Row{v.ID, v.State, v.Leaders, v.Replicas})
+			rows = append(rows, []any{v.ID, v.State, v.Leaders, v.Replicas})
 		}
 		s.table(rows...)
 	})

@@ -4,8 +4,6 @@ import (
 	"fmt"
 	"strings"
 
-	"github.com/jedib0t/go-pretty/v6/table"
-
 	"ordeal/cluster/daemon"
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/world/real"
@@ -50,9 +48,9 @@ func members(s *session, _ []string) error {
 		}
 	}
 	return s.print(views, func() {
-		rows := []table.Row{{"member", "role", "clients", "nodes"}}
+		rows := [][]any{{"member", "role", "clients", "nodes"}}
 		for _, v := range views {
-			rows = append(rows, table.Row{memberName(v.ID), v.role(), v.Clients, v.Peers})
+			rows = append(rows, []any{memberName(v.ID), v.role(), v.Clients, v.Peers})
 		}
 		s.table(rows...)
 	})
