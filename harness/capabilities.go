@@ -29,8 +29,8 @@ func checkPowers(s System) error {
 				return fmt.Errorf("%v has %s, a %v, but nemesis.%s wants a %v: rename it, or give it that form",
 					is, want.Name, have.Type(), power.Name(), want.Type)
 			case power.NumMethod() > 1:
-				return fmt.Errorf("%v has %s, but not all of nemesis.%s: see go doc ordeal/nemesis %s",
-					is, want.Name, power.Name(), power.Name())
+				return fmt.Errorf("%v has %s, but not all of nemesis.%s: see go doc %s %s",
+					is, want.Name, power.Name(), power.PkgPath(), power.Name())
 			}
 		}
 	}

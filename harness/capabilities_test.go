@@ -1,11 +1,13 @@
 package harness_test
 
 import (
+	"reflect"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"ordeal/harness"
+	"ordeal/nemesis"
 	"ordeal/world"
 )
 
@@ -25,5 +27,6 @@ func TestPowersOfAnotherForm(t *testing.T) {
 		"func() world.NodeID: rename it, or give it that form")
 	_, err = harness.Run(harness.Config{System: halfMember{}})
 	require.EqualError(t, err,
-		"harness_test.halfMember has AddPeer, but not all of nemesis.Members: see go doc ordeal/nemesis Members")
+		"harness_test.halfMember has AddPeer, but not all of nemesis.Members: see go doc "+
+			reflect.TypeFor[nemesis.Members]().PkgPath()+" Members")
 }

@@ -41,7 +41,7 @@ func systemPanicked(stack string) bool {
 		switch top, _, _ := strings.Cut(f[1], "/"); {
 		case f[2] == "stepGuarded" || f[2] == "bootGuarded":
 			return true
-		case top == "main" || strings.Contains(top, ".") || strings.HasSuffix(f[1], "_test"):
+		case top == "main" || !ours && strings.Contains(top, ".") || strings.HasSuffix(f[1], "_test"):
 			external = true
 		case !ours || under("world", "internal/event"):
 		case under("harness", "workloads", "nemesis"): // they call the user's System and client

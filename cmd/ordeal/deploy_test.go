@@ -218,13 +218,13 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 	script, err := os.ReadFile(filepath.Join(deploy, "clusterfuzzlite", "build.sh"))
 	require.NoError(t, err)
 	names := map[string]bool{}
-	for _, m := range regexp.MustCompile(`(?m)^compile_native_go_fuzzer_v2 ordeal/(\S+) (\S+) (\w+)$`).FindAllStringSubmatch(string(script), -1) {
+	for _, m := range regexp.MustCompile(`(?m)^compile_native_go_fuzzer_v2 "\$module/(\S+)" (\S+) (\w+)$`).FindAllStringSubmatch(string(script), -1) {
 		lite = append(lite, target{"./" + m[1], m[2]})
 		require.False(t, names[m[3]], "two fuzzers are called %s", m[3])
 		names[m[3]] = true
 	}
 	require.ElementsMatch(t, want, lite)
-	for line := range strings.Lines(string(script)) {
+	for line := range strings.Lines(strings.Replace(string(script), "module=$(go list -m)\n", "", 1)) {
 		require.True(t, strings.HasPrefix(line, "#") || strings.HasPrefix(line, "compile_native_go_fuzzer_v2 "), line)
 	}
 

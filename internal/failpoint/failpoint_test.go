@@ -113,14 +113,15 @@ func TestBuildOutsideASourceTree(t *testing.T) {
 func TestModuleRoot(t *testing.T) {
 	t.Parallel()
 	root := module(t, map[string]string{
-		"go.mod": "// The module.\nmodule \"ordeal\" // yes\n", "tools/go.mod": "module ordeal/tools\n", "tools/a/a.go": "package a\n",
+		"go.mod":       "// The module.\nmodule \"" + ModuleName + "\" // yes\n",
+		"tools/go.mod": "module " + ModuleName + "/tools\n", "tools/a/a.go": "package a\n",
 	})
 	found, err := ModuleRoot(filepath.Join(root, "tools", "a"))
 	require.NoError(t, err)
 	require.Equal(t, root, found)
 	_, err = ModuleRoot(t.TempDir())
 	require.ErrorIs(t, err, fs.ErrNotExist)
-	require.ErrorContains(t, err, "no go.mod of module ordeal in")
+	require.ErrorContains(t, err, "no go.mod of module "+ModuleName+" in")
 }
 
 func TestToolchain(t *testing.T) {

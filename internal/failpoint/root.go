@@ -7,12 +7,13 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"reflect"
 	"runtime"
 	"strings"
 )
 
-// moduleName is the module that ModuleRoot looks for.
-const moduleName = "ordeal"
+// ModuleName is the path of the module that contains this package.
+var ModuleName = strings.TrimSuffix(reflect.TypeFor[overlay]().PkgPath(), "/internal/failpoint")
 
 // ModuleRoot returns the folder of this module's go.mod, looking in dir and upwards. The error is fs.ErrNotExist if
 // there is none, as for a binary that was copied away from its sources.
@@ -23,7 +24,7 @@ func ModuleRoot(dir string) (string, error) {
 	}
 	for at := start; ; at = filepath.Dir(at) {
 		name, err := moduleOf(at)
-		if err == nil && name == moduleName {
+		if err == nil && name == ModuleName {
 			return at, nil
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -31,7 +32,7 @@ func ModuleRoot(dir string) (string, error) {
 		}
 		if at == filepath.Dir(at) {
 			return "", fmt.Errorf("no go.mod of module %s in %s or above it, run this inside a checkout: %w",
-				moduleName, start, fs.ErrNotExist)
+				ModuleName, start, fs.ErrNotExist)
 		}
 	}
 }

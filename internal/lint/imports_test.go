@@ -2,6 +2,7 @@ package lint_test
 
 import (
 	"path"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -106,6 +107,29 @@ func TestForeignLibrariesStayBehindTheirDoor(t *testing.T) {
 					t.Errorf("%s imports %s, which only %s may: %s",
 						file.path, imported, strings.Join(row.only, ", "), row.why)
 				}
+			}
+		}
+	}
+}
+
+// TestModuleNameIsOnlyInImports verifies that editing go.mod files and import lines is enough to
+// rename the module. It finds package paths; the bare name is also that of the command.
+func TestModuleNameIsOnlyInImports(t *testing.T) {
+	t.Parallel()
+	dirs := []string{"examples", "tools"}
+	for _, layer := range layers {
+		dirs = append(dirs, layer.folder)
+	}
+	name := regexp.QuoteMeta(module)
+	packagePath := regexp.MustCompile(`(^|[^\w/.-]|\\[nt])` + name + `/(` + strings.Join(dirs, "|") + `)\b`)
+	importLine := regexp.MustCompile(`^\s*(import )?([\w.]+ )?"` + name + `/[\w/]+"( //.*)?$`)
+	for file, text := range load(t).texts {
+		if path.Base(file) == "go.mod" {
+			continue
+		}
+		for i, line := range strings.Split(string(text), "\n") {
+			if strings.Contains(line, module+"/") && packagePath.MatchString(line) && !importLine.MatchString(line) {
+				t.Errorf("%s:%d: module name outside an import: use a relative path, or reflect's PkgPath", file, i+1)
 			}
 		}
 	}

@@ -21,10 +21,12 @@ import (
 	"testing/fstest"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/failpoint"
 )
 
 // module is the path in go.mod. Packages are named below it: "world", "store".
-const module = "ordeal"
+var module = failpoint.ModuleName
 
 // skippedFolders hold nothing that is written by hand for this repository.
 var skippedFolders = []string{

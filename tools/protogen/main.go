@@ -19,8 +19,10 @@ import (
 	"io/fs"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
 	"regexp"
+	"runtime/debug"
 	"slices"
 	"strings"
 
@@ -35,12 +37,12 @@ import (
 
 const regenerate = "go -C tools run ./protogen"
 
-// module is what the paths of the .proto files begin with for the compiler and in the registry of a program: those of
-// other projects are there as well.
-const module = "ordeal/internal/proto/"
+// namespace begins the paths of the .proto files in imports and in a program's registry, which may
+// also hold the files of other projects. It matches the protobuf packages, not the Go module.
+const namespace = "ordeal/"
 
 func main() {
-	root := flag.String("proto", "../internal/proto", "folder of the .proto files, which import each other as ordeal/internal/proto/…")
+	root := flag.String("proto", "../internal/proto", "folder of the .proto files, which import each other as "+namespace+"…")
 	check := flag.Bool("check", false, "write nothing; exit 1 and name the files that differ")
 	flag.Parse()
 	if flag.NArg() > 0 {
@@ -63,7 +65,7 @@ func run(root string, check bool) error {
 			root, regenerate)
 	}
 	for i := range sources {
-		sources[i] = module + sources[i]
+		sources[i] = namespace + sources[i]
 	}
 	descriptors, err := compile(root, sources)
 	if err != nil {
@@ -109,7 +111,7 @@ func filesWithSuffix(root, suffix string) ([]string, error) {
 func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto, error) {
 	compiler := protocompile.Compiler{
 		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: func(path string) (io.ReadCloser, error) {
-			return os.Open(filepath.Join(root, strings.TrimPrefix(path, module)))
+			return os.Open(filepath.Join(root, strings.TrimPrefix(path, namespace)))
 		}}),
 		// Comments become Go doc comments.
 		SourceInfoMode: protocompile.SourceInfoStandard,
@@ -139,9 +141,16 @@ func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto
 
 // generate returns the content of each .pb.go by its path relative to the proto folder.
 func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto) (map[string][]byte, error) {
+	// The files have no go_package option, which would put the module's name into their descriptors.
+	build, _ := debug.ReadBuildInfo()
+	parameter := "paths=source_relative"
+	for _, source := range sources {
+		dir := path.Dir(strings.TrimPrefix(source, namespace))
+		parameter += ",M" + source + "=" + path.Join(path.Dir(build.Main.Path), "internal/proto", dir)
+	}
 	request, err := proto.MarshalOptions{Deterministic: true}.Marshal(&pluginpb.CodeGeneratorRequest{
 		FileToGenerate: sources,
-		Parameter:      proto.String("module=" + strings.TrimSuffix(module, "/")),
+		Parameter:      &parameter,
 		ProtoFile:      descriptors,
 	})
 	if err != nil {
@@ -162,7 +171,8 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	}
 	generated := make(map[string][]byte)
 	for _, file := range response.File {
-		generated[file.GetName()] = packageDoc.ReplaceAll([]byte(file.GetContent()), []byte("$1$2"))
+		name := strings.TrimPrefix(file.GetName(), namespace)
+		generated[name] = packageDoc.ReplaceAll([]byte(file.GetContent()), []byte("$1$2"))
 	}
 	return generated, nil
 }

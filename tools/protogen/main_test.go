@@ -14,16 +14,12 @@ const (
 // Package leaf is imported. It imports nothing.
 package leaf;
 
-option go_package = "ordeal/internal/proto/leaf";
-
 message Leaf { uint64 id = 1; }
 `
 	treeProto = `syntax = "proto3";
 package tree;
 
-import "ordeal/internal/proto/leaf/leaf.proto";
-
-option go_package = "ordeal/internal/proto/tree";
+import "ordeal/leaf/leaf.proto";
 
 message Tree { repeated leaf.Leaf leaves = 1; }
 `
@@ -58,6 +54,10 @@ func TestWriteThenCheck(t *testing.T) {
 	first, err := os.ReadFile(leaf)
 	require.NoError(t, err)
 	require.Contains(t, string(first), "\n// Package leaf is imported. It imports nothing.\npackage leaf\n")
+
+	tree, err := os.ReadFile(filepath.Join(root, "tree/tree.pb.go"))
+	require.NoError(t, err)
+	require.Contains(t, string(tree), `/internal/proto/leaf"`, "the Go import path")
 
 	require.NoError(t, os.WriteFile(leaf, []byte("package leaf\n"), 0o644))
 	require.ErrorContains(t, run(root, true), "what the .proto files generate: leaf/leaf.pb.go\n")

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/errorpb/errorpb.proto
+// source: ordeal/errorpb/errorpb.proto
 
 // Package errorpb holds the reasons for which a region refuses a request.
 //
@@ -38,7 +38,7 @@ type NotLeader struct {
 
 func (x *NotLeader) Reset() {
 	*x = NotLeader{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[0]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -50,7 +50,7 @@ func (x *NotLeader) String() string {
 func (*NotLeader) ProtoMessage() {}
 
 func (x *NotLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[0]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -63,7 +63,7 @@ func (x *NotLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotLeader.ProtoReflect.Descriptor instead.
 func (*NotLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *NotLeader) GetRegionId() uint64 {
@@ -91,7 +91,7 @@ type DiskFull struct {
 
 func (x *DiskFull) Reset() {
 	*x = DiskFull{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[1]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -103,7 +103,7 @@ func (x *DiskFull) String() string {
 func (*DiskFull) ProtoMessage() {}
 
 func (x *DiskFull) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[1]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -116,7 +116,7 @@ func (x *DiskFull) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DiskFull.ProtoReflect.Descriptor instead.
 func (*DiskFull) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *DiskFull) GetStoreId() []uint64 {
@@ -144,7 +144,7 @@ type StoreNotMatch struct {
 
 func (x *StoreNotMatch) Reset() {
 	*x = StoreNotMatch{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[2]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -156,7 +156,7 @@ func (x *StoreNotMatch) String() string {
 func (*StoreNotMatch) ProtoMessage() {}
 
 func (x *StoreNotMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[2]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -169,7 +169,7 @@ func (x *StoreNotMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreNotMatch.ProtoReflect.Descriptor instead.
 func (*StoreNotMatch) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *StoreNotMatch) GetRequestStoreId() uint64 {
@@ -196,7 +196,7 @@ type RegionNotFound struct {
 
 func (x *RegionNotFound) Reset() {
 	*x = RegionNotFound{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[3]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +208,7 @@ func (x *RegionNotFound) String() string {
 func (*RegionNotFound) ProtoMessage() {}
 
 func (x *RegionNotFound) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[3]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +221,7 @@ func (x *RegionNotFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionNotFound.ProtoReflect.Descriptor instead.
 func (*RegionNotFound) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegionNotFound) GetRegionId() uint64 {
@@ -241,7 +241,7 @@ type RegionNotInitialized struct {
 
 func (x *RegionNotInitialized) Reset() {
 	*x = RegionNotInitialized{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[4]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -253,7 +253,7 @@ func (x *RegionNotInitialized) String() string {
 func (*RegionNotInitialized) ProtoMessage() {}
 
 func (x *RegionNotInitialized) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[4]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -266,7 +266,7 @@ func (x *RegionNotInitialized) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionNotInitialized.ProtoReflect.Descriptor instead.
 func (*RegionNotInitialized) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RegionNotInitialized) GetRegionId() uint64 {
@@ -289,7 +289,7 @@ type KeyNotInRegion struct {
 
 func (x *KeyNotInRegion) Reset() {
 	*x = KeyNotInRegion{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[5]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -301,7 +301,7 @@ func (x *KeyNotInRegion) String() string {
 func (*KeyNotInRegion) ProtoMessage() {}
 
 func (x *KeyNotInRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[5]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -314,7 +314,7 @@ func (x *KeyNotInRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyNotInRegion.ProtoReflect.Descriptor instead.
 func (*KeyNotInRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *KeyNotInRegion) GetKey() []byte {
@@ -356,7 +356,7 @@ type EpochNotMatch struct {
 
 func (x *EpochNotMatch) Reset() {
 	*x = EpochNotMatch{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[6]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -368,7 +368,7 @@ func (x *EpochNotMatch) String() string {
 func (*EpochNotMatch) ProtoMessage() {}
 
 func (x *EpochNotMatch) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[6]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -381,7 +381,7 @@ func (x *EpochNotMatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EpochNotMatch.ProtoReflect.Descriptor instead.
 func (*EpochNotMatch) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EpochNotMatch) GetCurrentRegions() []*metapb.Region {
@@ -403,7 +403,7 @@ type ServerIsBusy struct {
 
 func (x *ServerIsBusy) Reset() {
 	*x = ServerIsBusy{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[7]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -415,7 +415,7 @@ func (x *ServerIsBusy) String() string {
 func (*ServerIsBusy) ProtoMessage() {}
 
 func (x *ServerIsBusy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[7]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -428,7 +428,7 @@ func (x *ServerIsBusy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServerIsBusy.ProtoReflect.Descriptor instead.
 func (*ServerIsBusy) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{7}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *ServerIsBusy) GetReason() string {
@@ -454,7 +454,7 @@ type StaleCommand struct {
 
 func (x *StaleCommand) Reset() {
 	*x = StaleCommand{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[8]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -466,7 +466,7 @@ func (x *StaleCommand) String() string {
 func (*StaleCommand) ProtoMessage() {}
 
 func (x *StaleCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[8]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -479,7 +479,7 @@ func (x *StaleCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StaleCommand.ProtoReflect.Descriptor instead.
 func (*StaleCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{8}
 }
 
 // RaftEntryTooLarge: the request would make a log entry above the limit. Trying again is of no use.
@@ -494,7 +494,7 @@ type RaftEntryTooLarge struct {
 
 func (x *RaftEntryTooLarge) Reset() {
 	*x = RaftEntryTooLarge{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[9]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -506,7 +506,7 @@ func (x *RaftEntryTooLarge) String() string {
 func (*RaftEntryTooLarge) ProtoMessage() {}
 
 func (x *RaftEntryTooLarge) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[9]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -519,7 +519,7 @@ func (x *RaftEntryTooLarge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftEntryTooLarge.ProtoReflect.Descriptor instead.
 func (*RaftEntryTooLarge) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RaftEntryTooLarge) GetRegionId() uint64 {
@@ -547,7 +547,7 @@ type ReadIndexNotReady struct {
 
 func (x *ReadIndexNotReady) Reset() {
 	*x = ReadIndexNotReady{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[10]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +559,7 @@ func (x *ReadIndexNotReady) String() string {
 func (*ReadIndexNotReady) ProtoMessage() {}
 
 func (x *ReadIndexNotReady) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[10]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +572,7 @@ func (x *ReadIndexNotReady) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ReadIndexNotReady.ProtoReflect.Descriptor instead.
 func (*ReadIndexNotReady) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *ReadIndexNotReady) GetReason() string {
@@ -599,7 +599,7 @@ type ProposalInMergingMode struct {
 
 func (x *ProposalInMergingMode) Reset() {
 	*x = ProposalInMergingMode{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[11]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -611,7 +611,7 @@ func (x *ProposalInMergingMode) String() string {
 func (*ProposalInMergingMode) ProtoMessage() {}
 
 func (x *ProposalInMergingMode) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[11]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -624,7 +624,7 @@ func (x *ProposalInMergingMode) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ProposalInMergingMode.ProtoReflect.Descriptor instead.
 func (*ProposalInMergingMode) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{11}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *ProposalInMergingMode) GetRegionId() uint64 {
@@ -645,7 +645,7 @@ type MismatchPeerId struct {
 
 func (x *MismatchPeerId) Reset() {
 	*x = MismatchPeerId{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[12]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +657,7 @@ func (x *MismatchPeerId) String() string {
 func (*MismatchPeerId) ProtoMessage() {}
 
 func (x *MismatchPeerId) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[12]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +670,7 @@ func (x *MismatchPeerId) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MismatchPeerId.ProtoReflect.Descriptor instead.
 func (*MismatchPeerId) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{12}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *MismatchPeerId) GetRequestPeerId() uint64 {
@@ -697,7 +697,7 @@ type UndeterminedResult struct {
 
 func (x *UndeterminedResult) Reset() {
 	*x = UndeterminedResult{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[13]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -709,7 +709,7 @@ func (x *UndeterminedResult) String() string {
 func (*UndeterminedResult) ProtoMessage() {}
 
 func (x *UndeterminedResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[13]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -722,7 +722,7 @@ func (x *UndeterminedResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UndeterminedResult.ProtoReflect.Descriptor instead.
 func (*UndeterminedResult) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *UndeterminedResult) GetMessage() string {
@@ -757,7 +757,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[14]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -769,7 +769,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes[14]
+	mi := &file_ordeal_errorpb_errorpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -782,7 +782,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *Error) GetMessage() string {
@@ -890,11 +890,11 @@ func (x *Error) GetUndeterminedResult() *UndeterminedResult {
 	return nil
 }
 
-var File_ordeal_internal_proto_errorpb_errorpb_proto protoreflect.FileDescriptor
+var File_ordeal_errorpb_errorpb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc = "" +
+const file_ordeal_errorpb_errorpb_proto_rawDesc = "" +
 	"\n" +
-	"+ordeal/internal/proto/errorpb/errorpb.proto\x12\x0eordeal.errorpb\x1a)ordeal/internal/proto/metapb/metapb.proto\"U\n" +
+	"\x1cordeal/errorpb/errorpb.proto\x12\x0eordeal.errorpb\x1a\x1aordeal/metapb/metapb.proto\"U\n" +
 	"\tNotLeader\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x12+\n" +
 	"\x06leader\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\x06leader\"=\n" +
@@ -952,22 +952,22 @@ const file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc = "" +
 	"\x10mismatch_peer_id\x18\x14 \x01(\v2\x1e.ordeal.errorpb.MismatchPeerIdR\x0emismatchPeerId\x12S\n" +
 	"\x13undetermined_result\x18\x16 \x01(\v2\".ordeal.errorpb.UndeterminedResultR\x12undeterminedResultJ\x04\b\n" +
 	"\x10\vJ\x04\b\r\x10\x0eJ\x04\b\x10\x10\x14J\x04\b\x15\x10\x16R\x18max_timestamp_not_syncedR\x11data_is_not_readyR\x12RecoveryInProgressR\x13FlashbackInProgressR\x14FlashbackNotPreparedR\n" +
-	"is_witnessR\x18bucket_version_not_matchR\vstale_epochB\x1fZ\x1dordeal/internal/proto/errorpbb\x06proto3"
+	"is_witnessR\x18bucket_version_not_matchR\vstale_epochb\x06proto3"
 
 var (
-	file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescData []byte
+	file_ordeal_errorpb_errorpb_proto_rawDescOnce sync.Once
+	file_ordeal_errorpb_errorpb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc), len(file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc)))
+func file_ordeal_errorpb_errorpb_proto_rawDescGZIP() []byte {
+	file_ordeal_errorpb_errorpb_proto_rawDescOnce.Do(func() {
+		file_ordeal_errorpb_errorpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_errorpb_errorpb_proto_rawDesc), len(file_ordeal_errorpb_errorpb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_errorpb_errorpb_proto_rawDescData
+	return file_ordeal_errorpb_errorpb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
-var file_ordeal_internal_proto_errorpb_errorpb_proto_goTypes = []any{
+var file_ordeal_errorpb_errorpb_proto_msgTypes = make([]protoimpl.MessageInfo, 15)
+var file_ordeal_errorpb_errorpb_proto_goTypes = []any{
 	(*NotLeader)(nil),             // 0: ordeal.errorpb.NotLeader
 	(*DiskFull)(nil),              // 1: ordeal.errorpb.DiskFull
 	(*StoreNotMatch)(nil),         // 2: ordeal.errorpb.StoreNotMatch
@@ -986,7 +986,7 @@ var file_ordeal_internal_proto_errorpb_errorpb_proto_goTypes = []any{
 	(*metapb.Peer)(nil),           // 15: ordeal.metapb.Peer
 	(*metapb.Region)(nil),         // 16: ordeal.metapb.Region
 }
-var file_ordeal_internal_proto_errorpb_errorpb_proto_depIdxs = []int32{
+var file_ordeal_errorpb_errorpb_proto_depIdxs = []int32{
 	15, // 0: ordeal.errorpb.NotLeader.leader:type_name -> ordeal.metapb.Peer
 	16, // 1: ordeal.errorpb.EpochNotMatch.current_regions:type_name -> ordeal.metapb.Region
 	0,  // 2: ordeal.errorpb.Error.not_leader:type_name -> ordeal.errorpb.NotLeader
@@ -1010,26 +1010,26 @@ var file_ordeal_internal_proto_errorpb_errorpb_proto_depIdxs = []int32{
 	0,  // [0:16] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_errorpb_errorpb_proto_init() }
-func file_ordeal_internal_proto_errorpb_errorpb_proto_init() {
-	if File_ordeal_internal_proto_errorpb_errorpb_proto != nil {
+func init() { file_ordeal_errorpb_errorpb_proto_init() }
+func file_ordeal_errorpb_errorpb_proto_init() {
+	if File_ordeal_errorpb_errorpb_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc), len(file_ordeal_internal_proto_errorpb_errorpb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_errorpb_errorpb_proto_rawDesc), len(file_ordeal_errorpb_errorpb_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   15,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_ordeal_internal_proto_errorpb_errorpb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_errorpb_errorpb_proto_depIdxs,
-		MessageInfos:      file_ordeal_internal_proto_errorpb_errorpb_proto_msgTypes,
+		GoTypes:           file_ordeal_errorpb_errorpb_proto_goTypes,
+		DependencyIndexes: file_ordeal_errorpb_errorpb_proto_depIdxs,
+		MessageInfos:      file_ordeal_errorpb_errorpb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_errorpb_errorpb_proto = out.File
-	file_ordeal_internal_proto_errorpb_errorpb_proto_goTypes = nil
-	file_ordeal_internal_proto_errorpb_errorpb_proto_depIdxs = nil
+	File_ordeal_errorpb_errorpb_proto = out.File
+	file_ordeal_errorpb_errorpb_proto_goTypes = nil
+	file_ordeal_errorpb_errorpb_proto_depIdxs = nil
 }

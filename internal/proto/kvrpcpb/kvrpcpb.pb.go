@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/kvrpcpb/kvrpcpb.proto
+// source: ordeal/kvrpcpb/kvrpcpb.proto
 
 // Package kvrpcpb holds what clients ask of stores: the raw calls, which read and write keys without transactions, and
 // the transactional calls.
@@ -63,11 +63,11 @@ func (x IsolationLevel) String() string {
 }
 
 func (IsolationLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[0].Descriptor()
 }
 
 func (IsolationLevel) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[0]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[0]
 }
 
 func (x IsolationLevel) Number() protoreflect.EnumNumber {
@@ -76,7 +76,7 @@ func (x IsolationLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use IsolationLevel.Descriptor instead.
 func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{0}
 }
 
 // Op is what a transaction does to a key, or the kind of a lock.
@@ -124,11 +124,11 @@ func (x Op) String() string {
 }
 
 func (Op) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[1].Descriptor()
 }
 
 func (Op) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[1]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[1]
 }
 
 func (x Op) Number() protoreflect.EnumNumber {
@@ -137,7 +137,7 @@ func (x Op) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op.Descriptor instead.
 func (Op) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{1}
 }
 
 // Assertion is what a client believes of a key.
@@ -174,11 +174,11 @@ func (x Assertion) String() string {
 }
 
 func (Assertion) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[2].Descriptor()
 }
 
 func (Assertion) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[2]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[2]
 }
 
 func (x Assertion) Number() protoreflect.EnumNumber {
@@ -187,7 +187,7 @@ func (x Assertion) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Assertion.Descriptor instead.
 func (Assertion) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{2}
 }
 
 type AssertionLevel int32
@@ -220,11 +220,11 @@ func (x AssertionLevel) String() string {
 }
 
 func (AssertionLevel) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[3].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[3].Descriptor()
 }
 
 func (AssertionLevel) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[3]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[3]
 }
 
 func (x AssertionLevel) Number() protoreflect.EnumNumber {
@@ -233,7 +233,7 @@ func (x AssertionLevel) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use AssertionLevel.Descriptor instead.
 func (AssertionLevel) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{3}
 }
 
 // PessimisticLockWakeUpMode says how the answer looks: with ForceLock it has results.
@@ -267,11 +267,11 @@ func (x PessimisticLockWakeUpMode) String() string {
 }
 
 func (PessimisticLockWakeUpMode) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[4].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[4].Descriptor()
 }
 
 func (PessimisticLockWakeUpMode) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[4]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[4]
 }
 
 func (x PessimisticLockWakeUpMode) Number() protoreflect.EnumNumber {
@@ -280,7 +280,7 @@ func (x PessimisticLockWakeUpMode) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PessimisticLockWakeUpMode.Descriptor instead.
 func (PessimisticLockWakeUpMode) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{4}
 }
 
 type PessimisticLockKeyResultType int32
@@ -316,11 +316,11 @@ func (x PessimisticLockKeyResultType) String() string {
 }
 
 func (PessimisticLockKeyResultType) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[5].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[5].Descriptor()
 }
 
 func (PessimisticLockKeyResultType) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[5]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[5]
 }
 
 func (x PessimisticLockKeyResultType) Number() protoreflect.EnumNumber {
@@ -329,7 +329,7 @@ func (x PessimisticLockKeyResultType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PessimisticLockKeyResultType.Descriptor instead.
 func (PessimisticLockKeyResultType) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{5}
 }
 
 // Action is what CheckTxnStatus did.
@@ -375,11 +375,11 @@ func (x Action) String() string {
 }
 
 func (Action) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[6].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[6].Descriptor()
 }
 
 func (Action) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[6]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[6]
 }
 
 func (x Action) Number() protoreflect.EnumNumber {
@@ -388,7 +388,7 @@ func (x Action) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Action.Descriptor instead.
 func (Action) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{6}
 }
 
 type WriteConflict_Reason int32
@@ -427,11 +427,11 @@ func (x WriteConflict_Reason) String() string {
 }
 
 func (WriteConflict_Reason) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[7].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[7].Descriptor()
 }
 
 func (WriteConflict_Reason) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[7]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[7]
 }
 
 func (x WriteConflict_Reason) Number() protoreflect.EnumNumber {
@@ -440,7 +440,7 @@ func (x WriteConflict_Reason) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use WriteConflict_Reason.Descriptor instead.
 func (WriteConflict_Reason) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{30, 0}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{30, 0}
 }
 
 // PessimisticAction is what to check of a key, in a transaction that has locked keys before.
@@ -479,11 +479,11 @@ func (x PrewriteRequest_PessimisticAction) String() string {
 }
 
 func (PrewriteRequest_PessimisticAction) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[8].Descriptor()
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[8].Descriptor()
 }
 
 func (PrewriteRequest_PessimisticAction) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes[8]
+	return &file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes[8]
 }
 
 func (x PrewriteRequest_PessimisticAction) Number() protoreflect.EnumNumber {
@@ -492,7 +492,7 @@ func (x PrewriteRequest_PessimisticAction) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PrewriteRequest_PessimisticAction.Descriptor instead.
 func (PrewriteRequest_PessimisticAction) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43, 0}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43, 0}
 }
 
 // Context says for which region, at which epoch and of which peer a request was made.
@@ -522,7 +522,7 @@ type Context struct {
 
 func (x *Context) Reset() {
 	*x = Context{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[0]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -534,7 +534,7 @@ func (x *Context) String() string {
 func (*Context) ProtoMessage() {}
 
 func (x *Context) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[0]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -547,7 +547,7 @@ func (x *Context) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Context.ProtoReflect.Descriptor instead.
 func (*Context) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Context) GetRegionId() uint64 {
@@ -640,7 +640,7 @@ type KvPair struct {
 
 func (x *KvPair) Reset() {
 	*x = KvPair{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[1]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -652,7 +652,7 @@ func (x *KvPair) String() string {
 func (*KvPair) ProtoMessage() {}
 
 func (x *KvPair) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[1]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -665,7 +665,7 @@ func (x *KvPair) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KvPair.ProtoReflect.Descriptor instead.
 func (*KvPair) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *KvPair) GetError() *KeyError {
@@ -707,7 +707,7 @@ type RawGetRequest struct {
 
 func (x *RawGetRequest) Reset() {
 	*x = RawGetRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[2]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -719,7 +719,7 @@ func (x *RawGetRequest) String() string {
 func (*RawGetRequest) ProtoMessage() {}
 
 func (x *RawGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[2]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -732,7 +732,7 @@ func (x *RawGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawGetRequest.ProtoReflect.Descriptor instead.
 func (*RawGetRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *RawGetRequest) GetContext() *Context {
@@ -769,7 +769,7 @@ type RawGetResponse struct {
 
 func (x *RawGetResponse) Reset() {
 	*x = RawGetResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[3]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -781,7 +781,7 @@ func (x *RawGetResponse) String() string {
 func (*RawGetResponse) ProtoMessage() {}
 
 func (x *RawGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[3]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -794,7 +794,7 @@ func (x *RawGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawGetResponse.ProtoReflect.Descriptor instead.
 func (*RawGetResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RawGetResponse) GetRegionError() *errorpb.Error {
@@ -836,7 +836,7 @@ type RawBatchGetRequest struct {
 
 func (x *RawBatchGetRequest) Reset() {
 	*x = RawBatchGetRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[4]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -848,7 +848,7 @@ func (x *RawBatchGetRequest) String() string {
 func (*RawBatchGetRequest) ProtoMessage() {}
 
 func (x *RawBatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[4]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -861,7 +861,7 @@ func (x *RawBatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchGetRequest.ProtoReflect.Descriptor instead.
 func (*RawBatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *RawBatchGetRequest) GetContext() *Context {
@@ -896,7 +896,7 @@ type RawBatchGetResponse struct {
 
 func (x *RawBatchGetResponse) Reset() {
 	*x = RawBatchGetResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[5]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -908,7 +908,7 @@ func (x *RawBatchGetResponse) String() string {
 func (*RawBatchGetResponse) ProtoMessage() {}
 
 func (x *RawBatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[5]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -921,7 +921,7 @@ func (x *RawBatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchGetResponse.ProtoReflect.Descriptor instead.
 func (*RawBatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *RawBatchGetResponse) GetRegionError() *errorpb.Error {
@@ -951,7 +951,7 @@ type RawPutRequest struct {
 
 func (x *RawPutRequest) Reset() {
 	*x = RawPutRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[6]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -963,7 +963,7 @@ func (x *RawPutRequest) String() string {
 func (*RawPutRequest) ProtoMessage() {}
 
 func (x *RawPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[6]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -976,7 +976,7 @@ func (x *RawPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawPutRequest.ProtoReflect.Descriptor instead.
 func (*RawPutRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *RawPutRequest) GetContext() *Context {
@@ -1024,7 +1024,7 @@ type RawPutResponse struct {
 
 func (x *RawPutResponse) Reset() {
 	*x = RawPutResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[7]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1036,7 +1036,7 @@ func (x *RawPutResponse) String() string {
 func (*RawPutResponse) ProtoMessage() {}
 
 func (x *RawPutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[7]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1049,7 +1049,7 @@ func (x *RawPutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawPutResponse.ProtoReflect.Descriptor instead.
 func (*RawPutResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{7}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *RawPutResponse) GetRegionError() *errorpb.Error {
@@ -1079,7 +1079,7 @@ type RawBatchPutRequest struct {
 
 func (x *RawBatchPutRequest) Reset() {
 	*x = RawBatchPutRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[8]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1091,7 +1091,7 @@ func (x *RawBatchPutRequest) String() string {
 func (*RawBatchPutRequest) ProtoMessage() {}
 
 func (x *RawBatchPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[8]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1104,7 +1104,7 @@ func (x *RawBatchPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchPutRequest.ProtoReflect.Descriptor instead.
 func (*RawBatchPutRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *RawBatchPutRequest) GetContext() *Context {
@@ -1145,7 +1145,7 @@ type RawBatchPutResponse struct {
 
 func (x *RawBatchPutResponse) Reset() {
 	*x = RawBatchPutResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[9]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1157,7 +1157,7 @@ func (x *RawBatchPutResponse) String() string {
 func (*RawBatchPutResponse) ProtoMessage() {}
 
 func (x *RawBatchPutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[9]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1170,7 +1170,7 @@ func (x *RawBatchPutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchPutResponse.ProtoReflect.Descriptor instead.
 func (*RawBatchPutResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *RawBatchPutResponse) GetRegionError() *errorpb.Error {
@@ -1198,7 +1198,7 @@ type RawDeleteRequest struct {
 
 func (x *RawDeleteRequest) Reset() {
 	*x = RawDeleteRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[10]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1210,7 +1210,7 @@ func (x *RawDeleteRequest) String() string {
 func (*RawDeleteRequest) ProtoMessage() {}
 
 func (x *RawDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[10]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1223,7 +1223,7 @@ func (x *RawDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawDeleteRequest.ProtoReflect.Descriptor instead.
 func (*RawDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *RawDeleteRequest) GetContext() *Context {
@@ -1257,7 +1257,7 @@ type RawDeleteResponse struct {
 
 func (x *RawDeleteResponse) Reset() {
 	*x = RawDeleteResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[11]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1269,7 +1269,7 @@ func (x *RawDeleteResponse) String() string {
 func (*RawDeleteResponse) ProtoMessage() {}
 
 func (x *RawDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[11]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1282,7 +1282,7 @@ func (x *RawDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawDeleteResponse.ProtoReflect.Descriptor instead.
 func (*RawDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{11}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *RawDeleteResponse) GetRegionError() *errorpb.Error {
@@ -1310,7 +1310,7 @@ type RawBatchDeleteRequest struct {
 
 func (x *RawBatchDeleteRequest) Reset() {
 	*x = RawBatchDeleteRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[12]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1322,7 +1322,7 @@ func (x *RawBatchDeleteRequest) String() string {
 func (*RawBatchDeleteRequest) ProtoMessage() {}
 
 func (x *RawBatchDeleteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[12]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1335,7 +1335,7 @@ func (x *RawBatchDeleteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchDeleteRequest.ProtoReflect.Descriptor instead.
 func (*RawBatchDeleteRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{12}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *RawBatchDeleteRequest) GetContext() *Context {
@@ -1369,7 +1369,7 @@ type RawBatchDeleteResponse struct {
 
 func (x *RawBatchDeleteResponse) Reset() {
 	*x = RawBatchDeleteResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[13]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1381,7 +1381,7 @@ func (x *RawBatchDeleteResponse) String() string {
 func (*RawBatchDeleteResponse) ProtoMessage() {}
 
 func (x *RawBatchDeleteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[13]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1394,7 +1394,7 @@ func (x *RawBatchDeleteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawBatchDeleteResponse.ProtoReflect.Descriptor instead.
 func (*RawBatchDeleteResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *RawBatchDeleteResponse) GetRegionError() *errorpb.Error {
@@ -1424,7 +1424,7 @@ type RawDeleteRangeRequest struct {
 
 func (x *RawDeleteRangeRequest) Reset() {
 	*x = RawDeleteRangeRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[14]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1436,7 +1436,7 @@ func (x *RawDeleteRangeRequest) String() string {
 func (*RawDeleteRangeRequest) ProtoMessage() {}
 
 func (x *RawDeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[14]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1449,7 +1449,7 @@ func (x *RawDeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawDeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*RawDeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *RawDeleteRangeRequest) GetContext() *Context {
@@ -1490,7 +1490,7 @@ type RawDeleteRangeResponse struct {
 
 func (x *RawDeleteRangeResponse) Reset() {
 	*x = RawDeleteRangeResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[15]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1502,7 +1502,7 @@ func (x *RawDeleteRangeResponse) String() string {
 func (*RawDeleteRangeResponse) ProtoMessage() {}
 
 func (x *RawDeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[15]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1515,7 +1515,7 @@ func (x *RawDeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawDeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*RawDeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{15}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *RawDeleteRangeResponse) GetRegionError() *errorpb.Error {
@@ -1551,7 +1551,7 @@ type RawScanRequest struct {
 
 func (x *RawScanRequest) Reset() {
 	*x = RawScanRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[16]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1563,7 +1563,7 @@ func (x *RawScanRequest) String() string {
 func (*RawScanRequest) ProtoMessage() {}
 
 func (x *RawScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[16]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1576,7 +1576,7 @@ func (x *RawScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawScanRequest.ProtoReflect.Descriptor instead.
 func (*RawScanRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{16}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *RawScanRequest) GetContext() *Context {
@@ -1638,7 +1638,7 @@ type RawScanResponse struct {
 
 func (x *RawScanResponse) Reset() {
 	*x = RawScanResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[17]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1650,7 +1650,7 @@ func (x *RawScanResponse) String() string {
 func (*RawScanResponse) ProtoMessage() {}
 
 func (x *RawScanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[17]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1663,7 +1663,7 @@ func (x *RawScanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawScanResponse.ProtoReflect.Descriptor instead.
 func (*RawScanResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{17}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *RawScanResponse) GetRegionError() *errorpb.Error {
@@ -1698,7 +1698,7 @@ type RawCASRequest struct {
 
 func (x *RawCASRequest) Reset() {
 	*x = RawCASRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[18]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1710,7 +1710,7 @@ func (x *RawCASRequest) String() string {
 func (*RawCASRequest) ProtoMessage() {}
 
 func (x *RawCASRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[18]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1723,7 +1723,7 @@ func (x *RawCASRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawCASRequest.ProtoReflect.Descriptor instead.
 func (*RawCASRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{18}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *RawCASRequest) GetContext() *Context {
@@ -1796,7 +1796,7 @@ type RawCASResponse struct {
 
 func (x *RawCASResponse) Reset() {
 	*x = RawCASResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[19]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1808,7 +1808,7 @@ func (x *RawCASResponse) String() string {
 func (*RawCASResponse) ProtoMessage() {}
 
 func (x *RawCASResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[19]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1821,7 +1821,7 @@ func (x *RawCASResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawCASResponse.ProtoReflect.Descriptor instead.
 func (*RawCASResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *RawCASResponse) GetRegionError() *errorpb.Error {
@@ -1870,7 +1870,7 @@ type RawGetKeyTTLRequest struct {
 
 func (x *RawGetKeyTTLRequest) Reset() {
 	*x = RawGetKeyTTLRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[20]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1882,7 +1882,7 @@ func (x *RawGetKeyTTLRequest) String() string {
 func (*RawGetKeyTTLRequest) ProtoMessage() {}
 
 func (x *RawGetKeyTTLRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[20]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1895,7 +1895,7 @@ func (x *RawGetKeyTTLRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawGetKeyTTLRequest.ProtoReflect.Descriptor instead.
 func (*RawGetKeyTTLRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *RawGetKeyTTLRequest) GetContext() *Context {
@@ -1931,7 +1931,7 @@ type RawGetKeyTTLResponse struct {
 
 func (x *RawGetKeyTTLResponse) Reset() {
 	*x = RawGetKeyTTLResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[21]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1943,7 +1943,7 @@ func (x *RawGetKeyTTLResponse) String() string {
 func (*RawGetKeyTTLResponse) ProtoMessage() {}
 
 func (x *RawGetKeyTTLResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[21]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1956,7 +1956,7 @@ func (x *RawGetKeyTTLResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawGetKeyTTLResponse.ProtoReflect.Descriptor instead.
 func (*RawGetKeyTTLResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *RawGetKeyTTLResponse) GetRegionError() *errorpb.Error {
@@ -1990,7 +1990,7 @@ type KeyRange struct {
 
 func (x *KeyRange) Reset() {
 	*x = KeyRange{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[22]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2002,7 +2002,7 @@ func (x *KeyRange) String() string {
 func (*KeyRange) ProtoMessage() {}
 
 func (x *KeyRange) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[22]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2015,7 +2015,7 @@ func (x *KeyRange) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyRange.ProtoReflect.Descriptor instead.
 func (*KeyRange) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *KeyRange) GetStartKey() []byte {
@@ -2043,7 +2043,7 @@ type RawChecksumRequest struct {
 
 func (x *RawChecksumRequest) Reset() {
 	*x = RawChecksumRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[23]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2055,7 +2055,7 @@ func (x *RawChecksumRequest) String() string {
 func (*RawChecksumRequest) ProtoMessage() {}
 
 func (x *RawChecksumRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[23]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2068,7 +2068,7 @@ func (x *RawChecksumRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawChecksumRequest.ProtoReflect.Descriptor instead.
 func (*RawChecksumRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *RawChecksumRequest) GetContext() *Context {
@@ -2099,7 +2099,7 @@ type RawChecksumResponse struct {
 
 func (x *RawChecksumResponse) Reset() {
 	*x = RawChecksumResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[24]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2111,7 +2111,7 @@ func (x *RawChecksumResponse) String() string {
 func (*RawChecksumResponse) ProtoMessage() {}
 
 func (x *RawChecksumResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[24]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2124,7 +2124,7 @@ func (x *RawChecksumResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RawChecksumResponse.ProtoReflect.Descriptor instead.
 func (*RawChecksumResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *RawChecksumResponse) GetRegionError() *errorpb.Error {
@@ -2174,7 +2174,7 @@ type Mutation struct {
 
 func (x *Mutation) Reset() {
 	*x = Mutation{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[25]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2186,7 +2186,7 @@ func (x *Mutation) String() string {
 func (*Mutation) ProtoMessage() {}
 
 func (x *Mutation) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[25]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2199,7 +2199,7 @@ func (x *Mutation) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Mutation.ProtoReflect.Descriptor instead.
 func (*Mutation) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *Mutation) GetOp() Op {
@@ -2250,7 +2250,7 @@ type LockInfo struct {
 
 func (x *LockInfo) Reset() {
 	*x = LockInfo{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[26]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2262,7 +2262,7 @@ func (x *LockInfo) String() string {
 func (*LockInfo) ProtoMessage() {}
 
 func (x *LockInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[26]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2275,7 +2275,7 @@ func (x *LockInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use LockInfo.ProtoReflect.Descriptor instead.
 func (*LockInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *LockInfo) GetPrimaryLock() []byte {
@@ -2351,7 +2351,7 @@ type Deadlock struct {
 
 func (x *Deadlock) Reset() {
 	*x = Deadlock{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[27]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2363,7 +2363,7 @@ func (x *Deadlock) String() string {
 func (*Deadlock) ProtoMessage() {}
 
 func (x *Deadlock) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[27]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2376,7 +2376,7 @@ func (x *Deadlock) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Deadlock.ProtoReflect.Descriptor instead.
 func (*Deadlock) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *Deadlock) GetLockTs() uint64 {
@@ -2429,7 +2429,7 @@ type WaitForEntry struct {
 
 func (x *WaitForEntry) Reset() {
 	*x = WaitForEntry{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[28]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2441,7 +2441,7 @@ func (x *WaitForEntry) String() string {
 func (*WaitForEntry) ProtoMessage() {}
 
 func (x *WaitForEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[28]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2454,7 +2454,7 @@ func (x *WaitForEntry) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForEntry.ProtoReflect.Descriptor instead.
 func (*WaitForEntry) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *WaitForEntry) GetTxn() uint64 {
@@ -2519,7 +2519,7 @@ type KeyError struct {
 
 func (x *KeyError) Reset() {
 	*x = KeyError{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[29]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2531,7 +2531,7 @@ func (x *KeyError) String() string {
 func (*KeyError) ProtoMessage() {}
 
 func (x *KeyError) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[29]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2544,7 +2544,7 @@ func (x *KeyError) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyError.ProtoReflect.Descriptor instead.
 func (*KeyError) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *KeyError) GetLocked() *LockInfo {
@@ -2639,7 +2639,7 @@ type WriteConflict struct {
 
 func (x *WriteConflict) Reset() {
 	*x = WriteConflict{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[30]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2651,7 +2651,7 @@ func (x *WriteConflict) String() string {
 func (*WriteConflict) ProtoMessage() {}
 
 func (x *WriteConflict) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[30]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2664,7 +2664,7 @@ func (x *WriteConflict) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WriteConflict.ProtoReflect.Descriptor instead.
 func (*WriteConflict) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *WriteConflict) GetStartTs() uint64 {
@@ -2718,7 +2718,7 @@ type AlreadyExist struct {
 
 func (x *AlreadyExist) Reset() {
 	*x = AlreadyExist{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[31]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2730,7 +2730,7 @@ func (x *AlreadyExist) String() string {
 func (*AlreadyExist) ProtoMessage() {}
 
 func (x *AlreadyExist) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[31]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2743,7 +2743,7 @@ func (x *AlreadyExist) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AlreadyExist.ProtoReflect.Descriptor instead.
 func (*AlreadyExist) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *AlreadyExist) GetKey() []byte {
@@ -2763,7 +2763,7 @@ type TxnNotFound struct {
 
 func (x *TxnNotFound) Reset() {
 	*x = TxnNotFound{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[32]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2775,7 +2775,7 @@ func (x *TxnNotFound) String() string {
 func (*TxnNotFound) ProtoMessage() {}
 
 func (x *TxnNotFound) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[32]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2788,7 +2788,7 @@ func (x *TxnNotFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnNotFound.ProtoReflect.Descriptor instead.
 func (*TxnNotFound) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TxnNotFound) GetStartTs() uint64 {
@@ -2817,7 +2817,7 @@ type CommitTsExpired struct {
 
 func (x *CommitTsExpired) Reset() {
 	*x = CommitTsExpired{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[33]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2829,7 +2829,7 @@ func (x *CommitTsExpired) String() string {
 func (*CommitTsExpired) ProtoMessage() {}
 
 func (x *CommitTsExpired) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[33]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2842,7 +2842,7 @@ func (x *CommitTsExpired) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitTsExpired.ProtoReflect.Descriptor instead.
 func (*CommitTsExpired) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *CommitTsExpired) GetStartTs() uint64 {
@@ -2886,7 +2886,7 @@ type AssertionFailed struct {
 
 func (x *AssertionFailed) Reset() {
 	*x = AssertionFailed{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[34]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2898,7 +2898,7 @@ func (x *AssertionFailed) String() string {
 func (*AssertionFailed) ProtoMessage() {}
 
 func (x *AssertionFailed) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[34]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2911,7 +2911,7 @@ func (x *AssertionFailed) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AssertionFailed.ProtoReflect.Descriptor instead.
 func (*AssertionFailed) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *AssertionFailed) GetStartTs() uint64 {
@@ -2958,7 +2958,7 @@ type PrimaryMismatch struct {
 
 func (x *PrimaryMismatch) Reset() {
 	*x = PrimaryMismatch{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[35]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2970,7 +2970,7 @@ func (x *PrimaryMismatch) String() string {
 func (*PrimaryMismatch) ProtoMessage() {}
 
 func (x *PrimaryMismatch) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[35]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2983,7 +2983,7 @@ func (x *PrimaryMismatch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrimaryMismatch.ProtoReflect.Descriptor instead.
 func (*PrimaryMismatch) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *PrimaryMismatch) GetLockInfo() *LockInfo {
@@ -3002,7 +3002,7 @@ type TxnLockNotFound struct {
 
 func (x *TxnLockNotFound) Reset() {
 	*x = TxnLockNotFound{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[36]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3014,7 +3014,7 @@ func (x *TxnLockNotFound) String() string {
 func (*TxnLockNotFound) ProtoMessage() {}
 
 func (x *TxnLockNotFound) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[36]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3027,7 +3027,7 @@ func (x *TxnLockNotFound) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnLockNotFound.ProtoReflect.Descriptor instead.
 func (*TxnLockNotFound) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *TxnLockNotFound) GetKey() []byte {
@@ -3050,7 +3050,7 @@ type GetRequest struct {
 
 func (x *GetRequest) Reset() {
 	*x = GetRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[37]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3062,7 +3062,7 @@ func (x *GetRequest) String() string {
 func (*GetRequest) ProtoMessage() {}
 
 func (x *GetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[37]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3075,7 +3075,7 @@ func (x *GetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRequest.ProtoReflect.Descriptor instead.
 func (*GetRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *GetRequest) GetContext() *Context {
@@ -3119,7 +3119,7 @@ type GetResponse struct {
 
 func (x *GetResponse) Reset() {
 	*x = GetResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[38]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3131,7 +3131,7 @@ func (x *GetResponse) String() string {
 func (*GetResponse) ProtoMessage() {}
 
 func (x *GetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[38]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3144,7 +3144,7 @@ func (x *GetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetResponse.ProtoReflect.Descriptor instead.
 func (*GetResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *GetResponse) GetRegionError() *errorpb.Error {
@@ -3194,7 +3194,7 @@ type BatchGetRequest struct {
 
 func (x *BatchGetRequest) Reset() {
 	*x = BatchGetRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[39]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3206,7 +3206,7 @@ func (x *BatchGetRequest) String() string {
 func (*BatchGetRequest) ProtoMessage() {}
 
 func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[39]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3219,7 +3219,7 @@ func (x *BatchGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetRequest.ProtoReflect.Descriptor instead.
 func (*BatchGetRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *BatchGetRequest) GetContext() *Context {
@@ -3260,7 +3260,7 @@ type BatchGetResponse struct {
 
 func (x *BatchGetResponse) Reset() {
 	*x = BatchGetResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[40]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3272,7 +3272,7 @@ func (x *BatchGetResponse) String() string {
 func (*BatchGetResponse) ProtoMessage() {}
 
 func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[40]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3285,7 +3285,7 @@ func (x *BatchGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchGetResponse.ProtoReflect.Descriptor instead.
 func (*BatchGetResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *BatchGetResponse) GetRegionError() *errorpb.Error {
@@ -3318,7 +3318,7 @@ type ScanRequest struct {
 
 func (x *ScanRequest) Reset() {
 	*x = ScanRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[41]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3330,7 +3330,7 @@ func (x *ScanRequest) String() string {
 func (*ScanRequest) ProtoMessage() {}
 
 func (x *ScanRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[41]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3343,7 +3343,7 @@ func (x *ScanRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRequest.ProtoReflect.Descriptor instead.
 func (*ScanRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *ScanRequest) GetContext() *Context {
@@ -3405,7 +3405,7 @@ type ScanResponse struct {
 
 func (x *ScanResponse) Reset() {
 	*x = ScanResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[42]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3417,7 +3417,7 @@ func (x *ScanResponse) String() string {
 func (*ScanResponse) ProtoMessage() {}
 
 func (x *ScanResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[42]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3430,7 +3430,7 @@ func (x *ScanResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanResponse.ProtoReflect.Descriptor instead.
 func (*ScanResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *ScanResponse) GetRegionError() *errorpb.Error {
@@ -3469,7 +3469,7 @@ type PrewriteRequest struct {
 
 func (x *PrewriteRequest) Reset() {
 	*x = PrewriteRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[43]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3481,7 +3481,7 @@ func (x *PrewriteRequest) String() string {
 func (*PrewriteRequest) ProtoMessage() {}
 
 func (x *PrewriteRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[43]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3494,7 +3494,7 @@ func (x *PrewriteRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrewriteRequest.ProtoReflect.Descriptor instead.
 func (*PrewriteRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *PrewriteRequest) GetContext() *Context {
@@ -3584,7 +3584,7 @@ type PrewriteResponse struct {
 
 func (x *PrewriteResponse) Reset() {
 	*x = PrewriteResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[44]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3596,7 +3596,7 @@ func (x *PrewriteResponse) String() string {
 func (*PrewriteResponse) ProtoMessage() {}
 
 func (x *PrewriteResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[44]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3609,7 +3609,7 @@ func (x *PrewriteResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrewriteResponse.ProtoReflect.Descriptor instead.
 func (*PrewriteResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PrewriteResponse) GetRegionError() *errorpb.Error {
@@ -3649,7 +3649,7 @@ type PessimisticLockRequest struct {
 
 func (x *PessimisticLockRequest) Reset() {
 	*x = PessimisticLockRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3661,7 +3661,7 @@ func (x *PessimisticLockRequest) String() string {
 func (*PessimisticLockRequest) ProtoMessage() {}
 
 func (x *PessimisticLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[45]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3674,7 +3674,7 @@ func (x *PessimisticLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockRequest.ProtoReflect.Descriptor instead.
 func (*PessimisticLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PessimisticLockRequest) GetContext() *Context {
@@ -3775,7 +3775,7 @@ type PessimisticLockResponse struct {
 
 func (x *PessimisticLockResponse) Reset() {
 	*x = PessimisticLockResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3787,7 +3787,7 @@ func (x *PessimisticLockResponse) String() string {
 func (*PessimisticLockResponse) ProtoMessage() {}
 
 func (x *PessimisticLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[46]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3800,7 +3800,7 @@ func (x *PessimisticLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockResponse.ProtoReflect.Descriptor instead.
 func (*PessimisticLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *PessimisticLockResponse) GetRegionError() *errorpb.Error {
@@ -3851,7 +3851,7 @@ type PessimisticLockKeyResult struct {
 
 func (x *PessimisticLockKeyResult) Reset() {
 	*x = PessimisticLockKeyResult{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[47]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3863,7 +3863,7 @@ func (x *PessimisticLockKeyResult) String() string {
 func (*PessimisticLockKeyResult) ProtoMessage() {}
 
 func (x *PessimisticLockKeyResult) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[47]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3876,7 +3876,7 @@ func (x *PessimisticLockKeyResult) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticLockKeyResult.ProtoReflect.Descriptor instead.
 func (*PessimisticLockKeyResult) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PessimisticLockKeyResult) GetType() PessimisticLockKeyResultType {
@@ -3920,7 +3920,7 @@ type PessimisticRollbackRequest struct {
 
 func (x *PessimisticRollbackRequest) Reset() {
 	*x = PessimisticRollbackRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[48]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3932,7 +3932,7 @@ func (x *PessimisticRollbackRequest) String() string {
 func (*PessimisticRollbackRequest) ProtoMessage() {}
 
 func (x *PessimisticRollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[48]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3945,7 +3945,7 @@ func (x *PessimisticRollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticRollbackRequest.ProtoReflect.Descriptor instead.
 func (*PessimisticRollbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PessimisticRollbackRequest) GetContext() *Context {
@@ -3985,7 +3985,7 @@ type PessimisticRollbackResponse struct {
 
 func (x *PessimisticRollbackResponse) Reset() {
 	*x = PessimisticRollbackResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[49]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3997,7 +3997,7 @@ func (x *PessimisticRollbackResponse) String() string {
 func (*PessimisticRollbackResponse) ProtoMessage() {}
 
 func (x *PessimisticRollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[49]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4010,7 +4010,7 @@ func (x *PessimisticRollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PessimisticRollbackResponse.ProtoReflect.Descriptor instead.
 func (*PessimisticRollbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *PessimisticRollbackResponse) GetRegionError() *errorpb.Error {
@@ -4032,7 +4032,7 @@ type CommitRequest struct {
 
 func (x *CommitRequest) Reset() {
 	*x = CommitRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[50]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4044,7 +4044,7 @@ func (x *CommitRequest) String() string {
 func (*CommitRequest) ProtoMessage() {}
 
 func (x *CommitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[50]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4057,7 +4057,7 @@ func (x *CommitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitRequest.ProtoReflect.Descriptor instead.
 func (*CommitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *CommitRequest) GetContext() *Context {
@@ -4099,7 +4099,7 @@ type CommitResponse struct {
 
 func (x *CommitResponse) Reset() {
 	*x = CommitResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[51]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4111,7 +4111,7 @@ func (x *CommitResponse) String() string {
 func (*CommitResponse) ProtoMessage() {}
 
 func (x *CommitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[51]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4124,7 +4124,7 @@ func (x *CommitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitResponse.ProtoReflect.Descriptor instead.
 func (*CommitResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *CommitResponse) GetRegionError() *errorpb.Error {
@@ -4159,7 +4159,7 @@ type BatchRollbackRequest struct {
 
 func (x *BatchRollbackRequest) Reset() {
 	*x = BatchRollbackRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[52]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4171,7 +4171,7 @@ func (x *BatchRollbackRequest) String() string {
 func (*BatchRollbackRequest) ProtoMessage() {}
 
 func (x *BatchRollbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[52]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4184,7 +4184,7 @@ func (x *BatchRollbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRollbackRequest.ProtoReflect.Descriptor instead.
 func (*BatchRollbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *BatchRollbackRequest) GetContext() *Context {
@@ -4218,7 +4218,7 @@ type BatchRollbackResponse struct {
 
 func (x *BatchRollbackResponse) Reset() {
 	*x = BatchRollbackResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[53]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4230,7 +4230,7 @@ func (x *BatchRollbackResponse) String() string {
 func (*BatchRollbackResponse) ProtoMessage() {}
 
 func (x *BatchRollbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[53]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4243,7 +4243,7 @@ func (x *BatchRollbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchRollbackResponse.ProtoReflect.Descriptor instead.
 func (*BatchRollbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *BatchRollbackResponse) GetRegionError() *errorpb.Error {
@@ -4277,7 +4277,7 @@ type CheckTxnStatusRequest struct {
 
 func (x *CheckTxnStatusRequest) Reset() {
 	*x = CheckTxnStatusRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[54]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4289,7 +4289,7 @@ func (x *CheckTxnStatusRequest) String() string {
 func (*CheckTxnStatusRequest) ProtoMessage() {}
 
 func (x *CheckTxnStatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[54]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4302,7 +4302,7 @@ func (x *CheckTxnStatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTxnStatusRequest.ProtoReflect.Descriptor instead.
 func (*CheckTxnStatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *CheckTxnStatusRequest) GetContext() *Context {
@@ -4375,7 +4375,7 @@ type CheckTxnStatusResponse struct {
 
 func (x *CheckTxnStatusResponse) Reset() {
 	*x = CheckTxnStatusResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[55]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4387,7 +4387,7 @@ func (x *CheckTxnStatusResponse) String() string {
 func (*CheckTxnStatusResponse) ProtoMessage() {}
 
 func (x *CheckTxnStatusResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[55]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4400,7 +4400,7 @@ func (x *CheckTxnStatusResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CheckTxnStatusResponse.ProtoReflect.Descriptor instead.
 func (*CheckTxnStatusResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CheckTxnStatusResponse) GetRegionError() *errorpb.Error {
@@ -4457,7 +4457,7 @@ type TxnHeartBeatRequest struct {
 
 func (x *TxnHeartBeatRequest) Reset() {
 	*x = TxnHeartBeatRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[56]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4469,7 +4469,7 @@ func (x *TxnHeartBeatRequest) String() string {
 func (*TxnHeartBeatRequest) ProtoMessage() {}
 
 func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[56]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4482,7 +4482,7 @@ func (x *TxnHeartBeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatRequest.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *TxnHeartBeatRequest) GetContext() *Context {
@@ -4524,7 +4524,7 @@ type TxnHeartBeatResponse struct {
 
 func (x *TxnHeartBeatResponse) Reset() {
 	*x = TxnHeartBeatResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[57]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4536,7 +4536,7 @@ func (x *TxnHeartBeatResponse) String() string {
 func (*TxnHeartBeatResponse) ProtoMessage() {}
 
 func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[57]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4549,7 +4549,7 @@ func (x *TxnHeartBeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnHeartBeatResponse.ProtoReflect.Descriptor instead.
 func (*TxnHeartBeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *TxnHeartBeatResponse) GetRegionError() *errorpb.Error {
@@ -4587,7 +4587,7 @@ type ScanLockRequest struct {
 
 func (x *ScanLockRequest) Reset() {
 	*x = ScanLockRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4599,7 +4599,7 @@ func (x *ScanLockRequest) String() string {
 func (*ScanLockRequest) ProtoMessage() {}
 
 func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[58]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4612,7 +4612,7 @@ func (x *ScanLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockRequest.ProtoReflect.Descriptor instead.
 func (*ScanLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *ScanLockRequest) GetContext() *Context {
@@ -4660,7 +4660,7 @@ type ScanLockResponse struct {
 
 func (x *ScanLockResponse) Reset() {
 	*x = ScanLockResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4672,7 +4672,7 @@ func (x *ScanLockResponse) String() string {
 func (*ScanLockResponse) ProtoMessage() {}
 
 func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[59]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4685,7 +4685,7 @@ func (x *ScanLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanLockResponse.ProtoReflect.Descriptor instead.
 func (*ScanLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *ScanLockResponse) GetRegionError() *errorpb.Error {
@@ -4713,7 +4713,7 @@ type TxnInfo struct {
 
 func (x *TxnInfo) Reset() {
 	*x = TxnInfo{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4725,7 +4725,7 @@ func (x *TxnInfo) String() string {
 func (*TxnInfo) ProtoMessage() {}
 
 func (x *TxnInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[60]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4738,7 +4738,7 @@ func (x *TxnInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnInfo.ProtoReflect.Descriptor instead.
 func (*TxnInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *TxnInfo) GetTxn() uint64 {
@@ -4770,7 +4770,7 @@ type ResolveLockRequest struct {
 
 func (x *ResolveLockRequest) Reset() {
 	*x = ResolveLockRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4782,7 +4782,7 @@ func (x *ResolveLockRequest) String() string {
 func (*ResolveLockRequest) ProtoMessage() {}
 
 func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[61]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4795,7 +4795,7 @@ func (x *ResolveLockRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockRequest.ProtoReflect.Descriptor instead.
 func (*ResolveLockRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *ResolveLockRequest) GetContext() *Context {
@@ -4842,7 +4842,7 @@ type ResolveLockResponse struct {
 
 func (x *ResolveLockResponse) Reset() {
 	*x = ResolveLockResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4854,7 +4854,7 @@ func (x *ResolveLockResponse) String() string {
 func (*ResolveLockResponse) ProtoMessage() {}
 
 func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[62]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4867,7 +4867,7 @@ func (x *ResolveLockResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResolveLockResponse.ProtoReflect.Descriptor instead.
 func (*ResolveLockResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{62}
 }
 
 func (x *ResolveLockResponse) GetRegionError() *errorpb.Error {
@@ -4891,7 +4891,7 @@ type DeleteRangeRequest struct {
 
 func (x *DeleteRangeRequest) Reset() {
 	*x = DeleteRangeRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4903,7 +4903,7 @@ func (x *DeleteRangeRequest) String() string {
 func (*DeleteRangeRequest) ProtoMessage() {}
 
 func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[63]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4916,7 +4916,7 @@ func (x *DeleteRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeRequest.ProtoReflect.Descriptor instead.
 func (*DeleteRangeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *DeleteRangeRequest) GetContext() *Context {
@@ -4956,7 +4956,7 @@ type DeleteRangeResponse struct {
 
 func (x *DeleteRangeResponse) Reset() {
 	*x = DeleteRangeResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4968,7 +4968,7 @@ func (x *DeleteRangeResponse) String() string {
 func (*DeleteRangeResponse) ProtoMessage() {}
 
 func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[64]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4981,7 +4981,7 @@ func (x *DeleteRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteRangeResponse.ProtoReflect.Descriptor instead.
 func (*DeleteRangeResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *DeleteRangeResponse) GetRegionError() *errorpb.Error {
@@ -5002,7 +5002,7 @@ type SplitRegionRequest struct {
 
 func (x *SplitRegionRequest) Reset() {
 	*x = SplitRegionRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5014,7 +5014,7 @@ func (x *SplitRegionRequest) String() string {
 func (*SplitRegionRequest) ProtoMessage() {}
 
 func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[65]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5027,7 +5027,7 @@ func (x *SplitRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *SplitRegionRequest) GetContext() *Context {
@@ -5062,7 +5062,7 @@ type SplitRegionResponse struct {
 
 func (x *SplitRegionResponse) Reset() {
 	*x = SplitRegionResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5074,7 +5074,7 @@ func (x *SplitRegionResponse) String() string {
 func (*SplitRegionResponse) ProtoMessage() {}
 
 func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[66]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5087,7 +5087,7 @@ func (x *SplitRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *SplitRegionResponse) GetRegionError() *errorpb.Error {
@@ -5113,7 +5113,7 @@ type GetHealthFeedbackRequest struct {
 
 func (x *GetHealthFeedbackRequest) Reset() {
 	*x = GetHealthFeedbackRequest{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5125,7 +5125,7 @@ func (x *GetHealthFeedbackRequest) String() string {
 func (*GetHealthFeedbackRequest) ProtoMessage() {}
 
 func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[67]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5138,7 +5138,7 @@ func (x *GetHealthFeedbackRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackRequest.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *GetHealthFeedbackRequest) GetContext() *Context {
@@ -5158,7 +5158,7 @@ type GetHealthFeedbackResponse struct {
 
 func (x *GetHealthFeedbackResponse) Reset() {
 	*x = GetHealthFeedbackResponse{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5170,7 +5170,7 @@ func (x *GetHealthFeedbackResponse) String() string {
 func (*GetHealthFeedbackResponse) ProtoMessage() {}
 
 func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[68]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5183,7 +5183,7 @@ func (x *GetHealthFeedbackResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetHealthFeedbackResponse.ProtoReflect.Descriptor instead.
 func (*GetHealthFeedbackResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *GetHealthFeedbackResponse) GetRegionError() *errorpb.Error {
@@ -5214,7 +5214,7 @@ type HealthFeedback struct {
 
 func (x *HealthFeedback) Reset() {
 	*x = HealthFeedback{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5226,7 +5226,7 @@ func (x *HealthFeedback) String() string {
 func (*HealthFeedback) ProtoMessage() {}
 
 func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[69]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5239,7 +5239,7 @@ func (x *HealthFeedback) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HealthFeedback.ProtoReflect.Descriptor instead.
 func (*HealthFeedback) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *HealthFeedback) GetStoreId() uint64 {
@@ -5274,7 +5274,7 @@ type PrewriteRequest_ForUpdateTSConstraint struct {
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) Reset() {
 	*x = PrewriteRequest_ForUpdateTSConstraint{}
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5286,7 +5286,7 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) String() string {
 func (*PrewriteRequest_ForUpdateTSConstraint) ProtoMessage() {}
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes[70]
+	mi := &file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5299,7 +5299,7 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) ProtoReflect() protoreflect.Mess
 
 // Deprecated: Use PrewriteRequest_ForUpdateTSConstraint.ProtoReflect.Descriptor instead.
 func (*PrewriteRequest_ForUpdateTSConstraint) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43, 0}
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43, 0}
 }
 
 func (x *PrewriteRequest_ForUpdateTSConstraint) GetIndex() uint32 {
@@ -5316,11 +5316,11 @@ func (x *PrewriteRequest_ForUpdateTSConstraint) GetExpectedForUpdateTs() uint64 
 	return 0
 }
 
-var File_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto protoreflect.FileDescriptor
+var File_ordeal_kvrpcpb_kvrpcpb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
+const file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\n" +
-	"+ordeal/internal/proto/kvrpcpb/kvrpcpb.proto\x12\x0eordeal.kvrpcpb\x1a+ordeal/internal/proto/errorpb/errorpb.proto\x1a)ordeal/internal/proto/metapb/metapb.proto\"\x96\x04\n" +
+	"\x1cordeal/kvrpcpb/kvrpcpb.proto\x12\x0eordeal.kvrpcpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1aordeal/metapb/metapb.proto\"\x96\x04\n" +
 	"\aContext\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x12=\n" +
 	"\fregion_epoch\x18\x02 \x01(\v2\x1a.ordeal.metapb.RegionEpochR\vregionEpoch\x12'\n" +
@@ -5731,23 +5731,23 @@ const file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc = "" +
 	"\x14LockNotExistRollback\x10\x02\x12\x15\n" +
 	"\x11MinCommitTSPushed\x10\x03\x12 \n" +
 	"\x1cTTLExpirePessimisticRollback\x10\x04\x12\x19\n" +
-	"\x15LockNotExistDoNothing\x10\x05B\x1fZ\x1dordeal/internal/proto/kvrpcpbb\x06proto3"
+	"\x15LockNotExistDoNothing\x10\x05b\x06proto3"
 
 var (
-	file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescData []byte
+	file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescOnce sync.Once
+	file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc)))
+func file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP() []byte {
+	file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescOnce.Do(func() {
+		file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDescData
+	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
-var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
-var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_goTypes = []any{
+var file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes = make([]protoimpl.EnumInfo, 9)
+var file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes = make([]protoimpl.MessageInfo, 71)
+var file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(IsolationLevel)(0),                           // 0: ordeal.kvrpcpb.IsolationLevel
 	(Op)(0),                                       // 1: ordeal.kvrpcpb.Op
 	(Assertion)(0),                                // 2: ordeal.kvrpcpb.Assertion
@@ -5833,7 +5833,7 @@ var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_goTypes = []any{
 	(*errorpb.Error)(nil),                         // 82: ordeal.errorpb.Error
 	(*metapb.Region)(nil),                         // 83: ordeal.metapb.Region
 }
-var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
+var file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
 	80, // 0: ordeal.kvrpcpb.Context.region_epoch:type_name -> ordeal.metapb.RegionEpoch
 	81, // 1: ordeal.kvrpcpb.Context.peer:type_name -> ordeal.metapb.Peer
 	0,  // 2: ordeal.kvrpcpb.Context.isolation_level:type_name -> ordeal.kvrpcpb.IsolationLevel
@@ -5940,27 +5940,27 @@ var file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_depIdxs = []int32{
 	0,  // [0:99] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_init() }
-func file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_init() {
-	if File_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto != nil {
+func init() { file_ordeal_kvrpcpb_kvrpcpb_proto_init() }
+func file_ordeal_kvrpcpb_kvrpcpb_proto_init() {
+	if File_ordeal_kvrpcpb_kvrpcpb_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc), len(file_ordeal_kvrpcpb_kvrpcpb_proto_rawDesc)),
 			NumEnums:      9,
 			NumMessages:   71,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_depIdxs,
-		EnumInfos:         file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_enumTypes,
-		MessageInfos:      file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_msgTypes,
+		GoTypes:           file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes,
+		DependencyIndexes: file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs,
+		EnumInfos:         file_ordeal_kvrpcpb_kvrpcpb_proto_enumTypes,
+		MessageInfos:      file_ordeal_kvrpcpb_kvrpcpb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto = out.File
-	file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_goTypes = nil
-	file_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto_depIdxs = nil
+	File_ordeal_kvrpcpb_kvrpcpb_proto = out.File
+	file_ordeal_kvrpcpb_kvrpcpb_proto_goTypes = nil
+	file_ordeal_kvrpcpb_kvrpcpb_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/metapb/metapb.proto
+// source: ordeal/metapb/metapb.proto
 
 // Package metapb describes what a cluster is made of: stores, regions, and the peers that hold a region's replicas.
 //
@@ -62,11 +62,11 @@ func (x StoreState) String() string {
 }
 
 func (StoreState) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_metapb_metapb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_metapb_metapb_proto_enumTypes[0].Descriptor()
 }
 
 func (StoreState) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_metapb_metapb_proto_enumTypes[0]
+	return &file_ordeal_metapb_metapb_proto_enumTypes[0]
 }
 
 func (x StoreState) Number() protoreflect.EnumNumber {
@@ -75,7 +75,7 @@ func (x StoreState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use StoreState.Descriptor instead.
 func (StoreState) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{0}
 }
 
 // PeerRole is a peer's part in its Raft group. The two middle states exist only during a joint change.
@@ -115,11 +115,11 @@ func (x PeerRole) String() string {
 }
 
 func (PeerRole) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_metapb_metapb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_metapb_metapb_proto_enumTypes[1].Descriptor()
 }
 
 func (PeerRole) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_metapb_metapb_proto_enumTypes[1]
+	return &file_ordeal_metapb_metapb_proto_enumTypes[1]
 }
 
 func (x PeerRole) Number() protoreflect.EnumNumber {
@@ -128,7 +128,7 @@ func (x PeerRole) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerRole.Descriptor instead.
 func (PeerRole) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{1}
 }
 
 // Cluster is what all stores of one cluster agree on.
@@ -143,7 +143,7 @@ type Cluster struct {
 
 func (x *Cluster) Reset() {
 	*x = Cluster{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[0]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -155,7 +155,7 @@ func (x *Cluster) String() string {
 func (*Cluster) ProtoMessage() {}
 
 func (x *Cluster) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[0]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -168,7 +168,7 @@ func (x *Cluster) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Cluster.ProtoReflect.Descriptor instead.
 func (*Cluster) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *Cluster) GetId() uint64 {
@@ -196,7 +196,7 @@ type StoreLabel struct {
 
 func (x *StoreLabel) Reset() {
 	*x = StoreLabel{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[1]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -208,7 +208,7 @@ func (x *StoreLabel) String() string {
 func (*StoreLabel) ProtoMessage() {}
 
 func (x *StoreLabel) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[1]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -221,7 +221,7 @@ func (x *StoreLabel) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreLabel.ProtoReflect.Descriptor instead.
 func (*StoreLabel) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *StoreLabel) GetKey() string {
@@ -257,7 +257,7 @@ type Store struct {
 
 func (x *Store) Reset() {
 	*x = Store{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[2]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -269,7 +269,7 @@ func (x *Store) String() string {
 func (*Store) ProtoMessage() {}
 
 func (x *Store) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[2]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -282,7 +282,7 @@ func (x *Store) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Store.ProtoReflect.Descriptor instead.
 func (*Store) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Store) GetId() uint64 {
@@ -347,7 +347,7 @@ type RegionEpoch struct {
 
 func (x *RegionEpoch) Reset() {
 	*x = RegionEpoch{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[3]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -359,7 +359,7 @@ func (x *RegionEpoch) String() string {
 func (*RegionEpoch) ProtoMessage() {}
 
 func (x *RegionEpoch) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[3]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -372,7 +372,7 @@ func (x *RegionEpoch) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionEpoch.ProtoReflect.Descriptor instead.
 func (*RegionEpoch) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *RegionEpoch) GetConfVer() uint64 {
@@ -405,7 +405,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[4]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -417,7 +417,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[4]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -430,7 +430,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *Region) GetId() uint64 {
@@ -480,7 +480,7 @@ type Peer struct {
 
 func (x *Peer) Reset() {
 	*x = Peer{}
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[5]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +492,7 @@ func (x *Peer) String() string {
 func (*Peer) ProtoMessage() {}
 
 func (x *Peer) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_metapb_metapb_proto_msgTypes[5]
+	mi := &file_ordeal_metapb_metapb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +505,7 @@ func (x *Peer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Peer.ProtoReflect.Descriptor instead.
 func (*Peer) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *Peer) GetId() uint64 {
@@ -529,11 +529,11 @@ func (x *Peer) GetRole() PeerRole {
 	return PeerRole_Voter
 }
 
-var File_ordeal_internal_proto_metapb_metapb_proto protoreflect.FileDescriptor
+var File_ordeal_metapb_metapb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_metapb_metapb_proto_rawDesc = "" +
+const file_ordeal_metapb_metapb_proto_rawDesc = "" +
 	"\n" +
-	")ordeal/internal/proto/metapb/metapb.proto\x12\rordeal.metapb\"?\n" +
+	"\x1aordeal/metapb/metapb.proto\x12\rordeal.metapb\"?\n" +
 	"\aCluster\x12\x0e\n" +
 	"\x02id\x18\x01 \x01(\x04R\x02id\x12$\n" +
 	"\x0emax_peer_count\x18\x02 \x01(\rR\fmaxPeerCount\"4\n" +
@@ -573,23 +573,23 @@ const file_ordeal_internal_proto_metapb_metapb_proto_rawDesc = "" +
 	"\x05Voter\x10\x00\x12\v\n" +
 	"\aLearner\x10\x01\x12\x11\n" +
 	"\rIncomingVoter\x10\x02\x12\x11\n" +
-	"\rDemotingVoter\x10\x03B\x1eZ\x1cordeal/internal/proto/metapbb\x06proto3"
+	"\rDemotingVoter\x10\x03b\x06proto3"
 
 var (
-	file_ordeal_internal_proto_metapb_metapb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_metapb_metapb_proto_rawDescData []byte
+	file_ordeal_metapb_metapb_proto_rawDescOnce sync.Once
+	file_ordeal_metapb_metapb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_metapb_metapb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_metapb_metapb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_metapb_metapb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_metapb_metapb_proto_rawDesc), len(file_ordeal_internal_proto_metapb_metapb_proto_rawDesc)))
+func file_ordeal_metapb_metapb_proto_rawDescGZIP() []byte {
+	file_ordeal_metapb_metapb_proto_rawDescOnce.Do(func() {
+		file_ordeal_metapb_metapb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_metapb_metapb_proto_rawDesc), len(file_ordeal_metapb_metapb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_metapb_metapb_proto_rawDescData
+	return file_ordeal_metapb_metapb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_metapb_metapb_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
-var file_ordeal_internal_proto_metapb_metapb_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_ordeal_internal_proto_metapb_metapb_proto_goTypes = []any{
+var file_ordeal_metapb_metapb_proto_enumTypes = make([]protoimpl.EnumInfo, 2)
+var file_ordeal_metapb_metapb_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ordeal_metapb_metapb_proto_goTypes = []any{
 	(StoreState)(0),     // 0: ordeal.metapb.StoreState
 	(PeerRole)(0),       // 1: ordeal.metapb.PeerRole
 	(*Cluster)(nil),     // 2: ordeal.metapb.Cluster
@@ -599,7 +599,7 @@ var file_ordeal_internal_proto_metapb_metapb_proto_goTypes = []any{
 	(*Region)(nil),      // 6: ordeal.metapb.Region
 	(*Peer)(nil),        // 7: ordeal.metapb.Peer
 }
-var file_ordeal_internal_proto_metapb_metapb_proto_depIdxs = []int32{
+var file_ordeal_metapb_metapb_proto_depIdxs = []int32{
 	0, // 0: ordeal.metapb.Store.state:type_name -> ordeal.metapb.StoreState
 	3, // 1: ordeal.metapb.Store.labels:type_name -> ordeal.metapb.StoreLabel
 	5, // 2: ordeal.metapb.Region.region_epoch:type_name -> ordeal.metapb.RegionEpoch
@@ -612,27 +612,27 @@ var file_ordeal_internal_proto_metapb_metapb_proto_depIdxs = []int32{
 	0, // [0:5] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_metapb_metapb_proto_init() }
-func file_ordeal_internal_proto_metapb_metapb_proto_init() {
-	if File_ordeal_internal_proto_metapb_metapb_proto != nil {
+func init() { file_ordeal_metapb_metapb_proto_init() }
+func file_ordeal_metapb_metapb_proto_init() {
+	if File_ordeal_metapb_metapb_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_metapb_metapb_proto_rawDesc), len(file_ordeal_internal_proto_metapb_metapb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_metapb_metapb_proto_rawDesc), len(file_ordeal_metapb_metapb_proto_rawDesc)),
 			NumEnums:      2,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_ordeal_internal_proto_metapb_metapb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_metapb_metapb_proto_depIdxs,
-		EnumInfos:         file_ordeal_internal_proto_metapb_metapb_proto_enumTypes,
-		MessageInfos:      file_ordeal_internal_proto_metapb_metapb_proto_msgTypes,
+		GoTypes:           file_ordeal_metapb_metapb_proto_goTypes,
+		DependencyIndexes: file_ordeal_metapb_metapb_proto_depIdxs,
+		EnumInfos:         file_ordeal_metapb_metapb_proto_enumTypes,
+		MessageInfos:      file_ordeal_metapb_metapb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_metapb_metapb_proto = out.File
-	file_ordeal_internal_proto_metapb_metapb_proto_goTypes = nil
-	file_ordeal_internal_proto_metapb_metapb_proto_depIdxs = nil
+	File_ordeal_metapb_metapb_proto = out.File
+	file_ordeal_metapb_metapb_proto_goTypes = nil
+	file_ordeal_metapb_metapb_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/ordealpb/ordealpb.proto
+// source: ordeal/ordealpb/ordealpb.proto
 
 // Package ordealpb holds what Ordeal's own processes say to each other and what a store writes to its disk:
 // everything that TiKV's public protocol leaves to the implementation. No other program reads it, so it may change;
@@ -68,11 +68,11 @@ func (x PeerState) String() string {
 }
 
 func (PeerState) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[0].Descriptor()
 }
 
 func (PeerState) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[0]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[0]
 }
 
 func (x PeerState) Number() protoreflect.EnumNumber {
@@ -81,7 +81,7 @@ func (x PeerState) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use PeerState.Descriptor instead.
 func (PeerState) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
 }
 
 type MergeAnswer_Outcome int32
@@ -120,11 +120,11 @@ func (x MergeAnswer_Outcome) String() string {
 }
 
 func (MergeAnswer_Outcome) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[1].Descriptor()
 }
 
 func (MergeAnswer_Outcome) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[1]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[1]
 }
 
 func (x MergeAnswer_Outcome) Number() protoreflect.EnumNumber {
@@ -133,7 +133,7 @@ func (x MergeAnswer_Outcome) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use MergeAnswer_Outcome.Descriptor instead.
 func (MergeAnswer_Outcome) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9, 0}
 }
 
 type Op_Kind int32
@@ -184,11 +184,11 @@ func (x Op_Kind) String() string {
 }
 
 func (Op_Kind) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_ordealpb_ordealpb_proto_enumTypes[2].Descriptor()
 }
 
 func (Op_Kind) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes[2]
+	return &file_ordeal_ordealpb_ordealpb_proto_enumTypes[2]
 }
 
 func (x Op_Kind) Number() protoreflect.EnumNumber {
@@ -197,7 +197,7 @@ func (x Op_Kind) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use Op_Kind.Descriptor instead.
 func (Op_Kind) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53, 0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53, 0}
 }
 
 // RaftMessage is one message of one Raft group, addressed from peer to peer.
@@ -224,7 +224,7 @@ type RaftMessage struct {
 
 func (x *RaftMessage) Reset() {
 	*x = RaftMessage{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[0]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -236,7 +236,7 @@ func (x *RaftMessage) String() string {
 func (*RaftMessage) ProtoMessage() {}
 
 func (x *RaftMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[0]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -249,7 +249,7 @@ func (x *RaftMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RaftMessage.ProtoReflect.Descriptor instead.
 func (*RaftMessage) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *RaftMessage) GetRegionId() uint64 {
@@ -331,7 +331,7 @@ type ExtraMessage struct {
 
 func (x *ExtraMessage) Reset() {
 	*x = ExtraMessage{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[1]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -343,7 +343,7 @@ func (x *ExtraMessage) String() string {
 func (*ExtraMessage) ProtoMessage() {}
 
 func (x *ExtraMessage) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[1]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -356,7 +356,7 @@ func (x *ExtraMessage) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ExtraMessage.ProtoReflect.Descriptor instead.
 func (*ExtraMessage) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ExtraMessage) GetBody() isExtraMessage_Body {
@@ -444,7 +444,7 @@ type Hibernate struct {
 
 func (x *Hibernate) Reset() {
 	*x = Hibernate{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[2]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -456,7 +456,7 @@ func (x *Hibernate) String() string {
 func (*Hibernate) ProtoMessage() {}
 
 func (x *Hibernate) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[2]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -469,7 +469,7 @@ func (x *Hibernate) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Hibernate.ProtoReflect.Descriptor instead.
 func (*Hibernate) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Hibernate) GetConsent() bool {
@@ -502,7 +502,7 @@ type Wake struct {
 
 func (x *Wake) Reset() {
 	*x = Wake{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[3]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -514,7 +514,7 @@ func (x *Wake) String() string {
 func (*Wake) ProtoMessage() {}
 
 func (x *Wake) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[3]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -527,7 +527,7 @@ func (x *Wake) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Wake.ProtoReflect.Descriptor instead.
 func (*Wake) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{3}
 }
 
 // Quarantined asks for the sender to be removed from its region: its data can't be trusted, and it is out of service.
@@ -539,7 +539,7 @@ type Quarantined struct {
 
 func (x *Quarantined) Reset() {
 	*x = Quarantined{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[4]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -551,7 +551,7 @@ func (x *Quarantined) String() string {
 func (*Quarantined) ProtoMessage() {}
 
 func (x *Quarantined) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[4]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -564,7 +564,7 @@ func (x *Quarantined) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Quarantined.ProtoReflect.Descriptor instead.
 func (*Quarantined) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{4}
 }
 
 // HashReport tells the leader what a peer's data and region are after it applied the ComputeHashCommand at index.
@@ -578,7 +578,7 @@ type HashReport struct {
 
 func (x *HashReport) Reset() {
 	*x = HashReport{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[5]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -590,7 +590,7 @@ func (x *HashReport) String() string {
 func (*HashReport) ProtoMessage() {}
 
 func (x *HashReport) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[5]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -603,7 +603,7 @@ func (x *HashReport) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use HashReport.ProtoReflect.Descriptor instead.
 func (*HashReport) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *HashReport) GetIndex() uint64 {
@@ -645,7 +645,7 @@ type SnapshotChunk struct {
 
 func (x *SnapshotChunk) Reset() {
 	*x = SnapshotChunk{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[6]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -657,7 +657,7 @@ func (x *SnapshotChunk) String() string {
 func (*SnapshotChunk) ProtoMessage() {}
 
 func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[6]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -670,7 +670,7 @@ func (x *SnapshotChunk) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotChunk.ProtoReflect.Descriptor instead.
 func (*SnapshotChunk) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *SnapshotChunk) GetId() uint64 {
@@ -762,7 +762,7 @@ type SnapshotAck struct {
 
 func (x *SnapshotAck) Reset() {
 	*x = SnapshotAck{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[7]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -774,7 +774,7 @@ func (x *SnapshotAck) String() string {
 func (*SnapshotAck) ProtoMessage() {}
 
 func (x *SnapshotAck) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[7]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -787,7 +787,7 @@ func (x *SnapshotAck) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotAck.ProtoReflect.Descriptor instead.
 func (*SnapshotAck) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{7}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *SnapshotAck) GetId() uint64 {
@@ -860,7 +860,7 @@ type MergeQuery struct {
 
 func (x *MergeQuery) Reset() {
 	*x = MergeQuery{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[8]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -872,7 +872,7 @@ func (x *MergeQuery) String() string {
 func (*MergeQuery) ProtoMessage() {}
 
 func (x *MergeQuery) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[8]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -885,7 +885,7 @@ func (x *MergeQuery) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeQuery.ProtoReflect.Descriptor instead.
 func (*MergeQuery) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *MergeQuery) GetRegionId() uint64 {
@@ -961,7 +961,7 @@ type MergeAnswer struct {
 
 func (x *MergeAnswer) Reset() {
 	*x = MergeAnswer{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[9]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -973,7 +973,7 @@ func (x *MergeAnswer) String() string {
 func (*MergeAnswer) ProtoMessage() {}
 
 func (x *MergeAnswer) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[9]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -986,7 +986,7 @@ func (x *MergeAnswer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeAnswer.ProtoReflect.Descriptor instead.
 func (*MergeAnswer) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *MergeAnswer) GetSourceId() uint64 {
@@ -1050,7 +1050,7 @@ type StorePacket struct {
 
 func (x *StorePacket) Reset() {
 	*x = StorePacket{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[10]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1062,7 +1062,7 @@ func (x *StorePacket) String() string {
 func (*StorePacket) ProtoMessage() {}
 
 func (x *StorePacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[10]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1075,7 +1075,7 @@ func (x *StorePacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StorePacket.ProtoReflect.Descriptor instead.
 func (*StorePacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *StorePacket) GetRaft() []*RaftMessage {
@@ -1154,7 +1154,7 @@ type StoreAlive struct {
 
 func (x *StoreAlive) Reset() {
 	*x = StoreAlive{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[11]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1166,7 +1166,7 @@ func (x *StoreAlive) String() string {
 func (*StoreAlive) ProtoMessage() {}
 
 func (x *StoreAlive) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[11]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1179,7 +1179,7 @@ func (x *StoreAlive) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreAlive.ProtoReflect.Descriptor instead.
 func (*StoreAlive) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{11}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *StoreAlive) GetStoreId() uint64 {
@@ -1246,7 +1246,7 @@ type Request struct {
 
 func (x *Request) Reset() {
 	*x = Request{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[12]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1258,7 +1258,7 @@ func (x *Request) String() string {
 func (*Request) ProtoMessage() {}
 
 func (x *Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[12]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1271,7 +1271,7 @@ func (x *Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Request.ProtoReflect.Descriptor instead.
 func (*Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{12}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *Request) GetBody() isRequest_Body {
@@ -1469,7 +1469,7 @@ type Response struct {
 
 func (x *Response) Reset() {
 	*x = Response{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1481,7 +1481,7 @@ func (x *Response) String() string {
 func (*Response) ProtoMessage() {}
 
 func (x *Response) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[13]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1494,7 +1494,7 @@ func (x *Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Response.ProtoReflect.Descriptor instead.
 func (*Response) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *Response) GetBody() isResponse_Body {
@@ -1700,7 +1700,7 @@ type ServedAt struct {
 
 func (x *ServedAt) Reset() {
 	*x = ServedAt{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1712,7 +1712,7 @@ func (x *ServedAt) String() string {
 func (*ServedAt) ProtoMessage() {}
 
 func (x *ServedAt) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[14]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1725,7 +1725,7 @@ func (x *ServedAt) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ServedAt.ProtoReflect.Descriptor instead.
 func (*ServedAt) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *ServedAt) GetRegionId() uint64 {
@@ -1784,7 +1784,7 @@ type AdminRequest struct {
 
 func (x *AdminRequest) Reset() {
 	*x = AdminRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1796,7 +1796,7 @@ func (x *AdminRequest) String() string {
 func (*AdminRequest) ProtoMessage() {}
 
 func (x *AdminRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[15]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1809,7 +1809,7 @@ func (x *AdminRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminRequest.ProtoReflect.Descriptor instead.
 func (*AdminRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *AdminRequest) GetContext() *kvrpcpb.Context {
@@ -1963,7 +1963,7 @@ type SplitRequest struct {
 
 func (x *SplitRequest) Reset() {
 	*x = SplitRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1975,7 +1975,7 @@ func (x *SplitRequest) String() string {
 func (*SplitRequest) ProtoMessage() {}
 
 func (x *SplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[16]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1988,7 +1988,7 @@ func (x *SplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRequest.ProtoReflect.Descriptor instead.
 func (*SplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *SplitRequest) GetSplitKeys() [][]byte {
@@ -2017,7 +2017,7 @@ type ChangePeerV2Request struct {
 
 func (x *ChangePeerV2Request) Reset() {
 	*x = ChangePeerV2Request{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2029,7 +2029,7 @@ func (x *ChangePeerV2Request) String() string {
 func (*ChangePeerV2Request) ProtoMessage() {}
 
 func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[17]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2042,7 +2042,7 @@ func (x *ChangePeerV2Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2Request.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *ChangePeerV2Request) GetChanges() []*ChangePeerRequest {
@@ -2069,7 +2069,7 @@ type MergeRequest struct {
 
 func (x *MergeRequest) Reset() {
 	*x = MergeRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2081,7 +2081,7 @@ func (x *MergeRequest) String() string {
 func (*MergeRequest) ProtoMessage() {}
 
 func (x *MergeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[18]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2094,7 +2094,7 @@ func (x *MergeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeRequest.ProtoReflect.Descriptor instead.
 func (*MergeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *MergeRequest) GetTarget() *metapb.Region {
@@ -2113,7 +2113,7 @@ type ConsistencyCheckRequest struct {
 
 func (x *ConsistencyCheckRequest) Reset() {
 	*x = ConsistencyCheckRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2125,7 +2125,7 @@ func (x *ConsistencyCheckRequest) String() string {
 func (*ConsistencyCheckRequest) ProtoMessage() {}
 
 func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[19]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2138,7 +2138,7 @@ func (x *ConsistencyCheckRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ConsistencyCheckRequest.ProtoReflect.Descriptor instead.
 func (*ConsistencyCheckRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
 }
 
 // CollectGarbageRequest removes what only transactions before safe_point could read, from start_key on, and looks for locks.
@@ -2156,7 +2156,7 @@ type CollectGarbageRequest struct {
 
 func (x *CollectGarbageRequest) Reset() {
 	*x = CollectGarbageRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2168,7 +2168,7 @@ func (x *CollectGarbageRequest) String() string {
 func (*CollectGarbageRequest) ProtoMessage() {}
 
 func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[20]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2181,7 +2181,7 @@ func (x *CollectGarbageRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageRequest.ProtoReflect.Descriptor instead.
 func (*CollectGarbageRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *CollectGarbageRequest) GetSafePoint() uint64 {
@@ -2216,7 +2216,7 @@ type ChangePeerRequest struct {
 
 func (x *ChangePeerRequest) Reset() {
 	*x = ChangePeerRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2228,7 +2228,7 @@ func (x *ChangePeerRequest) String() string {
 func (*ChangePeerRequest) ProtoMessage() {}
 
 func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[21]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2241,7 +2241,7 @@ func (x *ChangePeerRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerRequest.ProtoReflect.Descriptor instead.
 func (*ChangePeerRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *ChangePeerRequest) GetChangeType() pdpb.ConfChangeType {
@@ -2267,7 +2267,7 @@ type TransferLeaderRequest struct {
 
 func (x *TransferLeaderRequest) Reset() {
 	*x = TransferLeaderRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2279,7 +2279,7 @@ func (x *TransferLeaderRequest) String() string {
 func (*TransferLeaderRequest) ProtoMessage() {}
 
 func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[22]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2292,7 +2292,7 @@ func (x *TransferLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *TransferLeaderRequest) GetPeer() *metapb.Peer {
@@ -2311,7 +2311,7 @@ type StatusRequest struct {
 
 func (x *StatusRequest) Reset() {
 	*x = StatusRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2323,7 +2323,7 @@ func (x *StatusRequest) String() string {
 func (*StatusRequest) ProtoMessage() {}
 
 func (x *StatusRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[23]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2336,7 +2336,7 @@ func (x *StatusRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StatusRequest.ProtoReflect.Descriptor instead.
 func (*StatusRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{23}
 }
 
 type AdminResponse struct {
@@ -2356,7 +2356,7 @@ type AdminResponse struct {
 
 func (x *AdminResponse) Reset() {
 	*x = AdminResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2368,7 +2368,7 @@ func (x *AdminResponse) String() string {
 func (*AdminResponse) ProtoMessage() {}
 
 func (x *AdminResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[24]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2381,7 +2381,7 @@ func (x *AdminResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminResponse.ProtoReflect.Descriptor instead.
 func (*AdminResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *AdminResponse) GetRegionError() *errorpb.Error {
@@ -2440,7 +2440,7 @@ type RegionStatus struct {
 
 func (x *RegionStatus) Reset() {
 	*x = RegionStatus{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2452,7 +2452,7 @@ func (x *RegionStatus) String() string {
 func (*RegionStatus) ProtoMessage() {}
 
 func (x *RegionStatus) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[25]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2465,7 +2465,7 @@ func (x *RegionStatus) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionStatus.ProtoReflect.Descriptor instead.
 func (*RegionStatus) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *RegionStatus) GetLeader() *metapb.Peer {
@@ -2549,7 +2549,7 @@ type PDRequest struct {
 
 func (x *PDRequest) Reset() {
 	*x = PDRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2561,7 +2561,7 @@ func (x *PDRequest) String() string {
 func (*PDRequest) ProtoMessage() {}
 
 func (x *PDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[26]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2574,7 +2574,7 @@ func (x *PDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDRequest.ProtoReflect.Descriptor instead.
 func (*PDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *PDRequest) GetId() uint64 {
@@ -2946,7 +2946,7 @@ type PDPacket struct {
 
 func (x *PDPacket) Reset() {
 	*x = PDPacket{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2958,7 +2958,7 @@ func (x *PDPacket) String() string {
 func (*PDPacket) ProtoMessage() {}
 
 func (x *PDPacket) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[27]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2971,7 +2971,7 @@ func (x *PDPacket) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDPacket.ProtoReflect.Descriptor instead.
 func (*PDPacket) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *PDPacket) GetClusterId() uint64 {
@@ -3032,7 +3032,7 @@ type PDMember struct {
 
 func (x *PDMember) Reset() {
 	*x = PDMember{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3044,7 +3044,7 @@ func (x *PDMember) String() string {
 func (*PDMember) ProtoMessage() {}
 
 func (x *PDMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[28]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3057,7 +3057,7 @@ func (x *PDMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMember.ProtoReflect.Descriptor instead.
 func (*PDMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *PDMember) GetId() uint64 {
@@ -3103,7 +3103,7 @@ type PDMembers struct {
 
 func (x *PDMembers) Reset() {
 	*x = PDMembers{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3115,7 +3115,7 @@ func (x *PDMembers) String() string {
 func (*PDMembers) ProtoMessage() {}
 
 func (x *PDMembers) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[29]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3128,7 +3128,7 @@ func (x *PDMembers) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDMembers.ProtoReflect.Descriptor instead.
 func (*PDMembers) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *PDMembers) GetMembers() []*PDMember {
@@ -3167,7 +3167,7 @@ type ChangePDMemberRequest struct {
 
 func (x *ChangePDMemberRequest) Reset() {
 	*x = ChangePDMemberRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3179,7 +3179,7 @@ func (x *ChangePDMemberRequest) String() string {
 func (*ChangePDMemberRequest) ProtoMessage() {}
 
 func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[30]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3192,7 +3192,7 @@ func (x *ChangePDMemberRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberRequest.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *ChangePDMemberRequest) GetHeader() *pdpb.RequestHeader {
@@ -3254,7 +3254,7 @@ type ChangePDMemberResponse struct {
 
 func (x *ChangePDMemberResponse) Reset() {
 	*x = ChangePDMemberResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3266,7 +3266,7 @@ func (x *ChangePDMemberResponse) String() string {
 func (*ChangePDMemberResponse) ProtoMessage() {}
 
 func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[31]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3279,7 +3279,7 @@ func (x *ChangePDMemberResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePDMemberResponse.ProtoReflect.Descriptor instead.
 func (*ChangePDMemberResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3301,7 +3301,7 @@ type TransferPDLeaderRequest struct {
 
 func (x *TransferPDLeaderRequest) Reset() {
 	*x = TransferPDLeaderRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3313,7 +3313,7 @@ func (x *TransferPDLeaderRequest) String() string {
 func (*TransferPDLeaderRequest) ProtoMessage() {}
 
 func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[32]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3326,7 +3326,7 @@ func (x *TransferPDLeaderRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderRequest.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *TransferPDLeaderRequest) GetHeader() *pdpb.RequestHeader {
@@ -3353,7 +3353,7 @@ type TransferPDLeaderResponse struct {
 
 func (x *TransferPDLeaderResponse) Reset() {
 	*x = TransferPDLeaderResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3365,7 +3365,7 @@ func (x *TransferPDLeaderResponse) String() string {
 func (*TransferPDLeaderResponse) ProtoMessage() {}
 
 func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[33]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3378,7 +3378,7 @@ func (x *TransferPDLeaderResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferPDLeaderResponse.ProtoReflect.Descriptor instead.
 func (*TransferPDLeaderResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3402,7 +3402,7 @@ type RemoveStoreRequest struct {
 
 func (x *RemoveStoreRequest) Reset() {
 	*x = RemoveStoreRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3414,7 +3414,7 @@ func (x *RemoveStoreRequest) String() string {
 func (*RemoveStoreRequest) ProtoMessage() {}
 
 func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[34]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3427,7 +3427,7 @@ func (x *RemoveStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreRequest.ProtoReflect.Descriptor instead.
 func (*RemoveStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *RemoveStoreRequest) GetHeader() *pdpb.RequestHeader {
@@ -3460,7 +3460,7 @@ type RemoveStoreResponse struct {
 
 func (x *RemoveStoreResponse) Reset() {
 	*x = RemoveStoreResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3472,7 +3472,7 @@ func (x *RemoveStoreResponse) String() string {
 func (*RemoveStoreResponse) ProtoMessage() {}
 
 func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[35]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3485,7 +3485,7 @@ func (x *RemoveStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RemoveStoreResponse.ProtoReflect.Descriptor instead.
 func (*RemoveStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *RemoveStoreResponse) GetHeader() *pdpb.ResponseHeader {
@@ -3533,7 +3533,7 @@ type PDResponse struct {
 
 func (x *PDResponse) Reset() {
 	*x = PDResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3545,7 +3545,7 @@ func (x *PDResponse) String() string {
 func (*PDResponse) ProtoMessage() {}
 
 func (x *PDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[36]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3558,7 +3558,7 @@ func (x *PDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDResponse.ProtoReflect.Descriptor instead.
 func (*PDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PDResponse) GetId() uint64 {
@@ -3922,7 +3922,7 @@ type NotPDLeader struct {
 
 func (x *NotPDLeader) Reset() {
 	*x = NotPDLeader{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3934,7 +3934,7 @@ func (x *NotPDLeader) String() string {
 func (*NotPDLeader) ProtoMessage() {}
 
 func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[37]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3947,7 +3947,7 @@ func (x *NotPDLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NotPDLeader.ProtoReflect.Descriptor instead.
 func (*NotPDLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *NotPDLeader) GetLeader() string {
@@ -3974,7 +3974,7 @@ type PDWrites struct {
 
 func (x *PDWrites) Reset() {
 	*x = PDWrites{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3986,7 +3986,7 @@ func (x *PDWrites) String() string {
 func (*PDWrites) ProtoMessage() {}
 
 func (x *PDWrites) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[38]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3999,7 +3999,7 @@ func (x *PDWrites) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrites.ProtoReflect.Descriptor instead.
 func (*PDWrites) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *PDWrites) GetWrites() []*PDWrite {
@@ -4021,7 +4021,7 @@ type PDWrite struct {
 
 func (x *PDWrite) Reset() {
 	*x = PDWrite{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4033,7 +4033,7 @@ func (x *PDWrite) String() string {
 func (*PDWrite) ProtoMessage() {}
 
 func (x *PDWrite) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[39]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4046,7 +4046,7 @@ func (x *PDWrite) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDWrite.ProtoReflect.Descriptor instead.
 func (*PDWrite) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *PDWrite) GetKey() []byte {
@@ -4085,7 +4085,7 @@ type PDIdentity struct {
 
 func (x *PDIdentity) Reset() {
 	*x = PDIdentity{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4097,7 +4097,7 @@ func (x *PDIdentity) String() string {
 func (*PDIdentity) ProtoMessage() {}
 
 func (x *PDIdentity) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[40]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4110,7 +4110,7 @@ func (x *PDIdentity) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PDIdentity.ProtoReflect.Descriptor instead.
 func (*PDIdentity) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *PDIdentity) GetClusterId() uint64 {
@@ -4154,7 +4154,7 @@ type SafePointsRequest struct {
 
 func (x *SafePointsRequest) Reset() {
 	*x = SafePointsRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4166,7 +4166,7 @@ func (x *SafePointsRequest) String() string {
 func (*SafePointsRequest) ProtoMessage() {}
 
 func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[41]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4179,7 +4179,7 @@ func (x *SafePointsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SafePointsRequest.ProtoReflect.Descriptor instead.
 func (*SafePointsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *SafePointsRequest) GetHeader() *pdpb.RequestHeader {
@@ -4215,7 +4215,7 @@ type WaitForRequest struct {
 
 func (x *WaitForRequest) Reset() {
 	*x = WaitForRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4227,7 +4227,7 @@ func (x *WaitForRequest) String() string {
 func (*WaitForRequest) ProtoMessage() {}
 
 func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[42]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4240,7 +4240,7 @@ func (x *WaitForRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForRequest.ProtoReflect.Descriptor instead.
 func (*WaitForRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *WaitForRequest) GetHeader() *pdpb.RequestHeader {
@@ -4276,7 +4276,7 @@ type WaitForResponse struct {
 
 func (x *WaitForResponse) Reset() {
 	*x = WaitForResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4288,7 +4288,7 @@ func (x *WaitForResponse) String() string {
 func (*WaitForResponse) ProtoMessage() {}
 
 func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[43]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4301,7 +4301,7 @@ func (x *WaitForResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use WaitForResponse.ProtoReflect.Descriptor instead.
 func (*WaitForResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *WaitForResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4336,7 +4336,7 @@ type PolicyRequest struct {
 
 func (x *PolicyRequest) Reset() {
 	*x = PolicyRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4348,7 +4348,7 @@ func (x *PolicyRequest) String() string {
 func (*PolicyRequest) ProtoMessage() {}
 
 func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[44]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4361,7 +4361,7 @@ func (x *PolicyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyRequest.ProtoReflect.Descriptor instead.
 func (*PolicyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *PolicyRequest) GetHeader() *pdpb.RequestHeader {
@@ -4455,7 +4455,7 @@ type PolicyResponse struct {
 
 func (x *PolicyResponse) Reset() {
 	*x = PolicyResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4467,7 +4467,7 @@ func (x *PolicyResponse) String() string {
 func (*PolicyResponse) ProtoMessage() {}
 
 func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[45]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4480,7 +4480,7 @@ func (x *PolicyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PolicyResponse.ProtoReflect.Descriptor instead.
 func (*PolicyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *PolicyResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4508,7 +4508,7 @@ type SchedulerPause struct {
 
 func (x *SchedulerPause) Reset() {
 	*x = SchedulerPause{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4520,7 +4520,7 @@ func (x *SchedulerPause) String() string {
 func (*SchedulerPause) ProtoMessage() {}
 
 func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[46]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4533,7 +4533,7 @@ func (x *SchedulerPause) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SchedulerPause.ProtoReflect.Descriptor instead.
 func (*SchedulerPause) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *SchedulerPause) GetName() string {
@@ -4562,7 +4562,7 @@ type PlacementPolicy struct {
 
 func (x *PlacementPolicy) Reset() {
 	*x = PlacementPolicy{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4574,7 +4574,7 @@ func (x *PlacementPolicy) String() string {
 func (*PlacementPolicy) ProtoMessage() {}
 
 func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[47]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4587,7 +4587,7 @@ func (x *PlacementPolicy) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementPolicy.ProtoReflect.Descriptor instead.
 func (*PlacementPolicy) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *PlacementPolicy) GetSchedulers() []string {
@@ -4629,7 +4629,7 @@ type PlacementRules struct {
 
 func (x *PlacementRules) Reset() {
 	*x = PlacementRules{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4641,7 +4641,7 @@ func (x *PlacementRules) String() string {
 func (*PlacementRules) ProtoMessage() {}
 
 func (x *PlacementRules) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[48]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4654,7 +4654,7 @@ func (x *PlacementRules) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PlacementRules.ProtoReflect.Descriptor instead.
 func (*PlacementRules) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *PlacementRules) GetLocationLabels() []string {
@@ -4726,7 +4726,7 @@ type OperatorRequest struct {
 
 func (x *OperatorRequest) Reset() {
 	*x = OperatorRequest{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4738,7 +4738,7 @@ func (x *OperatorRequest) String() string {
 func (*OperatorRequest) ProtoMessage() {}
 
 func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[49]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4751,7 +4751,7 @@ func (x *OperatorRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorRequest.ProtoReflect.Descriptor instead.
 func (*OperatorRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *OperatorRequest) GetHeader() *pdpb.RequestHeader {
@@ -4885,7 +4885,7 @@ type OperatorResponse struct {
 
 func (x *OperatorResponse) Reset() {
 	*x = OperatorResponse{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4897,7 +4897,7 @@ func (x *OperatorResponse) String() string {
 func (*OperatorResponse) ProtoMessage() {}
 
 func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[50]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4910,7 +4910,7 @@ func (x *OperatorResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use OperatorResponse.ProtoReflect.Descriptor instead.
 func (*OperatorResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *OperatorResponse) GetHeader() *pdpb.ResponseHeader {
@@ -4938,7 +4938,7 @@ type PeerMove struct {
 
 func (x *PeerMove) Reset() {
 	*x = PeerMove{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -4950,7 +4950,7 @@ func (x *PeerMove) String() string {
 func (*PeerMove) ProtoMessage() {}
 
 func (x *PeerMove) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[51]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -4963,7 +4963,7 @@ func (x *PeerMove) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerMove.ProtoReflect.Descriptor instead.
 func (*PeerMove) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *PeerMove) GetFromStore() uint64 {
@@ -4994,7 +4994,7 @@ type Command struct {
 
 func (x *Command) Reset() {
 	*x = Command{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5006,7 +5006,7 @@ func (x *Command) String() string {
 func (*Command) ProtoMessage() {}
 
 func (x *Command) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[52]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5019,7 +5019,7 @@ func (x *Command) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Command.ProtoReflect.Descriptor instead.
 func (*Command) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *Command) GetEpoch() *metapb.RegionEpoch {
@@ -5058,7 +5058,7 @@ type Op struct {
 
 func (x *Op) Reset() {
 	*x = Op{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5070,7 +5070,7 @@ func (x *Op) String() string {
 func (*Op) ProtoMessage() {}
 
 func (x *Op) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[53]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5083,7 +5083,7 @@ func (x *Op) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Op.ProtoReflect.Descriptor instead.
 func (*Op) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *Op) GetKind() Op_Kind {
@@ -5149,7 +5149,7 @@ type AdminCommand struct {
 
 func (x *AdminCommand) Reset() {
 	*x = AdminCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5161,7 +5161,7 @@ func (x *AdminCommand) String() string {
 func (*AdminCommand) ProtoMessage() {}
 
 func (x *AdminCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[54]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5174,7 +5174,7 @@ func (x *AdminCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdminCommand.ProtoReflect.Descriptor instead.
 func (*AdminCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *AdminCommand) GetBody() isAdminCommand_Body {
@@ -5350,7 +5350,7 @@ type CollectGarbageCommand struct {
 
 func (x *CollectGarbageCommand) Reset() {
 	*x = CollectGarbageCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5362,7 +5362,7 @@ func (x *CollectGarbageCommand) String() string {
 func (*CollectGarbageCommand) ProtoMessage() {}
 
 func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[55]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5375,7 +5375,7 @@ func (x *CollectGarbageCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CollectGarbageCommand.ProtoReflect.Descriptor instead.
 func (*CollectGarbageCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *CollectGarbageCommand) GetSafePoint() uint64 {
@@ -5403,7 +5403,7 @@ type SplitCommand struct {
 
 func (x *SplitCommand) Reset() {
 	*x = SplitCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5415,7 +5415,7 @@ func (x *SplitCommand) String() string {
 func (*SplitCommand) ProtoMessage() {}
 
 func (x *SplitCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[56]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5428,7 +5428,7 @@ func (x *SplitCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitCommand.ProtoReflect.Descriptor instead.
 func (*SplitCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *SplitCommand) GetRegions() []*NewRegion {
@@ -5458,7 +5458,7 @@ type NewRegion struct {
 
 func (x *NewRegion) Reset() {
 	*x = NewRegion{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5470,7 +5470,7 @@ func (x *NewRegion) String() string {
 func (*NewRegion) ProtoMessage() {}
 
 func (x *NewRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[57]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5483,7 +5483,7 @@ func (x *NewRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use NewRegion.ProtoReflect.Descriptor instead.
 func (*NewRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *NewRegion) GetSplitKey() []byte {
@@ -5519,7 +5519,7 @@ type PrepareMergeCommand struct {
 
 func (x *PrepareMergeCommand) Reset() {
 	*x = PrepareMergeCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5531,7 +5531,7 @@ func (x *PrepareMergeCommand) String() string {
 func (*PrepareMergeCommand) ProtoMessage() {}
 
 func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[58]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5544,7 +5544,7 @@ func (x *PrepareMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PrepareMergeCommand.ProtoReflect.Descriptor instead.
 func (*PrepareMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *PrepareMergeCommand) GetMinIndex() uint64 {
@@ -5577,7 +5577,7 @@ type CommitMergeCommand struct {
 
 func (x *CommitMergeCommand) Reset() {
 	*x = CommitMergeCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5589,7 +5589,7 @@ func (x *CommitMergeCommand) String() string {
 func (*CommitMergeCommand) ProtoMessage() {}
 
 func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[59]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5602,7 +5602,7 @@ func (x *CommitMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CommitMergeCommand.ProtoReflect.Descriptor instead.
 func (*CommitMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *CommitMergeCommand) GetSource() *metapb.Region {
@@ -5644,7 +5644,7 @@ type RollbackMergeCommand struct {
 
 func (x *RollbackMergeCommand) Reset() {
 	*x = RollbackMergeCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5656,7 +5656,7 @@ func (x *RollbackMergeCommand) String() string {
 func (*RollbackMergeCommand) ProtoMessage() {}
 
 func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[60]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5669,7 +5669,7 @@ func (x *RollbackMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RollbackMergeCommand.ProtoReflect.Descriptor instead.
 func (*RollbackMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
@@ -5691,7 +5691,7 @@ type RefuseMergeCommand struct {
 
 func (x *RefuseMergeCommand) Reset() {
 	*x = RefuseMergeCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5703,7 +5703,7 @@ func (x *RefuseMergeCommand) String() string {
 func (*RefuseMergeCommand) ProtoMessage() {}
 
 func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[61]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5716,7 +5716,7 @@ func (x *RefuseMergeCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RefuseMergeCommand.ProtoReflect.Descriptor instead.
 func (*RefuseMergeCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{61}
 }
 
 func (x *RefuseMergeCommand) GetSourceId() uint64 {
@@ -5735,7 +5735,7 @@ type ComputeHashCommand struct {
 
 func (x *ComputeHashCommand) Reset() {
 	*x = ComputeHashCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5747,7 +5747,7 @@ func (x *ComputeHashCommand) String() string {
 func (*ComputeHashCommand) ProtoMessage() {}
 
 func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[62]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[62]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5760,7 +5760,7 @@ func (x *ComputeHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ComputeHashCommand.ProtoReflect.Descriptor instead.
 func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
 // VerifyHashCommand tells every replica what hash a majority of the voters has as of index, which is that of a
@@ -5775,7 +5775,7 @@ type VerifyHashCommand struct {
 
 func (x *VerifyHashCommand) Reset() {
 	*x = VerifyHashCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5787,7 +5787,7 @@ func (x *VerifyHashCommand) String() string {
 func (*VerifyHashCommand) ProtoMessage() {}
 
 func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[63]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[63]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5800,7 +5800,7 @@ func (x *VerifyHashCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use VerifyHashCommand.ProtoReflect.Descriptor instead.
 func (*VerifyHashCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{63}
 }
 
 func (x *VerifyHashCommand) GetIndex() uint64 {
@@ -5827,7 +5827,7 @@ type CompactLogCommand struct {
 
 func (x *CompactLogCommand) Reset() {
 	*x = CompactLogCommand{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5839,7 +5839,7 @@ func (x *CompactLogCommand) String() string {
 func (*CompactLogCommand) ProtoMessage() {}
 
 func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[64]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[64]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5852,7 +5852,7 @@ func (x *CompactLogCommand) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use CompactLogCommand.ProtoReflect.Descriptor instead.
 func (*CompactLogCommand) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{64}
 }
 
 func (x *CompactLogCommand) GetCompactIndex() uint64 {
@@ -5880,7 +5880,7 @@ type TxnKey struct {
 
 func (x *TxnKey) Reset() {
 	*x = TxnKey{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5892,7 +5892,7 @@ func (x *TxnKey) String() string {
 func (*TxnKey) ProtoMessage() {}
 
 func (x *TxnKey) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[65]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[65]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5905,7 +5905,7 @@ func (x *TxnKey) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TxnKey.ProtoReflect.Descriptor instead.
 func (*TxnKey) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{65}
 }
 
 func (x *TxnKey) GetLock() *kvrpcpb.LockInfo {
@@ -5967,7 +5967,7 @@ type StoreIdent struct {
 
 func (x *StoreIdent) Reset() {
 	*x = StoreIdent{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -5979,7 +5979,7 @@ func (x *StoreIdent) String() string {
 func (*StoreIdent) ProtoMessage() {}
 
 func (x *StoreIdent) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[66]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[66]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -5992,7 +5992,7 @@ func (x *StoreIdent) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreIdent.ProtoReflect.Descriptor instead.
 func (*StoreIdent) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{66}
 }
 
 func (x *StoreIdent) GetClusterId() uint64 {
@@ -6045,7 +6045,7 @@ type MergeState struct {
 
 func (x *MergeState) Reset() {
 	*x = MergeState{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6057,7 +6057,7 @@ func (x *MergeState) String() string {
 func (*MergeState) ProtoMessage() {}
 
 func (x *MergeState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[67]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[67]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6070,7 +6070,7 @@ func (x *MergeState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergeState.ProtoReflect.Descriptor instead.
 func (*MergeState) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{67}
 }
 
 func (x *MergeState) GetMinIndex() uint64 {
@@ -6114,7 +6114,7 @@ type Merged struct {
 
 func (x *Merged) Reset() {
 	*x = Merged{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6126,7 +6126,7 @@ func (x *Merged) String() string {
 func (*Merged) ProtoMessage() {}
 
 func (x *Merged) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[68]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[68]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6139,7 +6139,7 @@ func (x *Merged) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merged.ProtoReflect.Descriptor instead.
 func (*Merged) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{68}
 }
 
 func (x *Merged) GetRegions() []*MergedRegion {
@@ -6172,7 +6172,7 @@ type MergedRegion struct {
 
 func (x *MergedRegion) Reset() {
 	*x = MergedRegion{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6184,7 +6184,7 @@ func (x *MergedRegion) String() string {
 func (*MergedRegion) ProtoMessage() {}
 
 func (x *MergedRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[69]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[69]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6197,7 +6197,7 @@ func (x *MergedRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MergedRegion.ProtoReflect.Descriptor instead.
 func (*MergedRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{69}
 }
 
 func (x *MergedRegion) GetId() uint64 {
@@ -6254,7 +6254,7 @@ type RegionLocalState struct {
 
 func (x *RegionLocalState) Reset() {
 	*x = RegionLocalState{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6266,7 +6266,7 @@ func (x *RegionLocalState) String() string {
 func (*RegionLocalState) ProtoMessage() {}
 
 func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[70]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[70]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6279,7 +6279,7 @@ func (x *RegionLocalState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionLocalState.ProtoReflect.Descriptor instead.
 func (*RegionLocalState) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{70}
 }
 
 func (x *RegionLocalState) GetState() PeerState {
@@ -6340,7 +6340,7 @@ type ApplyState struct {
 
 func (x *ApplyState) Reset() {
 	*x = ApplyState{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6352,7 +6352,7 @@ func (x *ApplyState) String() string {
 func (*ApplyState) ProtoMessage() {}
 
 func (x *ApplyState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[71]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[71]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6365,7 +6365,7 @@ func (x *ApplyState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ApplyState.ProtoReflect.Descriptor instead.
 func (*ApplyState) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{71}
 }
 
 func (x *ApplyState) GetAppliedIndex() uint64 {
@@ -6413,7 +6413,7 @@ type KeyValue struct {
 
 func (x *KeyValue) Reset() {
 	*x = KeyValue{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6425,7 +6425,7 @@ func (x *KeyValue) String() string {
 func (*KeyValue) ProtoMessage() {}
 
 func (x *KeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[72]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[72]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6438,7 +6438,7 @@ func (x *KeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use KeyValue.ProtoReflect.Descriptor instead.
 func (*KeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{72}
 }
 
 func (x *KeyValue) GetKey() []byte {
@@ -6472,7 +6472,7 @@ type SnapshotData struct {
 
 func (x *SnapshotData) Reset() {
 	*x = SnapshotData{}
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -6484,7 +6484,7 @@ func (x *SnapshotData) String() string {
 func (*SnapshotData) ProtoMessage() {}
 
 func (x *SnapshotData) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[73]
+	mi := &file_ordeal_ordealpb_ordealpb_proto_msgTypes[73]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -6497,7 +6497,7 @@ func (x *SnapshotData) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SnapshotData.ProtoReflect.Descriptor instead.
 func (*SnapshotData) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{73}
 }
 
 func (x *SnapshotData) GetRegion() *metapb.Region {
@@ -6535,11 +6535,11 @@ func (x *SnapshotData) GetSafePoint() uint64 {
 	return 0
 }
 
-var File_ordeal_internal_proto_ordealpb_ordealpb_proto protoreflect.FileDescriptor
+var File_ordeal_ordealpb_ordealpb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc = "" +
+const file_ordeal_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\n" +
-	"-ordeal/internal/proto/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a+ordeal/internal/proto/errorpb/errorpb.proto\x1a+ordeal/internal/proto/kvrpcpb/kvrpcpb.proto\x1a)ordeal/internal/proto/metapb/metapb.proto\x1a%ordeal/internal/proto/pdpb/pdpb.proto\x1a)ordeal/internal/proto/tikvpb/tikvpb.proto\"\xf1\x02\n" +
+	"\x1eordeal/ordealpb/ordealpb.proto\x12\x0fordeal.ordealpb\x1a\x1cordeal/errorpb/errorpb.proto\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\x1a\x1aordeal/metapb/metapb.proto\x1a\x16ordeal/pdpb/pdpb.proto\x1a\x1aordeal/tikvpb/tikvpb.proto\"\xf1\x02\n" +
 	"\vRaftMessage\x12\x1b\n" +
 	"\tregion_id\x18\x01 \x01(\x04R\bregionId\x120\n" +
 	"\tfrom_peer\x18\x02 \x01(\v2\x13.ordeal.metapb.PeerR\bfromPeer\x12,\n" +
@@ -7021,23 +7021,23 @@ const file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc = "" +
 	"\x06NORMAL\x10\x00\x12\r\n" +
 	"\tTOMBSTONE\x10\x01\x12\v\n" +
 	"\aMERGING\x10\x02\x12\x0f\n" +
-	"\vQUARANTINED\x10\x03B Z\x1eordeal/internal/proto/ordealpbb\x06proto3"
+	"\vQUARANTINED\x10\x03b\x06proto3"
 
 var (
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescData []byte
+	file_ordeal_ordealpb_ordealpb_proto_rawDescOnce sync.Once
+	file_ordeal_ordealpb_ordealpb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc)))
+func file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP() []byte {
+	file_ordeal_ordealpb_ordealpb_proto_rawDescOnce.Do(func() {
+		file_ordeal_ordealpb_ordealpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDescData
+	return file_ordeal_ordealpb_ordealpb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
-var file_ordeal_internal_proto_ordealpb_ordealpb_proto_goTypes = []any{
+var file_ordeal_ordealpb_ordealpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_ordeal_ordealpb_ordealpb_proto_msgTypes = make([]protoimpl.MessageInfo, 74)
+var file_ordeal_ordealpb_ordealpb_proto_goTypes = []any{
 	(PeerState)(0),                                // 0: ordeal.ordealpb.PeerState
 	(MergeAnswer_Outcome)(0),                      // 1: ordeal.ordealpb.MergeAnswer.Outcome
 	(Op_Kind)(0),                                  // 2: ordeal.ordealpb.Op.Kind
@@ -7174,7 +7174,7 @@ var file_ordeal_internal_proto_ordealpb_ordealpb_proto_goTypes = []any{
 	(*pdpb.GCBarrierInfo)(nil),                    // 133: ordeal.pdpb.GCBarrierInfo
 	(*kvrpcpb.WaitForEntry)(nil),                  // 134: ordeal.kvrpcpb.WaitForEntry
 }
-var file_ordeal_internal_proto_ordealpb_ordealpb_proto_depIdxs = []int32{
+var file_ordeal_ordealpb_ordealpb_proto_depIdxs = []int32{
 	77,  // 0: ordeal.ordealpb.RaftMessage.from_peer:type_name -> ordeal.metapb.Peer
 	77,  // 1: ordeal.ordealpb.RaftMessage.to_peer:type_name -> ordeal.metapb.Peer
 	78,  // 2: ordeal.ordealpb.RaftMessage.region_epoch:type_name -> ordeal.metapb.RegionEpoch
@@ -7352,18 +7352,18 @@ var file_ordeal_internal_proto_ordealpb_ordealpb_proto_depIdxs = []int32{
 	0,   // [0:170] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() }
-func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
-	if File_ordeal_internal_proto_ordealpb_ordealpb_proto != nil {
+func init() { file_ordeal_ordealpb_ordealpb_proto_init() }
+func file_ordeal_ordealpb_ordealpb_proto_init() {
+	if File_ordeal_ordealpb_ordealpb_proto != nil {
 		return
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[1].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[1].OneofWrappers = []any{
 		(*ExtraMessage_Hibernate)(nil),
 		(*ExtraMessage_Wake)(nil),
 		(*ExtraMessage_Quarantined)(nil),
 		(*ExtraMessage_HashReport)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[12].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[12].OneofWrappers = []any{
 		(*Request_Get)(nil),
 		(*Request_Put)(nil),
 		(*Request_Delete)(nil),
@@ -7375,7 +7375,7 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*Request_DeleteRange)(nil),
 		(*Request_Txn)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[13].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[13].OneofWrappers = []any{
 		(*Response_Get)(nil),
 		(*Response_Put)(nil),
 		(*Response_Delete)(nil),
@@ -7387,7 +7387,7 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*Response_DeleteRange)(nil),
 		(*Response_Txn)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[15].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[15].OneofWrappers = []any{
 		(*AdminRequest_Split)(nil),
 		(*AdminRequest_ChangePeer)(nil),
 		(*AdminRequest_TransferLeader)(nil),
@@ -7397,7 +7397,7 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*AdminRequest_ConsistencyCheck)(nil),
 		(*AdminRequest_CollectGarbage)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[26].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[26].OneofWrappers = []any{
 		(*PDRequest_Bootstrap)(nil),
 		(*PDRequest_IsBootstrapped)(nil),
 		(*PDRequest_AllocId)(nil),
@@ -7420,11 +7420,11 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*PDRequest_SafePoints)(nil),
 		(*PDRequest_WaitFor)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[30].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[30].OneofWrappers = []any{
 		(*ChangePDMemberRequest_Add)(nil),
 		(*ChangePDMemberRequest_Remove)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[36].OneofWrappers = []any{
 		(*PDResponse_Bootstrap)(nil),
 		(*PDResponse_IsBootstrapped)(nil),
 		(*PDResponse_AllocId)(nil),
@@ -7447,13 +7447,13 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*PDResponse_SafePoints)(nil),
 		(*PDResponse_WaitFor)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[44].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[44].OneofWrappers = []any{
 		(*PolicyRequest_Add)(nil),
 		(*PolicyRequest_Remove)(nil),
 		(*PolicyRequest_Pause)(nil),
 		(*PolicyRequest_Rules)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[49].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[49].OneofWrappers = []any{
 		(*OperatorRequest_LeadFrom)(nil),
 		(*OperatorRequest_Move)(nil),
 		(*OperatorRequest_Split)(nil),
@@ -7461,7 +7461,7 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 		(*OperatorRequest_Scatter)(nil),
 		(*OperatorRequest_Cancel)(nil),
 	}
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes[54].OneofWrappers = []any{
+	file_ordeal_ordealpb_ordealpb_proto_msgTypes[54].OneofWrappers = []any{
 		(*AdminCommand_Split)(nil),
 		(*AdminCommand_CompactLog)(nil),
 		(*AdminCommand_ChangePeerV2)(nil),
@@ -7477,18 +7477,18 @@ func file_ordeal_internal_proto_ordealpb_ordealpb_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_internal_proto_ordealpb_ordealpb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_ordealpb_ordealpb_proto_rawDesc), len(file_ordeal_ordealpb_ordealpb_proto_rawDesc)),
 			NumEnums:      3,
 			NumMessages:   74,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_ordeal_internal_proto_ordealpb_ordealpb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_ordealpb_ordealpb_proto_depIdxs,
-		EnumInfos:         file_ordeal_internal_proto_ordealpb_ordealpb_proto_enumTypes,
-		MessageInfos:      file_ordeal_internal_proto_ordealpb_ordealpb_proto_msgTypes,
+		GoTypes:           file_ordeal_ordealpb_ordealpb_proto_goTypes,
+		DependencyIndexes: file_ordeal_ordealpb_ordealpb_proto_depIdxs,
+		EnumInfos:         file_ordeal_ordealpb_ordealpb_proto_enumTypes,
+		MessageInfos:      file_ordeal_ordealpb_ordealpb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_ordealpb_ordealpb_proto = out.File
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_goTypes = nil
-	file_ordeal_internal_proto_ordealpb_ordealpb_proto_depIdxs = nil
+	File_ordeal_ordealpb_ordealpb_proto = out.File
+	file_ordeal_ordealpb_ordealpb_proto_goTypes = nil
+	file_ordeal_ordealpb_ordealpb_proto_depIdxs = nil
 }

@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/pdpb/etcd.proto
+// source: ordeal/pdpb/etcd.proto
 
 package pdpb
 
@@ -29,7 +29,7 @@ type MemberListRequest struct {
 
 func (x *MemberListRequest) Reset() {
 	*x = MemberListRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[0]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -41,7 +41,7 @@ func (x *MemberListRequest) String() string {
 func (*MemberListRequest) ProtoMessage() {}
 
 func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[0]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -54,7 +54,7 @@ func (x *MemberListRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListRequest.ProtoReflect.Descriptor instead.
 func (*MemberListRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{0}
 }
 
 // MemberListResponse answers /etcdserverpb.Cluster/MemberList.
@@ -68,7 +68,7 @@ type MemberListResponse struct {
 
 func (x *MemberListResponse) Reset() {
 	*x = MemberListResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[1]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -80,7 +80,7 @@ func (x *MemberListResponse) String() string {
 func (*MemberListResponse) ProtoMessage() {}
 
 func (x *MemberListResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[1]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -93,7 +93,7 @@ func (x *MemberListResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MemberListResponse.ProtoReflect.Descriptor instead.
 func (*MemberListResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *MemberListResponse) GetHeader() *EtcdHeader {
@@ -120,7 +120,7 @@ type EtcdHeader struct {
 
 func (x *EtcdHeader) Reset() {
 	*x = EtcdHeader{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[2]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -132,7 +132,7 @@ func (x *EtcdHeader) String() string {
 func (*EtcdHeader) ProtoMessage() {}
 
 func (x *EtcdHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[2]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -145,7 +145,7 @@ func (x *EtcdHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdHeader.ProtoReflect.Descriptor instead.
 func (*EtcdHeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *EtcdHeader) GetClusterId() uint64 {
@@ -174,7 +174,7 @@ type EtcdMember struct {
 
 func (x *EtcdMember) Reset() {
 	*x = EtcdMember{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[3]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -186,7 +186,7 @@ func (x *EtcdMember) String() string {
 func (*EtcdMember) ProtoMessage() {}
 
 func (x *EtcdMember) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[3]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -199,7 +199,7 @@ func (x *EtcdMember) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdMember.ProtoReflect.Descriptor instead.
 func (*EtcdMember) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *EtcdMember) GetID() uint64 {
@@ -238,7 +238,7 @@ type MetaStorageGetRequest struct {
 
 func (x *MetaStorageGetRequest) Reset() {
 	*x = MetaStorageGetRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[4]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -250,7 +250,7 @@ func (x *MetaStorageGetRequest) String() string {
 func (*MetaStorageGetRequest) ProtoMessage() {}
 
 func (x *MetaStorageGetRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[4]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -263,7 +263,7 @@ func (x *MetaStorageGetRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaStorageGetRequest.ProtoReflect.Descriptor instead.
 func (*MetaStorageGetRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{4}
 }
 
 // MetaStorageGetResponse answers /meta_storagepb.MetaStorage/Get: nothing is stored there.
@@ -276,7 +276,7 @@ type MetaStorageGetResponse struct {
 
 func (x *MetaStorageGetResponse) Reset() {
 	*x = MetaStorageGetResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[5]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -288,7 +288,7 @@ func (x *MetaStorageGetResponse) String() string {
 func (*MetaStorageGetResponse) ProtoMessage() {}
 
 func (x *MetaStorageGetResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[5]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -301,7 +301,7 @@ func (x *MetaStorageGetResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use MetaStorageGetResponse.ProtoReflect.Descriptor instead.
 func (*MetaStorageGetResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *MetaStorageGetResponse) GetHeader() *ResponseHeader {
@@ -321,7 +321,7 @@ type EtcdRangeRequest struct {
 
 func (x *EtcdRangeRequest) Reset() {
 	*x = EtcdRangeRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[6]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -333,7 +333,7 @@ func (x *EtcdRangeRequest) String() string {
 func (*EtcdRangeRequest) ProtoMessage() {}
 
 func (x *EtcdRangeRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[6]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -346,7 +346,7 @@ func (x *EtcdRangeRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdRangeRequest.ProtoReflect.Descriptor instead.
 func (*EtcdRangeRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *EtcdRangeRequest) GetKey() []byte {
@@ -368,7 +368,7 @@ type EtcdRangeResponse struct {
 
 func (x *EtcdRangeResponse) Reset() {
 	*x = EtcdRangeResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[7]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -380,7 +380,7 @@ func (x *EtcdRangeResponse) String() string {
 func (*EtcdRangeResponse) ProtoMessage() {}
 
 func (x *EtcdRangeResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[7]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -393,7 +393,7 @@ func (x *EtcdRangeResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdRangeResponse.ProtoReflect.Descriptor instead.
 func (*EtcdRangeResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{7}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *EtcdRangeResponse) GetHeader() *EtcdHeader {
@@ -427,7 +427,7 @@ type EtcdKeyValue struct {
 
 func (x *EtcdKeyValue) Reset() {
 	*x = EtcdKeyValue{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[8]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -439,7 +439,7 @@ func (x *EtcdKeyValue) String() string {
 func (*EtcdKeyValue) ProtoMessage() {}
 
 func (x *EtcdKeyValue) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[8]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -452,7 +452,7 @@ func (x *EtcdKeyValue) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdKeyValue.ProtoReflect.Descriptor instead.
 func (*EtcdKeyValue) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *EtcdKeyValue) GetKey() []byte {
@@ -479,7 +479,7 @@ type EtcdPutRequest struct {
 
 func (x *EtcdPutRequest) Reset() {
 	*x = EtcdPutRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[9]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -491,7 +491,7 @@ func (x *EtcdPutRequest) String() string {
 func (*EtcdPutRequest) ProtoMessage() {}
 
 func (x *EtcdPutRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[9]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -504,7 +504,7 @@ func (x *EtcdPutRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdPutRequest.ProtoReflect.Descriptor instead.
 func (*EtcdPutRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *EtcdPutRequest) GetKey() []byte {
@@ -531,7 +531,7 @@ type EtcdPutResponse struct {
 
 func (x *EtcdPutResponse) Reset() {
 	*x = EtcdPutResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[10]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -543,7 +543,7 @@ func (x *EtcdPutResponse) String() string {
 func (*EtcdPutResponse) ProtoMessage() {}
 
 func (x *EtcdPutResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes[10]
+	mi := &file_ordeal_pdpb_etcd_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -556,7 +556,7 @@ func (x *EtcdPutResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use EtcdPutResponse.ProtoReflect.Descriptor instead.
 func (*EtcdPutResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *EtcdPutResponse) GetHeader() *EtcdHeader {
@@ -566,11 +566,11 @@ func (x *EtcdPutResponse) GetHeader() *EtcdHeader {
 	return nil
 }
 
-var File_ordeal_internal_proto_pdpb_etcd_proto protoreflect.FileDescriptor
+var File_ordeal_pdpb_etcd_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc = "" +
+const file_ordeal_pdpb_etcd_proto_rawDesc = "" +
 	"\n" +
-	"%ordeal/internal/proto/pdpb/etcd.proto\x12\vordeal.pdpb\x1a%ordeal/internal/proto/pdpb/pdpb.proto\"\x13\n" +
+	"\x16ordeal/pdpb/etcd.proto\x12\vordeal.pdpb\x1a\x16ordeal/pdpb/pdpb.proto\"\x13\n" +
 	"\x11MemberListRequest\"x\n" +
 	"\x12MemberListResponse\x12/\n" +
 	"\x06header\x18\x01 \x01(\v2\x17.ordeal.pdpb.EtcdHeaderR\x06header\x121\n" +
@@ -604,22 +604,22 @@ const file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc = "" +
 	"\x03key\x18\x01 \x01(\fR\x03key\x12\x14\n" +
 	"\x05value\x18\x02 \x01(\fR\x05value\"B\n" +
 	"\x0fEtcdPutResponse\x12/\n" +
-	"\x06header\x18\x01 \x01(\v2\x17.ordeal.pdpb.EtcdHeaderR\x06headerB\x1cZ\x1aordeal/internal/proto/pdpbb\x06proto3"
+	"\x06header\x18\x01 \x01(\v2\x17.ordeal.pdpb.EtcdHeaderR\x06headerb\x06proto3"
 
 var (
-	file_ordeal_internal_proto_pdpb_etcd_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_pdpb_etcd_proto_rawDescData []byte
+	file_ordeal_pdpb_etcd_proto_rawDescOnce sync.Once
+	file_ordeal_pdpb_etcd_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_pdpb_etcd_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_pdpb_etcd_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_pdpb_etcd_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc), len(file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc)))
+func file_ordeal_pdpb_etcd_proto_rawDescGZIP() []byte {
+	file_ordeal_pdpb_etcd_proto_rawDescOnce.Do(func() {
+		file_ordeal_pdpb_etcd_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_pdpb_etcd_proto_rawDesc), len(file_ordeal_pdpb_etcd_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_pdpb_etcd_proto_rawDescData
+	return file_ordeal_pdpb_etcd_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
-var file_ordeal_internal_proto_pdpb_etcd_proto_goTypes = []any{
+var file_ordeal_pdpb_etcd_proto_msgTypes = make([]protoimpl.MessageInfo, 11)
+var file_ordeal_pdpb_etcd_proto_goTypes = []any{
 	(*MemberListRequest)(nil),      // 0: ordeal.pdpb.MemberListRequest
 	(*MemberListResponse)(nil),     // 1: ordeal.pdpb.MemberListResponse
 	(*EtcdHeader)(nil),             // 2: ordeal.pdpb.EtcdHeader
@@ -633,7 +633,7 @@ var file_ordeal_internal_proto_pdpb_etcd_proto_goTypes = []any{
 	(*EtcdPutResponse)(nil),        // 10: ordeal.pdpb.EtcdPutResponse
 	(*ResponseHeader)(nil),         // 11: ordeal.pdpb.ResponseHeader
 }
-var file_ordeal_internal_proto_pdpb_etcd_proto_depIdxs = []int32{
+var file_ordeal_pdpb_etcd_proto_depIdxs = []int32{
 	2,  // 0: ordeal.pdpb.MemberListResponse.header:type_name -> ordeal.pdpb.EtcdHeader
 	3,  // 1: ordeal.pdpb.MemberListResponse.members:type_name -> ordeal.pdpb.EtcdMember
 	11, // 2: ordeal.pdpb.MetaStorageGetResponse.header:type_name -> ordeal.pdpb.ResponseHeader
@@ -647,27 +647,27 @@ var file_ordeal_internal_proto_pdpb_etcd_proto_depIdxs = []int32{
 	0,  // [0:6] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_pdpb_etcd_proto_init() }
-func file_ordeal_internal_proto_pdpb_etcd_proto_init() {
-	if File_ordeal_internal_proto_pdpb_etcd_proto != nil {
+func init() { file_ordeal_pdpb_etcd_proto_init() }
+func file_ordeal_pdpb_etcd_proto_init() {
+	if File_ordeal_pdpb_etcd_proto != nil {
 		return
 	}
-	file_ordeal_internal_proto_pdpb_pdpb_proto_init()
+	file_ordeal_pdpb_pdpb_proto_init()
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc), len(file_ordeal_internal_proto_pdpb_etcd_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_pdpb_etcd_proto_rawDesc), len(file_ordeal_pdpb_etcd_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   11,
 			NumExtensions: 0,
 			NumServices:   0,
 		},
-		GoTypes:           file_ordeal_internal_proto_pdpb_etcd_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_pdpb_etcd_proto_depIdxs,
-		MessageInfos:      file_ordeal_internal_proto_pdpb_etcd_proto_msgTypes,
+		GoTypes:           file_ordeal_pdpb_etcd_proto_goTypes,
+		DependencyIndexes: file_ordeal_pdpb_etcd_proto_depIdxs,
+		MessageInfos:      file_ordeal_pdpb_etcd_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_pdpb_etcd_proto = out.File
-	file_ordeal_internal_proto_pdpb_etcd_proto_goTypes = nil
-	file_ordeal_internal_proto_pdpb_etcd_proto_depIdxs = nil
+	File_ordeal_pdpb_etcd_proto = out.File
+	file_ordeal_pdpb_etcd_proto_goTypes = nil
+	file_ordeal_pdpb_etcd_proto_depIdxs = nil
 }

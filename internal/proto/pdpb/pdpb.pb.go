@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/pdpb/pdpb.proto
+// source: ordeal/pdpb/pdpb.proto
 
 // Package pdpb holds what stores and clients ask of PD.
 //
@@ -78,11 +78,11 @@ func (x ErrorType) String() string {
 }
 
 func (ErrorType) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[0].Descriptor()
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[0].Descriptor()
 }
 
 func (ErrorType) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[0]
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[0]
 }
 
 func (x ErrorType) Number() protoreflect.EnumNumber {
@@ -91,7 +91,7 @@ func (x ErrorType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ErrorType.Descriptor instead.
 func (ErrorType) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
 }
 
 // ConfChangeType is what to do with a peer. TiKV has this enum in eraftpb, a package for the inside of its Raft
@@ -134,11 +134,11 @@ func (x ConfChangeType) String() string {
 }
 
 func (ConfChangeType) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[1].Descriptor()
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[1].Descriptor()
 }
 
 func (ConfChangeType) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[1]
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[1]
 }
 
 func (x ConfChangeType) Number() protoreflect.EnumNumber {
@@ -147,7 +147,7 @@ func (x ConfChangeType) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use ConfChangeType.Descriptor instead.
 func (ConfChangeType) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
 }
 
 // CheckPolicy is how a store finds the keys to split at.
@@ -187,11 +187,11 @@ func (x CheckPolicy) String() string {
 }
 
 func (CheckPolicy) Descriptor() protoreflect.EnumDescriptor {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[2].Descriptor()
+	return file_ordeal_pdpb_pdpb_proto_enumTypes[2].Descriptor()
 }
 
 func (CheckPolicy) Type() protoreflect.EnumType {
-	return &file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes[2]
+	return &file_ordeal_pdpb_pdpb_proto_enumTypes[2]
 }
 
 func (x CheckPolicy) Number() protoreflect.EnumNumber {
@@ -200,7 +200,7 @@ func (x CheckPolicy) Number() protoreflect.EnumNumber {
 
 // Deprecated: Use CheckPolicy.Descriptor instead.
 func (CheckPolicy) EnumDescriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
 }
 
 type RequestHeader struct {
@@ -213,7 +213,7 @@ type RequestHeader struct {
 
 func (x *RequestHeader) Reset() {
 	*x = RequestHeader{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[0]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -225,7 +225,7 @@ func (x *RequestHeader) String() string {
 func (*RequestHeader) ProtoMessage() {}
 
 func (x *RequestHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[0]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -238,7 +238,7 @@ func (x *RequestHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RequestHeader.ProtoReflect.Descriptor instead.
 func (*RequestHeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *RequestHeader) GetClusterId() uint64 {
@@ -259,7 +259,7 @@ type ResponseHeader struct {
 
 func (x *ResponseHeader) Reset() {
 	*x = ResponseHeader{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[1]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -271,7 +271,7 @@ func (x *ResponseHeader) String() string {
 func (*ResponseHeader) ProtoMessage() {}
 
 func (x *ResponseHeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[1]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -284,7 +284,7 @@ func (x *ResponseHeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ResponseHeader.ProtoReflect.Descriptor instead.
 func (*ResponseHeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *ResponseHeader) GetClusterId() uint64 {
@@ -311,7 +311,7 @@ type Error struct {
 
 func (x *Error) Reset() {
 	*x = Error{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[2]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -323,7 +323,7 @@ func (x *Error) String() string {
 func (*Error) ProtoMessage() {}
 
 func (x *Error) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[2]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -336,7 +336,7 @@ func (x *Error) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Error.ProtoReflect.Descriptor instead.
 func (*Error) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *Error) GetType() ErrorType {
@@ -366,7 +366,7 @@ type Member struct {
 
 func (x *Member) Reset() {
 	*x = Member{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[3]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -378,7 +378,7 @@ func (x *Member) String() string {
 func (*Member) ProtoMessage() {}
 
 func (x *Member) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[3]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -391,7 +391,7 @@ func (x *Member) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Member.ProtoReflect.Descriptor instead.
 func (*Member) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *Member) GetName() string {
@@ -431,7 +431,7 @@ type GetMembersRequest struct {
 
 func (x *GetMembersRequest) Reset() {
 	*x = GetMembersRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[4]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -443,7 +443,7 @@ func (x *GetMembersRequest) String() string {
 func (*GetMembersRequest) ProtoMessage() {}
 
 func (x *GetMembersRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[4]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -456,7 +456,7 @@ func (x *GetMembersRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMembersRequest.ProtoReflect.Descriptor instead.
 func (*GetMembersRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{4}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{4}
 }
 
 func (x *GetMembersRequest) GetHeader() *RequestHeader {
@@ -480,7 +480,7 @@ type GetMembersResponse struct {
 
 func (x *GetMembersResponse) Reset() {
 	*x = GetMembersResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[5]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -492,7 +492,7 @@ func (x *GetMembersResponse) String() string {
 func (*GetMembersResponse) ProtoMessage() {}
 
 func (x *GetMembersResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[5]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -505,7 +505,7 @@ func (x *GetMembersResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetMembersResponse.ProtoReflect.Descriptor instead.
 func (*GetMembersResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{5}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{5}
 }
 
 func (x *GetMembersResponse) GetHeader() *ResponseHeader {
@@ -547,7 +547,7 @@ type AllocIDRequest struct {
 
 func (x *AllocIDRequest) Reset() {
 	*x = AllocIDRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[6]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[6]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -559,7 +559,7 @@ func (x *AllocIDRequest) String() string {
 func (*AllocIDRequest) ProtoMessage() {}
 
 func (x *AllocIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[6]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[6]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -572,7 +572,7 @@ func (x *AllocIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocIDRequest.ProtoReflect.Descriptor instead.
 func (*AllocIDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{6}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{6}
 }
 
 func (x *AllocIDRequest) GetHeader() *RequestHeader {
@@ -601,7 +601,7 @@ type AllocIDResponse struct {
 
 func (x *AllocIDResponse) Reset() {
 	*x = AllocIDResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[7]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[7]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -613,7 +613,7 @@ func (x *AllocIDResponse) String() string {
 func (*AllocIDResponse) ProtoMessage() {}
 
 func (x *AllocIDResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[7]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[7]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -626,7 +626,7 @@ func (x *AllocIDResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AllocIDResponse.ProtoReflect.Descriptor instead.
 func (*AllocIDResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{7}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{7}
 }
 
 func (x *AllocIDResponse) GetHeader() *ResponseHeader {
@@ -662,7 +662,7 @@ type Timestamp struct {
 
 func (x *Timestamp) Reset() {
 	*x = Timestamp{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[8]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[8]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -674,7 +674,7 @@ func (x *Timestamp) String() string {
 func (*Timestamp) ProtoMessage() {}
 
 func (x *Timestamp) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[8]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[8]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -687,7 +687,7 @@ func (x *Timestamp) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Timestamp.ProtoReflect.Descriptor instead.
 func (*Timestamp) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{8}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{8}
 }
 
 func (x *Timestamp) GetPhysical() int64 {
@@ -714,7 +714,7 @@ type TsoRequest struct {
 
 func (x *TsoRequest) Reset() {
 	*x = TsoRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[9]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[9]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -726,7 +726,7 @@ func (x *TsoRequest) String() string {
 func (*TsoRequest) ProtoMessage() {}
 
 func (x *TsoRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[9]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[9]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -739,7 +739,7 @@ func (x *TsoRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TsoRequest.ProtoReflect.Descriptor instead.
 func (*TsoRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{9}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{9}
 }
 
 func (x *TsoRequest) GetHeader() *RequestHeader {
@@ -768,7 +768,7 @@ type TsoResponse struct {
 
 func (x *TsoResponse) Reset() {
 	*x = TsoResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[10]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[10]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -780,7 +780,7 @@ func (x *TsoResponse) String() string {
 func (*TsoResponse) ProtoMessage() {}
 
 func (x *TsoResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[10]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[10]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -793,7 +793,7 @@ func (x *TsoResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TsoResponse.ProtoReflect.Descriptor instead.
 func (*TsoResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{10}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{10}
 }
 
 func (x *TsoResponse) GetHeader() *ResponseHeader {
@@ -829,7 +829,7 @@ type BootstrapRequest struct {
 
 func (x *BootstrapRequest) Reset() {
 	*x = BootstrapRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[11]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[11]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -841,7 +841,7 @@ func (x *BootstrapRequest) String() string {
 func (*BootstrapRequest) ProtoMessage() {}
 
 func (x *BootstrapRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[11]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[11]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -854,7 +854,7 @@ func (x *BootstrapRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootstrapRequest.ProtoReflect.Descriptor instead.
 func (*BootstrapRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{11}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{11}
 }
 
 func (x *BootstrapRequest) GetHeader() *RequestHeader {
@@ -887,7 +887,7 @@ type BootstrapResponse struct {
 
 func (x *BootstrapResponse) Reset() {
 	*x = BootstrapResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[12]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[12]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -899,7 +899,7 @@ func (x *BootstrapResponse) String() string {
 func (*BootstrapResponse) ProtoMessage() {}
 
 func (x *BootstrapResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[12]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[12]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -912,7 +912,7 @@ func (x *BootstrapResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BootstrapResponse.ProtoReflect.Descriptor instead.
 func (*BootstrapResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{12}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{12}
 }
 
 func (x *BootstrapResponse) GetHeader() *ResponseHeader {
@@ -931,7 +931,7 @@ type IsBootstrappedRequest struct {
 
 func (x *IsBootstrappedRequest) Reset() {
 	*x = IsBootstrappedRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[13]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[13]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -943,7 +943,7 @@ func (x *IsBootstrappedRequest) String() string {
 func (*IsBootstrappedRequest) ProtoMessage() {}
 
 func (x *IsBootstrappedRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[13]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[13]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -956,7 +956,7 @@ func (x *IsBootstrappedRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsBootstrappedRequest.ProtoReflect.Descriptor instead.
 func (*IsBootstrappedRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{13}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{13}
 }
 
 func (x *IsBootstrappedRequest) GetHeader() *RequestHeader {
@@ -976,7 +976,7 @@ type IsBootstrappedResponse struct {
 
 func (x *IsBootstrappedResponse) Reset() {
 	*x = IsBootstrappedResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[14]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[14]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -988,7 +988,7 @@ func (x *IsBootstrappedResponse) String() string {
 func (*IsBootstrappedResponse) ProtoMessage() {}
 
 func (x *IsBootstrappedResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[14]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[14]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1001,7 +1001,7 @@ func (x *IsBootstrappedResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use IsBootstrappedResponse.ProtoReflect.Descriptor instead.
 func (*IsBootstrappedResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{14}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{14}
 }
 
 func (x *IsBootstrappedResponse) GetHeader() *ResponseHeader {
@@ -1029,7 +1029,7 @@ type PutStoreRequest struct {
 
 func (x *PutStoreRequest) Reset() {
 	*x = PutStoreRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[15]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[15]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1041,7 +1041,7 @@ func (x *PutStoreRequest) String() string {
 func (*PutStoreRequest) ProtoMessage() {}
 
 func (x *PutStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[15]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[15]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1054,7 +1054,7 @@ func (x *PutStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStoreRequest.ProtoReflect.Descriptor instead.
 func (*PutStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{15}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{15}
 }
 
 func (x *PutStoreRequest) GetHeader() *RequestHeader {
@@ -1080,7 +1080,7 @@ type PutStoreResponse struct {
 
 func (x *PutStoreResponse) Reset() {
 	*x = PutStoreResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[16]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[16]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1092,7 +1092,7 @@ func (x *PutStoreResponse) String() string {
 func (*PutStoreResponse) ProtoMessage() {}
 
 func (x *PutStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[16]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[16]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1105,7 +1105,7 @@ func (x *PutStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PutStoreResponse.ProtoReflect.Descriptor instead.
 func (*PutStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{16}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{16}
 }
 
 func (x *PutStoreResponse) GetHeader() *ResponseHeader {
@@ -1125,7 +1125,7 @@ type GetStoreRequest struct {
 
 func (x *GetStoreRequest) Reset() {
 	*x = GetStoreRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[17]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[17]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1137,7 +1137,7 @@ func (x *GetStoreRequest) String() string {
 func (*GetStoreRequest) ProtoMessage() {}
 
 func (x *GetStoreRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[17]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[17]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1150,7 +1150,7 @@ func (x *GetStoreRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStoreRequest.ProtoReflect.Descriptor instead.
 func (*GetStoreRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{17}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{17}
 }
 
 func (x *GetStoreRequest) GetHeader() *RequestHeader {
@@ -1178,7 +1178,7 @@ type GetStoreResponse struct {
 
 func (x *GetStoreResponse) Reset() {
 	*x = GetStoreResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[18]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[18]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1190,7 +1190,7 @@ func (x *GetStoreResponse) String() string {
 func (*GetStoreResponse) ProtoMessage() {}
 
 func (x *GetStoreResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[18]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[18]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1203,7 +1203,7 @@ func (x *GetStoreResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetStoreResponse.ProtoReflect.Descriptor instead.
 func (*GetStoreResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{18}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{18}
 }
 
 func (x *GetStoreResponse) GetHeader() *ResponseHeader {
@@ -1237,7 +1237,7 @@ type GetAllStoresRequest struct {
 
 func (x *GetAllStoresRequest) Reset() {
 	*x = GetAllStoresRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[19]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[19]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1249,7 +1249,7 @@ func (x *GetAllStoresRequest) String() string {
 func (*GetAllStoresRequest) ProtoMessage() {}
 
 func (x *GetAllStoresRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[19]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[19]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1262,7 +1262,7 @@ func (x *GetAllStoresRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAllStoresRequest.ProtoReflect.Descriptor instead.
 func (*GetAllStoresRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{19}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{19}
 }
 
 func (x *GetAllStoresRequest) GetHeader() *RequestHeader {
@@ -1289,7 +1289,7 @@ type GetAllStoresResponse struct {
 
 func (x *GetAllStoresResponse) Reset() {
 	*x = GetAllStoresResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[20]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[20]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1301,7 +1301,7 @@ func (x *GetAllStoresResponse) String() string {
 func (*GetAllStoresResponse) ProtoMessage() {}
 
 func (x *GetAllStoresResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[20]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[20]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1314,7 +1314,7 @@ func (x *GetAllStoresResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetAllStoresResponse.ProtoReflect.Descriptor instead.
 func (*GetAllStoresResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{20}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{20}
 }
 
 func (x *GetAllStoresResponse) GetHeader() *ResponseHeader {
@@ -1342,7 +1342,7 @@ type TimeInterval struct {
 
 func (x *TimeInterval) Reset() {
 	*x = TimeInterval{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[21]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[21]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1354,7 +1354,7 @@ func (x *TimeInterval) String() string {
 func (*TimeInterval) ProtoMessage() {}
 
 func (x *TimeInterval) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[21]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[21]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1367,7 +1367,7 @@ func (x *TimeInterval) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TimeInterval.ProtoReflect.Descriptor instead.
 func (*TimeInterval) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{21}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{21}
 }
 
 func (x *TimeInterval) GetStartTimestamp() uint64 {
@@ -1400,7 +1400,7 @@ type StoreStats struct {
 
 func (x *StoreStats) Reset() {
 	*x = StoreStats{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[22]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[22]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1412,7 +1412,7 @@ func (x *StoreStats) String() string {
 func (*StoreStats) ProtoMessage() {}
 
 func (x *StoreStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[22]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[22]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1425,7 +1425,7 @@ func (x *StoreStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreStats.ProtoReflect.Descriptor instead.
 func (*StoreStats) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{22}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{22}
 }
 
 func (x *StoreStats) GetStoreId() uint64 {
@@ -1487,7 +1487,7 @@ type StoreHeartbeatRequest struct {
 
 func (x *StoreHeartbeatRequest) Reset() {
 	*x = StoreHeartbeatRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[23]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[23]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1499,7 +1499,7 @@ func (x *StoreHeartbeatRequest) String() string {
 func (*StoreHeartbeatRequest) ProtoMessage() {}
 
 func (x *StoreHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[23]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[23]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1512,7 +1512,7 @@ func (x *StoreHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*StoreHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{23}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{23}
 }
 
 func (x *StoreHeartbeatRequest) GetHeader() *RequestHeader {
@@ -1538,7 +1538,7 @@ type StoreHeartbeatResponse struct {
 
 func (x *StoreHeartbeatResponse) Reset() {
 	*x = StoreHeartbeatResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[24]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[24]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1550,7 +1550,7 @@ func (x *StoreHeartbeatResponse) String() string {
 func (*StoreHeartbeatResponse) ProtoMessage() {}
 
 func (x *StoreHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[24]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[24]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1563,7 +1563,7 @@ func (x *StoreHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use StoreHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*StoreHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{24}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{24}
 }
 
 func (x *StoreHeartbeatResponse) GetHeader() *ResponseHeader {
@@ -1583,7 +1583,7 @@ type GetRegionRequest struct {
 
 func (x *GetRegionRequest) Reset() {
 	*x = GetRegionRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[25]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[25]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1595,7 +1595,7 @@ func (x *GetRegionRequest) String() string {
 func (*GetRegionRequest) ProtoMessage() {}
 
 func (x *GetRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[25]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[25]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1608,7 +1608,7 @@ func (x *GetRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionRequest.ProtoReflect.Descriptor instead.
 func (*GetRegionRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{25}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{25}
 }
 
 func (x *GetRegionRequest) GetHeader() *RequestHeader {
@@ -1635,7 +1635,7 @@ type GetRegionByIDRequest struct {
 
 func (x *GetRegionByIDRequest) Reset() {
 	*x = GetRegionByIDRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[26]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[26]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1647,7 +1647,7 @@ func (x *GetRegionByIDRequest) String() string {
 func (*GetRegionByIDRequest) ProtoMessage() {}
 
 func (x *GetRegionByIDRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[26]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[26]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1660,7 +1660,7 @@ func (x *GetRegionByIDRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionByIDRequest.ProtoReflect.Descriptor instead.
 func (*GetRegionByIDRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{26}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{26}
 }
 
 func (x *GetRegionByIDRequest) GetHeader() *RequestHeader {
@@ -1691,7 +1691,7 @@ type GetRegionResponse struct {
 
 func (x *GetRegionResponse) Reset() {
 	*x = GetRegionResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[27]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[27]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1703,7 +1703,7 @@ func (x *GetRegionResponse) String() string {
 func (*GetRegionResponse) ProtoMessage() {}
 
 func (x *GetRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[27]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[27]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1716,7 +1716,7 @@ func (x *GetRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetRegionResponse.ProtoReflect.Descriptor instead.
 func (*GetRegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{27}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{27}
 }
 
 func (x *GetRegionResponse) GetHeader() *ResponseHeader {
@@ -1768,7 +1768,7 @@ type QueryRegionRequest struct {
 
 func (x *QueryRegionRequest) Reset() {
 	*x = QueryRegionRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[28]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[28]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1780,7 +1780,7 @@ func (x *QueryRegionRequest) String() string {
 func (*QueryRegionRequest) ProtoMessage() {}
 
 func (x *QueryRegionRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[28]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[28]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1793,7 +1793,7 @@ func (x *QueryRegionRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRegionRequest.ProtoReflect.Descriptor instead.
 func (*QueryRegionRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{28}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{28}
 }
 
 func (x *QueryRegionRequest) GetHeader() *RequestHeader {
@@ -1838,7 +1838,7 @@ type QueryRegionResponse struct {
 
 func (x *QueryRegionResponse) Reset() {
 	*x = QueryRegionResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[29]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[29]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1850,7 +1850,7 @@ func (x *QueryRegionResponse) String() string {
 func (*QueryRegionResponse) ProtoMessage() {}
 
 func (x *QueryRegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[29]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[29]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1863,7 +1863,7 @@ func (x *QueryRegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use QueryRegionResponse.ProtoReflect.Descriptor instead.
 func (*QueryRegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{29}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{29}
 }
 
 func (x *QueryRegionResponse) GetHeader() *ResponseHeader {
@@ -1906,7 +1906,7 @@ type RegionResponse struct {
 
 func (x *RegionResponse) Reset() {
 	*x = RegionResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[30]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[30]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1918,7 +1918,7 @@ func (x *RegionResponse) String() string {
 func (*RegionResponse) ProtoMessage() {}
 
 func (x *RegionResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[30]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[30]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -1931,7 +1931,7 @@ func (x *RegionResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionResponse.ProtoReflect.Descriptor instead.
 func (*RegionResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{30}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{30}
 }
 
 func (x *RegionResponse) GetRegion() *metapb.Region {
@@ -1976,7 +1976,7 @@ type ScanRegionsRequest struct {
 
 func (x *ScanRegionsRequest) Reset() {
 	*x = ScanRegionsRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[31]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[31]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -1988,7 +1988,7 @@ func (x *ScanRegionsRequest) String() string {
 func (*ScanRegionsRequest) ProtoMessage() {}
 
 func (x *ScanRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[31]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[31]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2001,7 +2001,7 @@ func (x *ScanRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRegionsRequest.ProtoReflect.Descriptor instead.
 func (*ScanRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{31}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{31}
 }
 
 func (x *ScanRegionsRequest) GetHeader() *RequestHeader {
@@ -2045,7 +2045,7 @@ type Region struct {
 
 func (x *Region) Reset() {
 	*x = Region{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[32]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[32]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2057,7 +2057,7 @@ func (x *Region) String() string {
 func (*Region) ProtoMessage() {}
 
 func (x *Region) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[32]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[32]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2070,7 +2070,7 @@ func (x *Region) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Region.ProtoReflect.Descriptor instead.
 func (*Region) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{32}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{32}
 }
 
 func (x *Region) GetRegion() *metapb.Region {
@@ -2114,7 +2114,7 @@ type ScanRegionsResponse struct {
 
 func (x *ScanRegionsResponse) Reset() {
 	*x = ScanRegionsResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[33]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[33]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2126,7 +2126,7 @@ func (x *ScanRegionsResponse) String() string {
 func (*ScanRegionsResponse) ProtoMessage() {}
 
 func (x *ScanRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[33]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[33]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2139,7 +2139,7 @@ func (x *ScanRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ScanRegionsResponse.ProtoReflect.Descriptor instead.
 func (*ScanRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{33}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{33}
 }
 
 func (x *ScanRegionsResponse) GetHeader() *ResponseHeader {
@@ -2181,7 +2181,7 @@ type SplitRegionsRequest struct {
 
 func (x *SplitRegionsRequest) Reset() {
 	*x = SplitRegionsRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[34]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2193,7 +2193,7 @@ func (x *SplitRegionsRequest) String() string {
 func (*SplitRegionsRequest) ProtoMessage() {}
 
 func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[34]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[34]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2206,7 +2206,7 @@ func (x *SplitRegionsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsRequest.ProtoReflect.Descriptor instead.
 func (*SplitRegionsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{34}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{34}
 }
 
 func (x *SplitRegionsRequest) GetHeader() *RequestHeader {
@@ -2236,7 +2236,7 @@ type SplitRegionsResponse struct {
 
 func (x *SplitRegionsResponse) Reset() {
 	*x = SplitRegionsResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[35]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2248,7 +2248,7 @@ func (x *SplitRegionsResponse) String() string {
 func (*SplitRegionsResponse) ProtoMessage() {}
 
 func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[35]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[35]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2261,7 +2261,7 @@ func (x *SplitRegionsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegionsResponse.ProtoReflect.Descriptor instead.
 func (*SplitRegionsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{35}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{35}
 }
 
 func (x *SplitRegionsResponse) GetHeader() *ResponseHeader {
@@ -2296,7 +2296,7 @@ type PeerStats struct {
 
 func (x *PeerStats) Reset() {
 	*x = PeerStats{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[36]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2308,7 +2308,7 @@ func (x *PeerStats) String() string {
 func (*PeerStats) ProtoMessage() {}
 
 func (x *PeerStats) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[36]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[36]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2321,7 +2321,7 @@ func (x *PeerStats) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use PeerStats.ProtoReflect.Descriptor instead.
 func (*PeerStats) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{36}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{36}
 }
 
 func (x *PeerStats) GetPeer() *metapb.Peer {
@@ -2365,7 +2365,7 @@ type RegionHeartbeatRequest struct {
 
 func (x *RegionHeartbeatRequest) Reset() {
 	*x = RegionHeartbeatRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[37]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2377,7 +2377,7 @@ func (x *RegionHeartbeatRequest) String() string {
 func (*RegionHeartbeatRequest) ProtoMessage() {}
 
 func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[37]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[37]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2390,7 +2390,7 @@ func (x *RegionHeartbeatRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatRequest.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{37}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{37}
 }
 
 func (x *RegionHeartbeatRequest) GetHeader() *RequestHeader {
@@ -2505,7 +2505,7 @@ type RegionHeartbeatResponse struct {
 
 func (x *RegionHeartbeatResponse) Reset() {
 	*x = RegionHeartbeatResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[38]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2517,7 +2517,7 @@ func (x *RegionHeartbeatResponse) String() string {
 func (*RegionHeartbeatResponse) ProtoMessage() {}
 
 func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[38]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[38]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2530,7 +2530,7 @@ func (x *RegionHeartbeatResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use RegionHeartbeatResponse.ProtoReflect.Descriptor instead.
 func (*RegionHeartbeatResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{38}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{38}
 }
 
 func (x *RegionHeartbeatResponse) GetHeader() *ResponseHeader {
@@ -2606,7 +2606,7 @@ type ChangePeer struct {
 
 func (x *ChangePeer) Reset() {
 	*x = ChangePeer{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[39]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2618,7 +2618,7 @@ func (x *ChangePeer) String() string {
 func (*ChangePeer) ProtoMessage() {}
 
 func (x *ChangePeer) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[39]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[39]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2631,7 +2631,7 @@ func (x *ChangePeer) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeer.ProtoReflect.Descriptor instead.
 func (*ChangePeer) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{39}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{39}
 }
 
 func (x *ChangePeer) GetPeer() *metapb.Peer {
@@ -2658,7 +2658,7 @@ type ChangePeerV2 struct {
 
 func (x *ChangePeerV2) Reset() {
 	*x = ChangePeerV2{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[40]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2670,7 +2670,7 @@ func (x *ChangePeerV2) String() string {
 func (*ChangePeerV2) ProtoMessage() {}
 
 func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[40]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[40]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2683,7 +2683,7 @@ func (x *ChangePeerV2) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use ChangePeerV2.ProtoReflect.Descriptor instead.
 func (*ChangePeerV2) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{40}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{40}
 }
 
 func (x *ChangePeerV2) GetChanges() []*ChangePeer {
@@ -2703,7 +2703,7 @@ type TransferLeader struct {
 
 func (x *TransferLeader) Reset() {
 	*x = TransferLeader{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[41]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2715,7 +2715,7 @@ func (x *TransferLeader) String() string {
 func (*TransferLeader) ProtoMessage() {}
 
 func (x *TransferLeader) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[41]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[41]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2728,7 +2728,7 @@ func (x *TransferLeader) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use TransferLeader.ProtoReflect.Descriptor instead.
 func (*TransferLeader) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{41}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{41}
 }
 
 func (x *TransferLeader) GetPeer() *metapb.Peer {
@@ -2748,7 +2748,7 @@ type Merge struct {
 
 func (x *Merge) Reset() {
 	*x = Merge{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[42]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2760,7 +2760,7 @@ func (x *Merge) String() string {
 func (*Merge) ProtoMessage() {}
 
 func (x *Merge) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[42]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[42]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2773,7 +2773,7 @@ func (x *Merge) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use Merge.ProtoReflect.Descriptor instead.
 func (*Merge) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{42}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{42}
 }
 
 func (x *Merge) GetTarget() *metapb.Region {
@@ -2794,7 +2794,7 @@ type SplitRegion struct {
 
 func (x *SplitRegion) Reset() {
 	*x = SplitRegion{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[43]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2806,7 +2806,7 @@ func (x *SplitRegion) String() string {
 func (*SplitRegion) ProtoMessage() {}
 
 func (x *SplitRegion) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[43]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[43]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2819,7 +2819,7 @@ func (x *SplitRegion) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitRegion.ProtoReflect.Descriptor instead.
 func (*SplitRegion) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{43}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{43}
 }
 
 func (x *SplitRegion) GetPolicy() CheckPolicy {
@@ -2848,7 +2848,7 @@ type AskBatchSplitRequest struct {
 
 func (x *AskBatchSplitRequest) Reset() {
 	*x = AskBatchSplitRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[44]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2860,7 +2860,7 @@ func (x *AskBatchSplitRequest) String() string {
 func (*AskBatchSplitRequest) ProtoMessage() {}
 
 func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[44]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[44]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2873,7 +2873,7 @@ func (x *AskBatchSplitRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitRequest.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{44}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{44}
 }
 
 func (x *AskBatchSplitRequest) GetHeader() *RequestHeader {
@@ -2908,7 +2908,7 @@ type SplitID struct {
 
 func (x *SplitID) Reset() {
 	*x = SplitID{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[45]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2920,7 +2920,7 @@ func (x *SplitID) String() string {
 func (*SplitID) ProtoMessage() {}
 
 func (x *SplitID) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[45]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[45]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2933,7 +2933,7 @@ func (x *SplitID) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SplitID.ProtoReflect.Descriptor instead.
 func (*SplitID) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{45}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{45}
 }
 
 func (x *SplitID) GetNewRegionId() uint64 {
@@ -2960,7 +2960,7 @@ type AskBatchSplitResponse struct {
 
 func (x *AskBatchSplitResponse) Reset() {
 	*x = AskBatchSplitResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[46]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -2972,7 +2972,7 @@ func (x *AskBatchSplitResponse) String() string {
 func (*AskBatchSplitResponse) ProtoMessage() {}
 
 func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[46]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[46]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -2985,7 +2985,7 @@ func (x *AskBatchSplitResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AskBatchSplitResponse.ProtoReflect.Descriptor instead.
 func (*AskBatchSplitResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{46}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{46}
 }
 
 func (x *AskBatchSplitResponse) GetHeader() *ResponseHeader {
@@ -3015,7 +3015,7 @@ type GCState struct {
 
 func (x *GCState) Reset() {
 	*x = GCState{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[47]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3027,7 +3027,7 @@ func (x *GCState) String() string {
 func (*GCState) ProtoMessage() {}
 
 func (x *GCState) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[47]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[47]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3040,7 +3040,7 @@ func (x *GCState) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GCState.ProtoReflect.Descriptor instead.
 func (*GCState) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{47}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{47}
 }
 
 func (x *GCState) GetTxnSafePoint() uint64 {
@@ -3076,7 +3076,7 @@ type GCBarrierInfo struct {
 
 func (x *GCBarrierInfo) Reset() {
 	*x = GCBarrierInfo{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[48]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3088,7 +3088,7 @@ func (x *GCBarrierInfo) String() string {
 func (*GCBarrierInfo) ProtoMessage() {}
 
 func (x *GCBarrierInfo) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[48]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[48]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3101,7 +3101,7 @@ func (x *GCBarrierInfo) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GCBarrierInfo.ProtoReflect.Descriptor instead.
 func (*GCBarrierInfo) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{48}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{48}
 }
 
 func (x *GCBarrierInfo) GetBarrierId() string {
@@ -3137,7 +3137,7 @@ type SetGCBarrierRequest struct {
 
 func (x *SetGCBarrierRequest) Reset() {
 	*x = SetGCBarrierRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[49]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3149,7 +3149,7 @@ func (x *SetGCBarrierRequest) String() string {
 func (*SetGCBarrierRequest) ProtoMessage() {}
 
 func (x *SetGCBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[49]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[49]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3162,7 +3162,7 @@ func (x *SetGCBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGCBarrierRequest.ProtoReflect.Descriptor instead.
 func (*SetGCBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{49}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{49}
 }
 
 func (x *SetGCBarrierRequest) GetHeader() *RequestHeader {
@@ -3203,7 +3203,7 @@ type SetGCBarrierResponse struct {
 
 func (x *SetGCBarrierResponse) Reset() {
 	*x = SetGCBarrierResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[50]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3215,7 +3215,7 @@ func (x *SetGCBarrierResponse) String() string {
 func (*SetGCBarrierResponse) ProtoMessage() {}
 
 func (x *SetGCBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[50]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[50]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3228,7 +3228,7 @@ func (x *SetGCBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use SetGCBarrierResponse.ProtoReflect.Descriptor instead.
 func (*SetGCBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{50}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{50}
 }
 
 func (x *SetGCBarrierResponse) GetHeader() *ResponseHeader {
@@ -3255,7 +3255,7 @@ type DeleteGCBarrierRequest struct {
 
 func (x *DeleteGCBarrierRequest) Reset() {
 	*x = DeleteGCBarrierRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[51]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3267,7 +3267,7 @@ func (x *DeleteGCBarrierRequest) String() string {
 func (*DeleteGCBarrierRequest) ProtoMessage() {}
 
 func (x *DeleteGCBarrierRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[51]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[51]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3280,7 +3280,7 @@ func (x *DeleteGCBarrierRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGCBarrierRequest.ProtoReflect.Descriptor instead.
 func (*DeleteGCBarrierRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{51}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{51}
 }
 
 func (x *DeleteGCBarrierRequest) GetHeader() *RequestHeader {
@@ -3307,7 +3307,7 @@ type DeleteGCBarrierResponse struct {
 
 func (x *DeleteGCBarrierResponse) Reset() {
 	*x = DeleteGCBarrierResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[52]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3319,7 +3319,7 @@ func (x *DeleteGCBarrierResponse) String() string {
 func (*DeleteGCBarrierResponse) ProtoMessage() {}
 
 func (x *DeleteGCBarrierResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[52]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[52]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3332,7 +3332,7 @@ func (x *DeleteGCBarrierResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use DeleteGCBarrierResponse.ProtoReflect.Descriptor instead.
 func (*DeleteGCBarrierResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{52}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{52}
 }
 
 func (x *DeleteGCBarrierResponse) GetHeader() *ResponseHeader {
@@ -3362,7 +3362,7 @@ type UpdateServiceGCSafePointRequest struct {
 
 func (x *UpdateServiceGCSafePointRequest) Reset() {
 	*x = UpdateServiceGCSafePointRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[53]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3374,7 +3374,7 @@ func (x *UpdateServiceGCSafePointRequest) String() string {
 func (*UpdateServiceGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[53]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[53]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3387,7 +3387,7 @@ func (x *UpdateServiceGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{53}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{53}
 }
 
 func (x *UpdateServiceGCSafePointRequest) GetHeader() *RequestHeader {
@@ -3431,7 +3431,7 @@ type UpdateServiceGCSafePointResponse struct {
 
 func (x *UpdateServiceGCSafePointResponse) Reset() {
 	*x = UpdateServiceGCSafePointResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[54]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3443,7 +3443,7 @@ func (x *UpdateServiceGCSafePointResponse) String() string {
 func (*UpdateServiceGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[54]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[54]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3456,7 +3456,7 @@ func (x *UpdateServiceGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateServiceGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateServiceGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{54}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{54}
 }
 
 func (x *UpdateServiceGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -3496,7 +3496,7 @@ type GetGCStateRequest struct {
 
 func (x *GetGCStateRequest) Reset() {
 	*x = GetGCStateRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[55]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3508,7 +3508,7 @@ func (x *GetGCStateRequest) String() string {
 func (*GetGCStateRequest) ProtoMessage() {}
 
 func (x *GetGCStateRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[55]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[55]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3521,7 +3521,7 @@ func (x *GetGCStateRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCStateRequest.ProtoReflect.Descriptor instead.
 func (*GetGCStateRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{55}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{55}
 }
 
 func (x *GetGCStateRequest) GetHeader() *RequestHeader {
@@ -3541,7 +3541,7 @@ type GetGCStateResponse struct {
 
 func (x *GetGCStateResponse) Reset() {
 	*x = GetGCStateResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[56]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3553,7 +3553,7 @@ func (x *GetGCStateResponse) String() string {
 func (*GetGCStateResponse) ProtoMessage() {}
 
 func (x *GetGCStateResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[56]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[56]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3566,7 +3566,7 @@ func (x *GetGCStateResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use GetGCStateResponse.ProtoReflect.Descriptor instead.
 func (*GetGCStateResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{56}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{56}
 }
 
 func (x *GetGCStateResponse) GetHeader() *ResponseHeader {
@@ -3593,7 +3593,7 @@ type AdvanceTxnSafePointRequest struct {
 
 func (x *AdvanceTxnSafePointRequest) Reset() {
 	*x = AdvanceTxnSafePointRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[57]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3605,7 +3605,7 @@ func (x *AdvanceTxnSafePointRequest) String() string {
 func (*AdvanceTxnSafePointRequest) ProtoMessage() {}
 
 func (x *AdvanceTxnSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[57]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[57]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3618,7 +3618,7 @@ func (x *AdvanceTxnSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceTxnSafePointRequest.ProtoReflect.Descriptor instead.
 func (*AdvanceTxnSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{57}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{57}
 }
 
 func (x *AdvanceTxnSafePointRequest) GetHeader() *RequestHeader {
@@ -3646,7 +3646,7 @@ type AdvanceTxnSafePointResponse struct {
 
 func (x *AdvanceTxnSafePointResponse) Reset() {
 	*x = AdvanceTxnSafePointResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[58]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3658,7 +3658,7 @@ func (x *AdvanceTxnSafePointResponse) String() string {
 func (*AdvanceTxnSafePointResponse) ProtoMessage() {}
 
 func (x *AdvanceTxnSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[58]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[58]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3671,7 +3671,7 @@ func (x *AdvanceTxnSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use AdvanceTxnSafePointResponse.ProtoReflect.Descriptor instead.
 func (*AdvanceTxnSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{58}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{58}
 }
 
 func (x *AdvanceTxnSafePointResponse) GetHeader() *ResponseHeader {
@@ -3705,7 +3705,7 @@ type UpdateGCSafePointRequest struct {
 
 func (x *UpdateGCSafePointRequest) Reset() {
 	*x = UpdateGCSafePointRequest{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[59]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3717,7 +3717,7 @@ func (x *UpdateGCSafePointRequest) String() string {
 func (*UpdateGCSafePointRequest) ProtoMessage() {}
 
 func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[59]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[59]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3730,7 +3730,7 @@ func (x *UpdateGCSafePointRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointRequest.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{59}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{59}
 }
 
 func (x *UpdateGCSafePointRequest) GetHeader() *RequestHeader {
@@ -3757,7 +3757,7 @@ type UpdateGCSafePointResponse struct {
 
 func (x *UpdateGCSafePointResponse) Reset() {
 	*x = UpdateGCSafePointResponse{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[60]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3769,7 +3769,7 @@ func (x *UpdateGCSafePointResponse) String() string {
 func (*UpdateGCSafePointResponse) ProtoMessage() {}
 
 func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[60]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[60]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3782,7 +3782,7 @@ func (x *UpdateGCSafePointResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use UpdateGCSafePointResponse.ProtoReflect.Descriptor instead.
 func (*UpdateGCSafePointResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{60}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{60}
 }
 
 func (x *UpdateGCSafePointResponse) GetHeader() *ResponseHeader {
@@ -3809,7 +3809,7 @@ type QueryRegionResponse_RegionsByIdEntry struct {
 
 func (x *QueryRegionResponse_RegionsByIdEntry) Reset() {
 	*x = QueryRegionResponse_RegionsByIdEntry{}
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[61]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -3821,7 +3821,7 @@ func (x *QueryRegionResponse_RegionsByIdEntry) String() string {
 func (*QueryRegionResponse_RegionsByIdEntry) ProtoMessage() {}
 
 func (x *QueryRegionResponse_RegionsByIdEntry) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes[61]
+	mi := &file_ordeal_pdpb_pdpb_proto_msgTypes[61]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -3834,7 +3834,7 @@ func (x *QueryRegionResponse_RegionsByIdEntry) ProtoReflect() protoreflect.Messa
 
 // Deprecated: Use QueryRegionResponse_RegionsByIdEntry.ProtoReflect.Descriptor instead.
 func (*QueryRegionResponse_RegionsByIdEntry) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP(), []int{29, 0}
+	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{29, 0}
 }
 
 func (x *QueryRegionResponse_RegionsByIdEntry) GetKey() uint64 {
@@ -3851,11 +3851,11 @@ func (x *QueryRegionResponse_RegionsByIdEntry) GetValue() *RegionResponse {
 	return nil
 }
 
-var File_ordeal_internal_proto_pdpb_pdpb_proto protoreflect.FileDescriptor
+var File_ordeal_pdpb_pdpb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc = "" +
+const file_ordeal_pdpb_pdpb_proto_rawDesc = "" +
 	"\n" +
-	"%ordeal/internal/proto/pdpb/pdpb.proto\x12\vordeal.pdpb\x1a)ordeal/internal/proto/metapb/metapb.proto\"4\n" +
+	"\x16ordeal/pdpb/pdpb.proto\x12\vordeal.pdpb\x1a\x1aordeal/metapb/metapb.proto\"4\n" +
 	"\rRequestHeader\x12\x1d\n" +
 	"\n" +
 	"cluster_id\x18\x01 \x01(\x04R\tclusterIdJ\x04\b\x02\x10\x05\"Y\n" +
@@ -4172,23 +4172,23 @@ const file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc = "" +
 	"\x18UpdateServiceGCSafePoint\x12,.ordeal.pdpb.UpdateServiceGCSafePointRequest\x1a-.ordeal.pdpb.UpdateServiceGCSafePointResponse\"\x00\x12U\n" +
 	"\fSetGCBarrier\x12 .ordeal.pdpb.SetGCBarrierRequest\x1a!.ordeal.pdpb.SetGCBarrierResponse\"\x00\x12^\n" +
 	"\x0fDeleteGCBarrier\x12#.ordeal.pdpb.DeleteGCBarrierRequest\x1a$.ordeal.pdpb.DeleteGCBarrierResponse\"\x00\x12X\n" +
-	"\rAskBatchSplit\x12!.ordeal.pdpb.AskBatchSplitRequest\x1a\".ordeal.pdpb.AskBatchSplitResponse\"\x00B\x1cZ\x1aordeal/internal/proto/pdpbb\x06proto3"
+	"\rAskBatchSplit\x12!.ordeal.pdpb.AskBatchSplitRequest\x1a\".ordeal.pdpb.AskBatchSplitResponse\"\x00b\x06proto3"
 
 var (
-	file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescData []byte
+	file_ordeal_pdpb_pdpb_proto_rawDescOnce sync.Once
+	file_ordeal_pdpb_pdpb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc), len(file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc)))
+func file_ordeal_pdpb_pdpb_proto_rawDescGZIP() []byte {
+	file_ordeal_pdpb_pdpb_proto_rawDescOnce.Do(func() {
+		file_ordeal_pdpb_pdpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_pdpb_pdpb_proto_rawDesc), len(file_ordeal_pdpb_pdpb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_pdpb_pdpb_proto_rawDescData
+	return file_ordeal_pdpb_pdpb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
-var file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
-var file_ordeal_internal_proto_pdpb_pdpb_proto_goTypes = []any{
+var file_ordeal_pdpb_pdpb_proto_enumTypes = make([]protoimpl.EnumInfo, 3)
+var file_ordeal_pdpb_pdpb_proto_msgTypes = make([]protoimpl.MessageInfo, 62)
+var file_ordeal_pdpb_pdpb_proto_goTypes = []any{
 	(ErrorType)(0),                               // 0: ordeal.pdpb.ErrorType
 	(ConfChangeType)(0),                          // 1: ordeal.pdpb.ConfChangeType
 	(CheckPolicy)(0),                             // 2: ordeal.pdpb.CheckPolicy
@@ -4259,7 +4259,7 @@ var file_ordeal_internal_proto_pdpb_pdpb_proto_goTypes = []any{
 	(*metapb.Peer)(nil),                          // 67: ordeal.metapb.Peer
 	(*metapb.RegionEpoch)(nil),                   // 68: ordeal.metapb.RegionEpoch
 }
-var file_ordeal_internal_proto_pdpb_pdpb_proto_depIdxs = []int32{
+var file_ordeal_pdpb_pdpb_proto_depIdxs = []int32{
 	5,   // 0: ordeal.pdpb.ResponseHeader.error:type_name -> ordeal.pdpb.Error
 	0,   // 1: ordeal.pdpb.Error.type:type_name -> ordeal.pdpb.ErrorType
 	3,   // 2: ordeal.pdpb.GetMembersRequest.header:type_name -> ordeal.pdpb.RequestHeader
@@ -4411,27 +4411,27 @@ var file_ordeal_internal_proto_pdpb_pdpb_proto_depIdxs = []int32{
 	0,   // [0:98] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_pdpb_pdpb_proto_init() }
-func file_ordeal_internal_proto_pdpb_pdpb_proto_init() {
-	if File_ordeal_internal_proto_pdpb_pdpb_proto != nil {
+func init() { file_ordeal_pdpb_pdpb_proto_init() }
+func file_ordeal_pdpb_pdpb_proto_init() {
+	if File_ordeal_pdpb_pdpb_proto != nil {
 		return
 	}
 	type x struct{}
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc), len(file_ordeal_internal_proto_pdpb_pdpb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_pdpb_pdpb_proto_rawDesc), len(file_ordeal_pdpb_pdpb_proto_rawDesc)),
 			NumEnums:      3,
 			NumMessages:   62,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_ordeal_internal_proto_pdpb_pdpb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_pdpb_pdpb_proto_depIdxs,
-		EnumInfos:         file_ordeal_internal_proto_pdpb_pdpb_proto_enumTypes,
-		MessageInfos:      file_ordeal_internal_proto_pdpb_pdpb_proto_msgTypes,
+		GoTypes:           file_ordeal_pdpb_pdpb_proto_goTypes,
+		DependencyIndexes: file_ordeal_pdpb_pdpb_proto_depIdxs,
+		EnumInfos:         file_ordeal_pdpb_pdpb_proto_enumTypes,
+		MessageInfos:      file_ordeal_pdpb_pdpb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_pdpb_pdpb_proto = out.File
-	file_ordeal_internal_proto_pdpb_pdpb_proto_goTypes = nil
-	file_ordeal_internal_proto_pdpb_pdpb_proto_depIdxs = nil
+	File_ordeal_pdpb_pdpb_proto = out.File
+	file_ordeal_pdpb_pdpb_proto_goTypes = nil
+	file_ordeal_pdpb_pdpb_proto_depIdxs = nil
 }

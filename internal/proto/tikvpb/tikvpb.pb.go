@@ -2,7 +2,7 @@
 // versions:
 // 	protoc-gen-go v1.36.12
 // 	protoc        (unknown)
-// source: ordeal/internal/proto/tikvpb/tikvpb.proto
+// source: ordeal/tikvpb/tikvpb.proto
 
 // Package tikvpb is what clients call a store with: raw and transactional calls, one by one or many on a stream.
 //
@@ -37,7 +37,7 @@ type BatchCommandsRequest struct {
 
 func (x *BatchCommandsRequest) Reset() {
 	*x = BatchCommandsRequest{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[0]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[0]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -49,7 +49,7 @@ func (x *BatchCommandsRequest) String() string {
 func (*BatchCommandsRequest) ProtoMessage() {}
 
 func (x *BatchCommandsRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[0]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[0]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -62,7 +62,7 @@ func (x *BatchCommandsRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsRequest.ProtoReflect.Descriptor instead.
 func (*BatchCommandsRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{0}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{0}
 }
 
 func (x *BatchCommandsRequest) GetRequests() []*BatchCommandsRequest_Request {
@@ -91,7 +91,7 @@ type BatchCommandsResponse struct {
 
 func (x *BatchCommandsResponse) Reset() {
 	*x = BatchCommandsResponse{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[1]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[1]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -103,7 +103,7 @@ func (x *BatchCommandsResponse) String() string {
 func (*BatchCommandsResponse) ProtoMessage() {}
 
 func (x *BatchCommandsResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[1]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[1]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -116,7 +116,7 @@ func (x *BatchCommandsResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsResponse.ProtoReflect.Descriptor instead.
 func (*BatchCommandsResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{1}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{1}
 }
 
 func (x *BatchCommandsResponse) GetResponses() []*BatchCommandsResponse_Response {
@@ -150,7 +150,7 @@ type BatchCommandsEmptyRequest struct {
 
 func (x *BatchCommandsEmptyRequest) Reset() {
 	*x = BatchCommandsEmptyRequest{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[2]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[2]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -162,7 +162,7 @@ func (x *BatchCommandsEmptyRequest) String() string {
 func (*BatchCommandsEmptyRequest) ProtoMessage() {}
 
 func (x *BatchCommandsEmptyRequest) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[2]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[2]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -175,7 +175,7 @@ func (x *BatchCommandsEmptyRequest) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsEmptyRequest.ProtoReflect.Descriptor instead.
 func (*BatchCommandsEmptyRequest) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{2}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{2}
 }
 
 func (x *BatchCommandsEmptyRequest) GetTestId() uint64 {
@@ -194,7 +194,7 @@ type BatchCommandsEmptyResponse struct {
 
 func (x *BatchCommandsEmptyResponse) Reset() {
 	*x = BatchCommandsEmptyResponse{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[3]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[3]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -206,7 +206,7 @@ func (x *BatchCommandsEmptyResponse) String() string {
 func (*BatchCommandsEmptyResponse) ProtoMessage() {}
 
 func (x *BatchCommandsEmptyResponse) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[3]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[3]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -219,7 +219,7 @@ func (x *BatchCommandsEmptyResponse) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsEmptyResponse.ProtoReflect.Descriptor instead.
 func (*BatchCommandsEmptyResponse) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{3}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{3}
 }
 
 func (x *BatchCommandsEmptyResponse) GetTestId() uint64 {
@@ -265,7 +265,7 @@ type BatchCommandsRequest_Request struct {
 
 func (x *BatchCommandsRequest_Request) Reset() {
 	*x = BatchCommandsRequest_Request{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[4]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[4]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -277,7 +277,7 @@ func (x *BatchCommandsRequest_Request) String() string {
 func (*BatchCommandsRequest_Request) ProtoMessage() {}
 
 func (x *BatchCommandsRequest_Request) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[4]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[4]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -290,7 +290,7 @@ func (x *BatchCommandsRequest_Request) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsRequest_Request.ProtoReflect.Descriptor instead.
 func (*BatchCommandsRequest_Request) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{0, 0}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{0, 0}
 }
 
 func (x *BatchCommandsRequest_Request) GetCmd() isBatchCommandsRequest_Request_Cmd {
@@ -683,7 +683,7 @@ type BatchCommandsResponse_Response struct {
 
 func (x *BatchCommandsResponse_Response) Reset() {
 	*x = BatchCommandsResponse_Response{}
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[5]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[5]
 	ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 	ms.StoreMessageInfo(mi)
 }
@@ -695,7 +695,7 @@ func (x *BatchCommandsResponse_Response) String() string {
 func (*BatchCommandsResponse_Response) ProtoMessage() {}
 
 func (x *BatchCommandsResponse_Response) ProtoReflect() protoreflect.Message {
-	mi := &file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[5]
+	mi := &file_ordeal_tikvpb_tikvpb_proto_msgTypes[5]
 	if x != nil {
 		ms := protoimpl.X.MessageStateOf(protoimpl.Pointer(x))
 		if ms.LoadMessageInfo() == nil {
@@ -708,7 +708,7 @@ func (x *BatchCommandsResponse_Response) ProtoReflect() protoreflect.Message {
 
 // Deprecated: Use BatchCommandsResponse_Response.ProtoReflect.Descriptor instead.
 func (*BatchCommandsResponse_Response) Descriptor() ([]byte, []int) {
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP(), []int{1, 0}
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP(), []int{1, 0}
 }
 
 func (x *BatchCommandsResponse_Response) GetCmd() isBatchCommandsResponse_Response_Cmd {
@@ -1067,11 +1067,11 @@ func (*BatchCommandsResponse_Response_GetHealthFeedback) isBatchCommandsResponse
 
 func (*BatchCommandsResponse_Response_Empty) isBatchCommandsResponse_Response_Cmd() {}
 
-var File_ordeal_internal_proto_tikvpb_tikvpb_proto protoreflect.FileDescriptor
+var File_ordeal_tikvpb_tikvpb_proto protoreflect.FileDescriptor
 
-const file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc = "" +
+const file_ordeal_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\n" +
-	")ordeal/internal/proto/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a+ordeal/internal/proto/kvrpcpb/kvrpcpb.proto\"\xd9\r\n" +
+	"\x1aordeal/tikvpb/tikvpb.proto\x12\rordeal.tikvpb\x1a\x1cordeal/kvrpcpb/kvrpcpb.proto\"\xd9\r\n" +
 	"\x14BatchCommandsRequest\x12G\n" +
 	"\brequests\x18\x01 \x03(\v2+.ordeal.tikvpb.BatchCommandsRequest.RequestR\brequests\x12\x1f\n" +
 	"\vrequest_ids\x18\x02 \x03(\x04R\n" +
@@ -1166,22 +1166,22 @@ const file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc = "" +
 	"\fRawGetKeyTTL\x12#.ordeal.kvrpcpb.RawGetKeyTTLRequest\x1a$.ordeal.kvrpcpb.RawGetKeyTTLResponse\"\x00\x12X\n" +
 	"\vRawChecksum\x12\".ordeal.kvrpcpb.RawChecksumRequest\x1a#.ordeal.kvrpcpb.RawChecksumResponse\"\x00\x12T\n" +
 	"\x11RawCompareAndSwap\x12\x1d.ordeal.kvrpcpb.RawCASRequest\x1a\x1e.ordeal.kvrpcpb.RawCASResponse\"\x00\x12`\n" +
-	"\rBatchCommands\x12#.ordeal.tikvpb.BatchCommandsRequest\x1a$.ordeal.tikvpb.BatchCommandsResponse\"\x00(\x010\x01B\x1eZ\x1cordeal/internal/proto/tikvpbb\x06proto3"
+	"\rBatchCommands\x12#.ordeal.tikvpb.BatchCommandsRequest\x1a$.ordeal.tikvpb.BatchCommandsResponse\"\x00(\x010\x01b\x06proto3"
 
 var (
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescOnce sync.Once
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescData []byte
+	file_ordeal_tikvpb_tikvpb_proto_rawDescOnce sync.Once
+	file_ordeal_tikvpb_tikvpb_proto_rawDescData []byte
 )
 
-func file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescGZIP() []byte {
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescOnce.Do(func() {
-		file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc), len(file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc)))
+func file_ordeal_tikvpb_tikvpb_proto_rawDescGZIP() []byte {
+	file_ordeal_tikvpb_tikvpb_proto_rawDescOnce.Do(func() {
+		file_ordeal_tikvpb_tikvpb_proto_rawDescData = protoimpl.X.CompressGZIP(unsafe.Slice(unsafe.StringData(file_ordeal_tikvpb_tikvpb_proto_rawDesc), len(file_ordeal_tikvpb_tikvpb_proto_rawDesc)))
 	})
-	return file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDescData
+	return file_ordeal_tikvpb_tikvpb_proto_rawDescData
 }
 
-var file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
-var file_ordeal_internal_proto_tikvpb_tikvpb_proto_goTypes = []any{
+var file_ordeal_tikvpb_tikvpb_proto_msgTypes = make([]protoimpl.MessageInfo, 6)
+var file_ordeal_tikvpb_tikvpb_proto_goTypes = []any{
 	(*BatchCommandsRequest)(nil),                // 0: ordeal.tikvpb.BatchCommandsRequest
 	(*BatchCommandsResponse)(nil),               // 1: ordeal.tikvpb.BatchCommandsResponse
 	(*BatchCommandsEmptyRequest)(nil),           // 2: ordeal.tikvpb.BatchCommandsEmptyRequest
@@ -1242,7 +1242,7 @@ var file_ordeal_internal_proto_tikvpb_tikvpb_proto_goTypes = []any{
 	(*kvrpcpb.RawChecksumResponse)(nil),         // 57: ordeal.kvrpcpb.RawChecksumResponse
 	(*kvrpcpb.RawCASResponse)(nil),              // 58: ordeal.kvrpcpb.RawCASResponse
 }
-var file_ordeal_internal_proto_tikvpb_tikvpb_proto_depIdxs = []int32{
+var file_ordeal_tikvpb_tikvpb_proto_depIdxs = []int32{
 	4,  // 0: ordeal.tikvpb.BatchCommandsRequest.requests:type_name -> ordeal.tikvpb.BatchCommandsRequest.Request
 	5,  // 1: ordeal.tikvpb.BatchCommandsResponse.responses:type_name -> ordeal.tikvpb.BatchCommandsResponse.Response
 	6,  // 2: ordeal.tikvpb.BatchCommandsResponse.health_feedback:type_name -> ordeal.kvrpcpb.HealthFeedback
@@ -1351,12 +1351,12 @@ var file_ordeal_internal_proto_tikvpb_tikvpb_proto_depIdxs = []int32{
 	0,  // [0:49] is the sub-list for field type_name
 }
 
-func init() { file_ordeal_internal_proto_tikvpb_tikvpb_proto_init() }
-func file_ordeal_internal_proto_tikvpb_tikvpb_proto_init() {
-	if File_ordeal_internal_proto_tikvpb_tikvpb_proto != nil {
+func init() { file_ordeal_tikvpb_tikvpb_proto_init() }
+func file_ordeal_tikvpb_tikvpb_proto_init() {
+	if File_ordeal_tikvpb_tikvpb_proto != nil {
 		return
 	}
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[4].OneofWrappers = []any{
+	file_ordeal_tikvpb_tikvpb_proto_msgTypes[4].OneofWrappers = []any{
 		(*BatchCommandsRequest_Request_Get)(nil),
 		(*BatchCommandsRequest_Request_Scan)(nil),
 		(*BatchCommandsRequest_Request_Prewrite)(nil),
@@ -1381,7 +1381,7 @@ func file_ordeal_internal_proto_tikvpb_tikvpb_proto_init() {
 		(*BatchCommandsRequest_Request_GetHealthFeedback)(nil),
 		(*BatchCommandsRequest_Request_Empty)(nil),
 	}
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes[5].OneofWrappers = []any{
+	file_ordeal_tikvpb_tikvpb_proto_msgTypes[5].OneofWrappers = []any{
 		(*BatchCommandsResponse_Response_Get)(nil),
 		(*BatchCommandsResponse_Response_Scan)(nil),
 		(*BatchCommandsResponse_Response_Prewrite)(nil),
@@ -1410,17 +1410,17 @@ func file_ordeal_internal_proto_tikvpb_tikvpb_proto_init() {
 	out := protoimpl.TypeBuilder{
 		File: protoimpl.DescBuilder{
 			GoPackagePath: reflect.TypeOf(x{}).PkgPath(),
-			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc), len(file_ordeal_internal_proto_tikvpb_tikvpb_proto_rawDesc)),
+			RawDescriptor: unsafe.Slice(unsafe.StringData(file_ordeal_tikvpb_tikvpb_proto_rawDesc), len(file_ordeal_tikvpb_tikvpb_proto_rawDesc)),
 			NumEnums:      0,
 			NumMessages:   6,
 			NumExtensions: 0,
 			NumServices:   1,
 		},
-		GoTypes:           file_ordeal_internal_proto_tikvpb_tikvpb_proto_goTypes,
-		DependencyIndexes: file_ordeal_internal_proto_tikvpb_tikvpb_proto_depIdxs,
-		MessageInfos:      file_ordeal_internal_proto_tikvpb_tikvpb_proto_msgTypes,
+		GoTypes:           file_ordeal_tikvpb_tikvpb_proto_goTypes,
+		DependencyIndexes: file_ordeal_tikvpb_tikvpb_proto_depIdxs,
+		MessageInfos:      file_ordeal_tikvpb_tikvpb_proto_msgTypes,
 	}.Build()
-	File_ordeal_internal_proto_tikvpb_tikvpb_proto = out.File
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_goTypes = nil
-	file_ordeal_internal_proto_tikvpb_tikvpb_proto_depIdxs = nil
+	File_ordeal_tikvpb_tikvpb_proto = out.File
+	file_ordeal_tikvpb_tikvpb_proto_goTypes = nil
+	file_ordeal_tikvpb_tikvpb_proto_depIdxs = nil
 }

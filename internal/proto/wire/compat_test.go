@@ -19,11 +19,11 @@ import (
 
 // sharedFiles are the files whose content is TiKV's. ordealpb is our own and may change as it likes.
 var sharedFiles = []protoreflect.FileDescriptor{
-	metapb.File_ordeal_internal_proto_metapb_metapb_proto,
-	errorpb.File_ordeal_internal_proto_errorpb_errorpb_proto,
-	kvrpcpb.File_ordeal_internal_proto_kvrpcpb_kvrpcpb_proto,
-	pdpb.File_ordeal_internal_proto_pdpb_pdpb_proto,
-	tikvpb.File_ordeal_internal_proto_tikvpb_tikvpb_proto,
+	metapb.File_ordeal_metapb_metapb_proto,
+	errorpb.File_ordeal_errorpb_errorpb_proto,
+	kvrpcpb.File_ordeal_kvrpcpb_kvrpcpb_proto,
+	pdpb.File_ordeal_pdpb_pdpb_proto,
+	tikvpb.File_ordeal_tikvpb_tikvpb_proto,
 }
 
 func TestMessagesHaveTiKVsFieldNumbers(t *testing.T) {
