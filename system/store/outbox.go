@@ -1,10 +1,9 @@
 package store
 
 import (
-	"google.golang.org/protobuf/proto"
-
 	"ordeal/internal/proto/ordealpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
@@ -12,6 +11,10 @@ import (
 // if they don't fit. A message must not be modified after it was added.
 type outbox struct {
 	packets []outPacket
+	// spare holds empty packet bodies for reuse.
+	spare []*ordealpb.StorePacket
+	// encoded holds the results of encode.
+	encoded []byte
 }
 
 type outPacket struct {
@@ -25,13 +28,24 @@ type outPacket struct {
 // a store at once, and a world limits the size of a packet.
 const packetMax = 4 << 20
 
+// encode returns the encoding of a Raft message. The result is valid until the next take.
+func (o *outbox) encode(msg *raft.Message) []byte {
+	start := len(o.encoded)
+	o.encoded = wire.Append(o.encoded, msg)
+	return o.encoded[start:]
+}
+
+// envelopeBytes estimates the size of a RaftMessage without its keys and its encoded message. The
+// exact size would cost a second pass over every message.
+const envelopeBytes = 64
+
 func (o *outbox) add(to world.Addr, m *ordealpb.RaftMessage) {
-	p := o.packet(to, proto.Size(m))
+	p := o.packet(to, envelopeBytes+len(m.GetMessage())+len(m.GetStartKey())+len(m.GetEndKey()))
 	p.Raft = append(p.Raft, m)
 }
 
 // packet returns the packet being filled for a store. The caller adds about the given number of
-// bytes to it.
+// bytes to it, and must not keep it.
 func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 	for i := len(o.packets) - 1; i >= 0; i-- {
 		if p := &o.packets[i]; p.to == to {
@@ -42,7 +56,11 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 			return p.body
 		}
 	}
-	body := &ordealpb.StorePacket{}
+	if len(o.spare) == 0 {
+		o.spare = append(o.spare, &ordealpb.StorePacket{})
+	}
+	body := o.spare[len(o.spare)-1]
+	o.spare = o.spare[:len(o.spare)-1]
 	o.packets = append(o.packets, outPacket{to: to, body: body, bytes: bytes})
 	return body
 }
@@ -52,8 +70,16 @@ func (o *outbox) take(sends []world.Send, clusterID uint64) []world.Send {
 	for _, p := range o.packets {
 		p.body.ClusterId = clusterID
 		sends = append(sends, world.Send{To: p.to, Payload: wire.Marshal(p.body)})
+		messages := p.body.GetRaft()
+		clear(messages)
+		p.body.Reset()
+		p.body.Raft = messages[:0]
+		o.spare = append(o.spare, p.body)
 	}
 	clear(o.packets)
 	o.packets = o.packets[:0]
+	if o.encoded = o.encoded[:0]; cap(o.encoded) > packetMax {
+		o.encoded = nil // do not keep the memory of a burst
+	}
 	return sends
 }

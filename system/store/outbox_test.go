@@ -7,6 +7,7 @@ import (
 	"google.golang.org/protobuf/proto"
 
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/raft"
 	"ordeal/world"
 )
 
@@ -53,6 +54,30 @@ func TestOutboxRest(t *testing.T) {
 	require.NoError(t, proto.Unmarshal(sends[0].Payload, p))
 	require.Equal(t, uint64(7), p.GetRaft()[0].GetRegionId())
 	require.Equal(t, uint64(3), p.GetSnapshotAcks()[0].GetId())
+}
+
+// Encodings survive the growth of their buffer, and a reused packet keeps nothing of its last turn.
+func TestOutboxReusesBuffers(t *testing.T) {
+	t.Parallel()
+	to := world.Addr{Node: 1}
+	var box outbox
+	box.packet(to, 0).SnapshotAcks = []*ordealpb.SnapshotAck{{Id: 3}}
+	box.add(to, &ordealpb.RaftMessage{Message: box.encode(&raft.Message{Context: []byte("old")})})
+	box.take(nil, 1)
+
+	const messages = 100
+	for i := range uint64(messages) {
+		box.add(to, &ordealpb.RaftMessage{Message: box.encode(&raft.Message{Term: &i})})
+	}
+	p := &ordealpb.StorePacket{}
+	require.NoError(t, proto.Unmarshal(box.take(nil, 1)[0].Payload, p))
+	require.Empty(t, p.GetSnapshotAcks())
+	require.Len(t, p.GetRaft(), messages)
+	for i, m := range p.GetRaft() {
+		msg := &raft.Message{}
+		require.NoError(t, proto.Unmarshal(m.GetMessage(), msg))
+		require.EqualValues(t, i, msg.GetTerm())
+	}
 }
 
 // The messages of many regions for one store in a turn may be more than a world carries in one packet.
