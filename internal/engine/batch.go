@@ -3,14 +3,12 @@ package engine
 import (
 	"bytes"
 	"fmt"
-
-	"github.com/cockroachdb/pebble/v2"
 )
 
 // Batch collects writes that take effect together, in the order in which they were added: a later write to a key hides
 // an earlier one. Keys and values are copied. A batch belongs to the engine that made it and to one goroutine.
 type Batch struct {
-	batch *pebble.Batch
+	batch writeBatch
 	// entries are operations on Raft entries, which are not kept in Pebble; see entryops.go.
 	entries []byte
 	// count is how many operations there are in all.

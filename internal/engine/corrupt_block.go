@@ -47,7 +47,7 @@ func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error)
 // Has says whether the disk, which is open, still has a part of a block in a table that is in use. As long as it does,
 // a read may find it.
 func (d *SimDisk) Has(b *Block) bool {
-	levels, err := d.db.SSTables()
+	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
 		panic(fmt.Sprintf("engine: list of tables: %v", err))
 	}
@@ -94,7 +94,7 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 		return nil, err
 	}
 	defer func() { err = errors.Join(err, d.Close()) }()
-	levels, err := d.db.SSTables()
+	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
 		return nil, fmt.Errorf("rot: list of tables: %w", err)
 	}

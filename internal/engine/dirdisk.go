@@ -19,7 +19,7 @@ type DirDisk struct {
 	path string
 	// open guards db: syncs hold it shared, so that none meets a database that is being closed.
 	open  sync.RWMutex
-	db    *pebble.DB
+	db    database
 	log   *engineLog
 	views *views
 	// compactions runs those of db.
@@ -81,9 +81,11 @@ func (d *DirDisk) take(found *damages) (err error) {
 			t.flushed.Store(true)
 		}
 	}
-	if d.db, err = pebble.Open(d.path, o); err != nil {
+	db, err := pebble.Open(d.path, o)
+	if err != nil {
 		return err
 	}
+	d.db = db
 	replayed := false
 	if d.log, replayed, err = openTurns(fs, d.path, d.db, d.sizes); err != nil {
 		return err
@@ -92,7 +94,7 @@ func (d *DirDisk) take(found *damages) (err error) {
 	flushed.Store(d.log)
 	if replayed {
 		// Lives that end soon must not leave a log that grows from one to the next.
-		_, err = d.db.AsyncFlush()
+		_, err = d.db.(*pebble.DB).AsyncFlush()
 	}
 	return err
 }

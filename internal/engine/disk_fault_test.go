@@ -211,7 +211,7 @@ func TestFullDirDisk(t *testing.T) {
 	}
 	require.Positive(t, e.FreeBytes())
 	fs.full.Store(true)
-	_, err := d.db.AsyncFlush()
+	_, err := d.db.(*pebble.DB).AsyncFlush()
 	require.NoError(t, err)
 	<-told // Pebble tries again and again
 	fs.full.Store(false)

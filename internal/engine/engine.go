@@ -52,7 +52,7 @@ type Disk interface {
 // Engine is an open disk. In the simulated world one goroutine uses it. In the real world goroutines may read and
 // commit at the same time, each with batches of its own.
 type Engine struct {
-	db  *pebble.DB
+	db  database
 	log *engineLog
 	// fs and folder are where Pebble keeps its tables.
 	fs     vfs.FS
@@ -89,7 +89,7 @@ func (e *Engine) FreeBytes() uint64 {
 
 // NewBatch returns an empty batch for this engine. It can be reused: Commit empties it.
 func (e *Engine) NewBatch() *Batch {
-	return &Batch{batch: e.db.NewBatch()}
+	return &Batch{batch: e.db.(*pebble.DB).NewBatch()}
 }
 
 // Commit applies b atomically and empties it. Reads see it at once; a crash may still lose it until the disk has been

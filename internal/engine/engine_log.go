@@ -61,7 +61,7 @@ var firstKey = []byte{0, 0}
 type LogDamagedError = wal.DamagedError
 
 // commit writes b to the log and applies it.
-func (t *engineLog) commit(db *pebble.DB, b *Batch) error {
+func (t *engineLog) commit(db database, b *Batch) error {
 	t.mu.Lock()
 	seq := t.log.Next()
 	t.applying = append(t.applying, seq)
@@ -78,7 +78,7 @@ func (t *engineLog) commit(db *pebble.DB, b *Batch) error {
 	t.append(b.entries, b.batch.Repr())
 	t.mu.Unlock()
 
-	err := db.Apply(b.batch, pebble.NoSync)
+	err := db.(*pebble.DB).Apply(b.batch.(*pebble.Batch), pebble.NoSync)
 
 	t.mu.Lock()
 	t.applying = slices.DeleteFunc(t.applying, func(n uint64) bool { return n == seq })
@@ -104,7 +104,7 @@ func (t *engineLog) append(ops, batch []byte) {
 
 // openTurns opens the log in a folder, of which Pebble is open, and gives to Pebble what it has lost. It says whether
 // there was anything.
-func openTurns(fs vfs.FS, folder string, db *pebble.DB, sizes logSizes) (t *engineLog, replayed bool, err error) {
+func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
 	marker, err := markerOf(db)
 	if err != nil {
 		return nil, false, err
@@ -118,11 +118,11 @@ func openTurns(fs vfs.FS, folder string, db *pebble.DB, sizes logSizes) (t *engi
 			return nil
 		}
 		replayed = true
-		b := db.NewBatch()
+		b := db.(*pebble.DB).NewBatch()
 		if err := b.SetRepr(slices.Clone(batch)); err != nil {
 			return fmt.Errorf("record %d of the log: %w", r.Seq, err)
 		}
-		return db.Apply(b, pebble.NoSync)
+		return db.(*pebble.DB).Apply(b, pebble.NoSync)
 	})
 	if err != nil {
 		return nil, false, err
@@ -144,8 +144,8 @@ func splitRecord(body []byte) (ops, batch []byte) {
 }
 
 // markerOf returns the marker in Pebble's tables, 0 if there is none. Without it a disk can't be used.
-func markerOf(db *pebble.DB) (marker uint64, err error) {
-	it, err := db.NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
+func markerOf(db database) (marker uint64, err error) {
+	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
 	if err != nil {
 		return 0, err
 	}

@@ -39,7 +39,7 @@ func (e *Engine) Excise(start, end []byte) error {
 	}
 	e.views.excise(start, end)
 	e.damages.forget()
-	if err := e.db.Excise(context.Background(), pebble.KeyRange{Start: start, End: end}); err != nil {
+	if err := e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end}); err != nil {
 		panic(&FailedError{What: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
 	}
 	if e.pace != nil {
@@ -54,7 +54,7 @@ func (e *Engine) Excise(start, end []byte) error {
 // checkCuts reads what Pebble will read of the tables that it cuts: the last key before start and the first one from
 // end on. Pebble would take a damaged block for the end of the table, and drop everything beyond.
 func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
-	levels, err := e.db.SSTables()
+	levels, err := e.db.(*pebble.DB).SSTables()
 	if err != nil {
 		return Damage{}, err
 	}

@@ -34,7 +34,7 @@ const (
 // alone, decides by the height of skip list nodes, which it draws from a source that can't be seeded, and on goroutines
 // of its own. A commit is durable or not depending on that, so it has to follow from the commits alone.
 type flushScheduler struct {
-	db        *pebble.DB
+	db        database
 	fs        *crashFS
 	log       *engineLog
 	committed *atomic.Uint64

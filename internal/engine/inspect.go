@@ -28,7 +28,7 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 }
 
 // DiskReader is what Look shows.
-type DiskReader struct{ db *pebble.DB }
+type DiskReader struct{ db database }
 
 // Scan is View.Scan.
 func (g *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {

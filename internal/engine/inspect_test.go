@@ -3,6 +3,7 @@ package engine
 import (
 	"testing"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/stretchr/testify/require"
 
 	"ordeal/world"
@@ -17,7 +18,7 @@ func TestLook(t *testing.T) {
 	e := open(t, d)
 	pairs := 0
 	d.InjectFault(world.DiskFault{Unreadable: true})
-	cached := e.db.Metrics().BlockCache.Count
+	cached := e.db.(*pebble.DB).Metrics().BlockCache.Count
 	require.NoError(t, d.Inspect(func(g *DiskReader) error {
 		return g.Scan([]byte("000000"), []byte("1"), func(_, _ []byte) bool {
 			pairs++
@@ -25,7 +26,7 @@ func TestLook(t *testing.T) {
 		})
 	}))
 	require.Equal(t, 100, pairs)
-	require.Equal(t, cached, e.db.Metrics().BlockCache.Count)
+	require.Equal(t, cached, e.db.(*pebble.DB).Metrics().BlockCache.Count)
 	require.Panics(t, func() { e.Hash([]byte("000000"), []byte("1")) }, "the fault is back")
 	d.ClearFaults()
 	require.NoError(t, d.Close())

@@ -146,9 +146,9 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 }
 
 // scan walks over [start, end) of a database or of a view of one.
-func scan(from pebble.Reader, start, end []byte, reverse bool, fn func(key, value []byte) bool) (err error) {
+func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byte) bool) (err error) {
 	start, end = bounds(start, end)
-	it, err := from.NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
+	it, err := from.(pebble.Reader).NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	if err != nil {
 		return failed(err, "scan [%x, %x)", start, end)
 	}

@@ -20,7 +20,7 @@ const growMax = 3
 
 // release gives back segments that are not needed, and copies entries forward if it must. It says whether there is more
 // to do, and copies logSizes.Move bytes at most.
-func (t *engineLog) release(db *pebble.DB) (more bool, err error) {
+func (t *engineLog) release(db database) (more bool, err error) {
 	marker, err := markerOf(db)
 	if err != nil {
 		return false, err
@@ -57,7 +57,7 @@ func (t *engineLog) release(db *pebble.DB) (more bool, err error) {
 }
 
 // afterSync releases what it can if Pebble has flushed since the last call, a bit at a time.
-func (t *engineLog) afterSync(db *pebble.DB) error {
+func (t *engineLog) afterSync(db database) error {
 	if !t.flushed.Load() || !t.flushed.Swap(false) {
 		return nil
 	}
@@ -71,7 +71,7 @@ func (t *engineLog) afterSync(db *pebble.DB) error {
 
 // bound keeps the log short: it writes what waits in memory if that is too much, and has Pebble flush if the log has
 // become long.
-func (t *engineLog) bound(db *pebble.DB) error {
+func (t *engineLog) bound(db database) error {
 	if t.sizes.Wait > 0 && t.log.Waiting() > t.sizes.Wait {
 		if err := t.log.Sync(); err != nil {
 			return err
@@ -86,7 +86,7 @@ func (t *engineLog) bound(db *pebble.DB) error {
 		}
 		return t.afterSync(db)
 	case !t.asked.Swap(true):
-		_, err := db.AsyncFlush() // only real disks have a bound
+		_, err := db.(*pebble.DB).AsyncFlush() // only real disks have a bound
 		return err
 	}
 	return nil

@@ -14,7 +14,7 @@ import (
 // the commits that the caller chooses. It is used by one goroutine, like everything in that world.
 type SimDisk struct {
 	fs *crashFS
-	db *pebble.DB
+	db database
 	// pace is the pacer of the current life.
 	pace *flushScheduler
 	// views are those of the current life.

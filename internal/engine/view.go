@@ -22,7 +22,7 @@ var ErrExcised = errors.New("engine: a part of the view was excised")
 // ErrExcised.
 type View struct {
 	views *views
-	snap  *pebble.Snapshot
+	snap  reader
 	// excised are ranges, each of start and end; the lock is that of views.
 	excised [][2][]byte
 }
@@ -40,7 +40,7 @@ func (e *Engine) View() *View {
 	if len(e.views.open) >= MaxViews {
 		panic(fmt.Sprintf("engine: %d views are open: somebody does not close them", len(e.views.open)))
 	}
-	v := &View{views: e.views, snap: e.db.NewSnapshot()}
+	v := &View{views: e.views, snap: e.db.(*pebble.DB).NewSnapshot()}
 	e.views.open = append(e.views.open, v)
 	return v
 }

@@ -12,8 +12,8 @@ import (
 // do, so most heartbeats, which change no range, cost no comparison of keys. Ranges without a reported region are gaps.
 // Copies share memory until one of them changes.
 type regionTree struct {
-	byKey *btree.BTreeG[treeItem]
-	byID  *btree.Map[uint64, *RegionInfo]
+	byKey keyTree
+	byID  IDMap[*RegionInfo]
 }
 
 type treeItem struct {
@@ -22,15 +22,11 @@ type treeItem struct {
 }
 
 func newRegionTree() regionTree {
-	less := func(a, b treeItem) bool { return bytes.Compare(a.start, b.start) < 0 }
-	return regionTree{
-		byKey: btree.NewBTreeGOptions(less, btree.Options{NoLocks: true}),
-		byID:  new(btree.Map[uint64, *RegionInfo]),
-	}
+	return regionTree{byKey: newKeyTree(), byID: new(btree.Map[uint64, *RegionInfo])}
 }
 
 func (t regionTree) copy() regionTree {
-	return regionTree{byKey: t.byKey.Copy(), byID: t.byID.Copy()}
+	return regionTree{byKey: copyTree(t.byKey), byID: t.byID.(*btree.Map[uint64, *RegionInfo]).Copy()}
 }
 
 // RegionCount returns how many regions are known.

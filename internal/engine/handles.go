@@ -1,0 +1,39 @@
+package engine
+
+import (
+	"context"
+	"io"
+
+	"github.com/cockroachdb/pebble/v2"
+)
+
+// The types of this package hold Pebble's objects as the interfaces below, to shorten the build.
+// The compiler instantiates every generic type that an imported type refers to, even through
+// unexported fields and methods. For a *pebble.DB that is about 800 functions in each package that
+// uses an Engine. Methods whose signatures lead back to the DB need a type assertion.
+
+// database is a *pebble.DB.
+type database interface {
+	reader
+	Flush() error
+	Compact(ctx context.Context, start, end []byte, parallelize bool) error
+	EstimateDiskUsage(start, end []byte) (uint64, error)
+	TestOnlyWaitForCleaning()
+}
+
+// reader is a *pebble.DB or a *pebble.Snapshot.
+type reader interface {
+	Get(key []byte) ([]byte, io.Closer, error)
+	Close() error
+}
+
+// writeBatch is a *pebble.Batch.
+type writeBatch interface {
+	Set(key, value []byte, _ *pebble.WriteOptions) error
+	Delete(key []byte, _ *pebble.WriteOptions) error
+	DeleteRange(start, end []byte, _ *pebble.WriteOptions) error
+	Count() uint32
+	Len() int
+	Repr() []byte
+	Reset()
+}
