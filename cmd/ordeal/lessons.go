@@ -3,7 +3,6 @@ package main
 import (
 	"fmt"
 	"io"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -49,8 +48,8 @@ var lessons = []lesson{
 	},
 }
 
-// aboutLine matches as many words of an explanation as fit into 100 columns.
-var aboutLine = regexp.MustCompile(`(.{1,100})(?: |$)`)
+// aboutWidth is how many characters a line of an explanation has.
+const aboutWidth = 100
 
 // lessonNames are those of all lessons.
 func lessonNames() (names []string) {
@@ -93,7 +92,7 @@ func showLesson(name string, w io.Writer) error {
 	for _, line := range shown {
 		if s, known := steps[line.Event]; known && !told[line.Event] {
 			told[line.Event] = true
-			fmt.Fprintf(w, "\n%s  %s: %s\n\n", aboutLine.ReplaceAllString(s.about, "$1\n"), s.file, s.function)
+			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", harness.Wrap(s.about, aboutWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)
 	}
