@@ -99,6 +99,7 @@ func (d *Driver) printComparison(c Comparison) error {
 		}
 	}
 	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, s.Verdict))
+	s.Replay = d.ReplayCommand(d.ReplayOf) // not a replay of the replay
 	var failures Failures
 	failures.Add(s)
 	failures.Print(w)
