@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"encoding/json"
 	"slices"
-	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
@@ -177,9 +176,6 @@ func (r *run) conclude() {
 	}
 	if r.Panicked() {
 		r.Notes += r.w.DumpState() + "\n"
-	}
-	if len(r.watch.notes) > 0 {
-		r.Notes = strings.Join(r.watch.notes, "\n") + "\n" + r.Notes
 	}
 }
 

@@ -45,7 +45,6 @@ type observer struct {
 	timeline  *timeline
 	// reached counts how often the run came to each declared state.
 	reached coverage.Counts
-	notes   []string
 	// hibernations counts how often a peer began to hibernate.
 	hibernations int
 }
@@ -80,10 +79,6 @@ func newWatch(w *sim.World, regions int) *observer {
 	v.members = v.inv.Of(renameForPD, &v.pds.Bus)
 	v.listen()
 	return v
-}
-
-func (v *observer) note(format string, args ...any) {
-	v.notes = append(v.notes, fmt.Sprintf(format, args...))
 }
 
 // follow has a cluster watched that runs with the observer's events.
