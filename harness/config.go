@@ -19,8 +19,8 @@ import (
 type Config struct {
 	// System is started anew by each run.
 	System System `json:"-"`
-	// Options holds the system's own flags by name, as they were typed. A Driver fills it in, and
-	// sets the flags from it to replay a run.
+	// Options holds those of the system's own flags that differ from their defaults, as text by
+	// name. A Driver fills it in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
 	// Workload is the name of one of workloads.All. The default is register.
 	Workload string `json:"workload"`

@@ -67,9 +67,12 @@ type Driver struct {
 	// Suffix is appended to the names of the runs' directories.
 	Suffix string
 
-	// FlagSet holds all flags. Those named in options belong to the system.
-	FlagSet *flag.FlagSet
-	options []string
+	// FlagSet holds all flags. Those named in options belong to the system, and defaults has their
+	// original defaults.
+	FlagSet           *flag.FlagSet
+	options, defaults []string
+	// interrupted is closed when the program receives a signal.
+	interrupted <-chan struct{}
 	// recorded is the run that -replay names.
 	recorded *Summary
 }
@@ -129,21 +132,36 @@ func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
 			return nil, err
 		}
 	}
-	var s *Summary
-	var err error
-	if d.Executor == nil {
-		s, err = Execute(c)
-	} else {
-		s, err = d.Executor.Run(ctx, c)
-	}
+	s, err := d.execute(ctx, c)
 	passed := s != nil && c.FailedOnly && s.Verdict == checker.OK
-	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil) {
+	if c.Out != "" && (passed || IsUsage(err) || s == nil && ctx.Err() != nil && d.Executor != nil) {
 		err, c.Out = errors.Join(err, RemoveRun(c.Out)), ""
 	}
 	if s == nil {
 		return nil, err
 	}
 	return s, errors.Join(err, d.record(c, s))
+}
+
+// execute performs a run. One in this process cannot be canceled: after a signal it is abandoned,
+// with the history that it has written, so that the program can report the other runs and exit.
+func (d *Driver) execute(ctx context.Context, c Config) (*Summary, error) {
+	if d.Executor != nil {
+		return d.Executor.Run(ctx, c)
+	}
+	var s *Summary
+	done := make(chan error, 1)
+	go func() {
+		var err error
+		s, err = Execute(c)
+		done <- err
+	}()
+	select {
+	case err := <-done:
+		return s, err
+	case <-d.interrupted:
+		return nil, context.Canceled
+	}
 }
 
 // record completes a summary with the run's configuration, and writes it.

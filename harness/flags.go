@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"math"
 	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"time"
@@ -74,6 +75,7 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 		Stdout: os.Stdout, Console: NewConsole(os.Stderr),
 		ReplayCommand: func(dir string) string { return name + " -replay=" + ShellQuote(dir) },
 	}
+	fs.VisitAll(func(f *flag.Flag) { d.defaults = append(d.defaults, f.DefValue) })
 	fs.StringVar(&d.Workload, "workload", d.Workload, "comma-separated `names` of "+strings.Join(workloads.Names(), ", ")+"; or all that the system supports")
 	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, all or none; list prints them", d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first `seed`", Number(&d.Seed, 0, math.MaxUint64))
@@ -110,15 +112,9 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 
 // SetDefault changes the default of a flag. It has no effect on a flag that the user has set.
 func (d *Driver) SetDefault(name string, value any) {
-	f := d.FlagSet.Lookup(name)
-	if IsSet(d.FlagSet, name) {
-		return
-	}
-	// An invalid default is reported where it is used.
-	if f.DefValue = fmt.Sprint(value); slices.Contains(d.options, name) {
-		_ = d.FlagSet.Set(name, f.DefValue) // so that it is recorded, for a replay by another command
-	} else {
-		_ = f.Value.Set(f.DefValue)
+	if f := d.FlagSet.Lookup(name); !IsSet(d.FlagSet, name) {
+		f.DefValue = fmt.Sprint(value)
+		_ = f.Value.Set(f.DefValue) // an invalid default is reported where it is used
 	}
 }
 
@@ -136,11 +132,14 @@ func (d *Driver) Open(ctx context.Context) error {
 		}
 	}
 	d.Options = map[string]string{}
-	d.FlagSet.Visit(func(f *flag.Flag) {
-		if slices.Contains(d.options, f.Name) {
-			d.Options[f.Name] = f.Value.String()
+	for i, name := range d.options {
+		if value := d.FlagSet.Lookup(name).Value.String(); value != d.defaults[i] {
+			d.Options[name] = value
 		}
-	})
+	}
+	if err := os.MkdirAll(filepath.Dir(d.JUnit), 0o755); err != nil {
+		return Usagef("-junit=%s: %w", d.JUnit, err)
+	}
 	if d.Prepare != nil {
 		if err := d.Prepare(ctx); err != nil {
 			return err
@@ -171,6 +170,9 @@ func (d *Driver) checkFlags() error {
 	}
 	if d.Workload = strings.ReplaceAll(d.Workload, " ", ""); d.JSON || d.ReplayOf != "" || d.Out == "" {
 		d.SetDefault("shrink", time.Duration(0))
+	}
+	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
+		return fmt.Errorf("-readers=%d: want -1 to %d, the number of clients", r, d.Clients)
 	}
 	transactions, keyValue := d.Workload == "all", false // "all" includes txn if the system supports it
 	for i, name := range d.Workloads() {

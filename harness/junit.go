@@ -16,6 +16,7 @@ type JUnit struct {
 	Name     string      `xml:"name,attr"`
 	Tests    int         `xml:"tests,attr"`
 	Failures int         `xml:"failures,attr"`
+	Errors   int         `xml:"errors,attr"`
 	Skipped  int         `xml:"skipped,attr"`
 	Time     string      `xml:"time,attr"`
 	Cases    []junitCase `xml:"testcase"`
@@ -27,6 +28,7 @@ type junitCase struct {
 	Name    string       `xml:"name,attr"`
 	Time    string       `xml:"time,attr"`
 	Failure *junitResult `xml:"failure"`
+	Error   *junitResult `xml:"error"`
 	Skipped *junitResult `xml:"skipped"`
 }
 
@@ -44,6 +46,12 @@ func (j *JUnit) Add(class, name string, seconds float64, v checker.Verdict, reas
 		j.Skipped, c.Skipped = j.Skipped+1, &junitResult{string(v) + ": " + reason, text}
 	}
 	j.Tests, j.seconds, j.Cases = j.Tests+1, j.seconds+seconds, append(j.Cases, c)
+}
+
+// AddError adds a test case for work that was not completed.
+func (j *JUnit) AddError(class, name, reason string) {
+	j.Add(class, name, 0, checker.OK, "", "")
+	j.Errors, j.Cases[len(j.Cases)-1].Error = j.Errors+1, &junitResult{Message: reason}
 }
 
 // Write replaces a file with the report.

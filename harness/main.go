@@ -87,12 +87,10 @@ func (d *Driver) main(args []string) (err error) {
 	if err := d.Open(ctx); err != nil {
 		return err
 	}
-	if d.Executor != nil { // a run in this process cannot be canceled, so a signal kills it
-		var stop func()
-		ctx, stop = signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
-		defer stop()
-		context.AfterFunc(ctx, stop) // a second signal kills the process
-	}
+	ctx, stop := signal.NotifyContext(ctx, os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	context.AfterFunc(ctx, stop) // a second signal kills the process
+	d.interrupted = ctx.Done()
 	job := d.search
 	switch {
 	case d.Nemesis == ListValue:

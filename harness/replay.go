@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 )
@@ -20,6 +21,9 @@ const replayTries = 5
 func (d *Driver) loadRecorded() (err error) {
 	if d.recorded, err = ReadSummary(d.ReplayOf); err != nil {
 		return err
+	}
+	if builtinSystem(d.recorded.Program) != builtinSystem(d.Name) {
+		return Usagef("%s is a run of %q; repeat it with: %s", d.ReplayOf, d.recorded.Program, d.recorded.Replay)
 	}
 	c := d.recorded.Config
 	for _, name := range slices.Sorted(maps.Keys(c.Options)) {
@@ -35,6 +39,16 @@ func (d *Driver) loadRecorded() (err error) {
 	c.System, c.Wall, c.Net, c.Disk, c.Trace, c.Out = d.System, d.Wall, d.Net, d.Disk, d.Trace, d.ReplayOf
 	d.Config = c
 	return nil
+}
+
+// builtinSystem returns the name of an ordeal command without the version of its system, so that a
+// run can be repeated with a newer server. It returns "" for a user's program, which has many names.
+func builtinSystem(program string) string {
+	name, _, _ := strings.Cut(program, "@")
+	if !strings.HasPrefix(name, "ordeal ") || strings.ContainsAny(name, "./") {
+		return ""
+	}
+	return name
 }
 
 // Comparison is what -replay prints with -json.

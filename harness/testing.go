@@ -44,7 +44,7 @@ func Test(t *testing.T, c Config, seeds int) {
 			if c.Workload != d.Workload { // there are several
 				name += "," + c.Workload
 			}
-			if !t.Run(name, func(t *testing.T) { d.test(t, c) }) && d.UntilFail {
+			if !t.Run(name, func(t *testing.T) { d.test(t, c) }) && (d.UntilFail || ctx.Err() != nil) {
 				break
 			}
 		}

@@ -133,6 +133,6 @@ func TestImage(t *testing.T) {
 		page := d.read(victim, "nightly/index.html")
 		require.Contains(t, page, `<span class="badge ok">OK</span> Night 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))
-		require.Contains(t, d.read(victim, "nightly/junit.xml"), `tests="3" failures="0" skipped="0"`)
+		require.Contains(t, d.read(victim, "nightly/junit.xml"), `tests="3" failures="0" errors="0" skipped="0"`)
 	})
 }

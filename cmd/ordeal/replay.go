@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"flag"
 	"strings"
@@ -35,7 +36,11 @@ DIR/schedule.txt may be edited; the traces then differ. A failure in real time i
 				}
 				args = []string{"-replay=" + dir}
 				fs.Visit(func(f *flag.Flag) { args = append(args, "-"+f.Name+"="+f.Value.String()) })
-				if system, ok := strings.CutPrefix(s.Program, testPrefix); ok {
+				system, isTest := strings.CutPrefix(s.Program, testPrefix)
+				if err := cmp.Or(harness.RejectFlags(fs, isTest, "to a run of ordeal test", "trace"),
+					harness.RejectFlags(fs, !isTest, "to a run of our simulated store", "bin")); err != nil {
+					return err
+				} else if isTest {
 					return harness.Exit(testMain(append([]string{system}, args...)))
 				} else if s.Program == runner.Program {
 					return harness.Exit(runMain(args))

@@ -26,12 +26,15 @@ import (
 	"ordeal/checker"
 	"ordeal/harness"
 	"ordeal/harness/results"
+	"ordeal/nemesis"
 )
 
 const (
 	defaultLength = 8 * time.Hour
 	// seedsPerDay is the distance between the default first seeds of two days.
 	seedsPerDay = 1_000_000_000
+	// staleAfter is the age at which -merge no longer takes a shard's results for those of tonight.
+	staleAfter = 24 * time.Hour
 	// lockTries and lockPause bound the wait for a shard's lock, which readers take for a moment.
 	lockTries, lockPause = 20, 50 * time.Millisecond
 )
@@ -58,10 +61,12 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 	c.define(time.Now())
 	prepare := d.Prepare
 	d.Job, d.Prepare = c.run, func(ctx context.Context) error {
+		err := harness.RejectFlags(d.FlagSet, true, "to a replay or a list", "shard", "runs", "merge", "notify")
 		if d.ReplayOf == "" && d.Nemesis != harness.ListValue {
-			if err := c.open(inner); err != nil {
-				return err
-			}
+			err = c.open(inner)
+		}
+		if err != nil {
+			return err
 		}
 		return prepare(ctx)
 	}
@@ -77,6 +82,7 @@ func (c *command) define(now time.Time) {
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
 	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
+	fs.Lookup("seed").Usage = "first `seed` of the first night; the default is the date followed by nine zeros"
 	c.SetDefault("seeds", harness.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
@@ -100,7 +106,7 @@ func (c *command) setShard(text string) error {
 func (c *command) open(inner bool) error {
 	c.root, c.name = c.Out, fmt.Sprint("shard-", c.index)
 	switch err := cmp.Or(
-		harness.RejectFlags(c.FlagSet, c.merge, "with -merge, which performs no runs", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v", "simulated")...),
+		harness.RejectFlags(c.FlagSet, c.merge, "with -merge, which performs no runs", harness.FlagsExcept(c.FlagSet, "merge", "out", "junit", "v")...),
 		harness.RejectFlags(c.FlagSet, true, "to a nightly run, which tries each seed once", "again")); {
 	case err != nil:
 		return err
@@ -122,7 +128,14 @@ func (c *command) open(inner bool) error {
 		return err
 	}
 	stop := c.startNotifier()
-	c.release = func() { stop(); lock.Close() }
+	c.release = func() {
+		stop()
+		dir := filepath.Dir(lock.Name())
+		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard was refused, and has only its lock
+			_ = os.RemoveAll(dir)
+		}
+		lock.Close()
+	}
 	return nil
 }
 
@@ -186,16 +199,25 @@ func (c *command) mergeShards() error {
 	} else if p.Nightly == nil {
 		return harness.Usagef("there is no %s below %s: -out must be the directory that holds the shards", results.StateFile, c.root)
 	}
+	r := p.Nightly
+	for _, s := range r.Shards {
+		if s.Status == results.Finished && time.Since(s.Updated) > staleAfter {
+			s.Status = results.Stale
+		}
+	}
 	if err := c.publish(p); err != nil {
 		return err
 	}
-	r := p.Nightly
-	note := fmt.Sprintf("night %d: %d runs; %d of %d shards finished", r.Tonight().Number, r.Tonight().Runs, len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	note := fmt.Sprintf("%s; %d of %d shards finished", describe(r.Tonight()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
 	c.print(r, r.Verdict(), note)
 	return harness.Exit(harness.ExitCode(r.Verdict()))
+}
+
+func describe(n results.Night) string {
+	return fmt.Sprintf("night %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
 // print prints a report in the form of any other series of runs.
@@ -213,7 +235,9 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replay(f.Run.Dir),
 		}})
 	}
-	c.States = r.States
+	if c.States = r.States; len(r.Nights) > 1 {
+		notes = append([]string{"these totals include the earlier nights"}, notes...)
+	}
 	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)
 	open.Print(c.Stdout)
 	fmt.Fprintln(c.Stdout, "page:", filepath.Join(c.root, results.IndexFile))

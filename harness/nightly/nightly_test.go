@@ -41,6 +41,7 @@ type site struct {
 	kinds map[uint64]string
 	// hook, if not nil, is called during each run.
 	hook func(harness.Config, *harness.Summary) error
+	wall bool
 	// performed lists the runs that had a directory.
 	performed []string
 }
@@ -66,7 +67,7 @@ func (s *site) Run(_ context.Context, c harness.Config) (*harness.Summary, error
 }
 
 func (s *site) driver() (*harness.Driver, *bytes.Buffer) {
-	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{}), &bytes.Buffer{}
+	d, out := harness.NewDriver("toy", flag.NewFlagSet("toy", flag.ContinueOnError), harness.Config{Wall: s.wall}), &bytes.Buffer{}
 	d.Stdout, d.Console, d.Executor, d.Workers = out, harness.NewConsole(out), s, 1
 	d.Prepare = func(context.Context) error { return nil }
 	return d, out
@@ -132,6 +133,31 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 	require.Contains(t, s.main(harness.ExitOK, "-merge"), "night 1: 60 runs; 3 of 3 shards finished\n")
 }
 
+func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, nil)
+	s.main(harness.ExitOK, "-shard=0/2 -runs=2")
+	s.main(harness.ExitOK, "-shard=1/2 -runs=2 -seed=101")
+	require.Equal(t, []string{"register-100", "register-102", "register-101", "register-103"}, s.performed)
+	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is not used")
+}
+
+// Machines that keep their own directories may count their nights differently.
+func TestMergeMatchesNightsByTime(t *testing.T) {
+	t.Parallel()
+	all, a, b := newSite(t, nil), newSite(t, nil), newSite(t, nil)
+	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
+	a.main(harness.ExitOK, "-shard=0/2 -runs=1")
+	b.main(harness.ExitOK, "-shard=1/2 -runs=1")
+	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
+	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
+	require.Contains(t, all.main(harness.ExitOK, "-merge"), "night 2: 2 runs; 2 of 2 shards finished\n")
+
+	// If no shard has started tonight, old results must not pass for new ones.
+	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
+	require.Contains(t, a.main(harness.ExitUnknown, "-merge"), "shard 0: stale")
+}
+
 func TestDefaultSeedIsTheDate(t *testing.T) {
 	t.Parallel()
 	d, _ := newSite(t, nil).driver()
@@ -189,7 +215,7 @@ func TestNightIsResumed(t *testing.T) {
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Ahead)
 
-	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "night 2: 1 runs")
+	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "night 2: 1 run;")
 	require.Equal(t, "register-106", s.performed[3], "the next night takes the seeds that follow")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
@@ -197,32 +223,40 @@ func TestNightIsResumed(t *testing.T) {
 	require.Equal(t, 1, r.Tonight().States)
 }
 
-// A failure that took 40 runs to find counts as fixed after 120 without it, and is new when it returns.
+// A failure stays open for as long as its run fails, however rarely it occurs.
 func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	t.Parallel()
-	s := newSite(t, map[uint64]string{139: "stale read", 260: "stale read"})
+	s := newSite(t, map[uint64]string{100: "stale read", 102: "stale read"})
 	told := filepath.Join(t.TempDir(), "told")
-	night := func(code int, runs int) (status string, notifications int) {
+	night := func(code, runs int, status string, notifications int) {
+		t.Helper()
 		s.main(code, fmt.Sprint("-runs=", runs), `-notify=echo "$ORDEAL_KIND" $(cat) >> `+harness.ShellQuote(told))
 		text, err := os.ReadFile(told)
 		require.NoError(t, err)
-		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=`, string(text))
-		return s.report().Status(s.report().Failures[0]), strings.Count(string(text), "\n")
+		require.Regexp(t, `^stale read \{"kind":"stale read",.*"replay":"toy -replay=.*register-100"`, string(text))
+		require.Equal(t, status, s.report().Status(s.report().Failures[0]))
+		require.Equal(t, notifications, strings.Count(string(text), "\n"))
 	}
-	for _, want := range []struct {
-		code, runs    int
-		status        string
-		notifications int
-	}{{harness.ExitFail, 40, "new", 1}, {harness.ExitFail, 119, "known", 1}, {harness.ExitOK, 1, "fixed", 1}, {harness.ExitFail, 1, "new", 2}} {
-		status, n := night(want.code, want.runs)
-		require.Equal(t, []any{want.status, want.notifications}, []any{status, n})
-	}
-
-	// The next night repeats the kept run, which is OK once the bug is fixed.
-	s.kinds = nil
-	night(harness.ExitOK, 1)
+	night(harness.ExitFail, 100, "new", 1)
+	require.DirExists(t, filepath.Join(s.dir, "shard-0/runs/register-100"), "the run of the notification")
+	night(harness.ExitFail, 1, "known", 1)
+	s.kinds = map[uint64]string{202: "stale read"}
+	night(harness.ExitOK, 1, "fixed", 1)
 	require.Equal(t, "its run is OK now", s.report().Failures[0].Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
+	night(harness.ExitFail, 1, "new", 2)
+}
+
+// In real time a kept run proves nothing. A failure that took 40 runs to find then counts as fixed
+// after 120 runs without it, but not in the night in which it occurred.
+func TestFailuresExpireInRealTime(t *testing.T) {
+	t.Parallel()
+	s := newSite(t, map[uint64]string{139: "stale read"})
+	s.wall = true
+	s.main(harness.ExitFail, "-runs=40")
+	s.main(harness.ExitFail, "-runs=119")
+	s.main(harness.ExitOK, "-runs=1")
+	require.Equal(t, "not seen in 120 runs, after it took 40 to find", s.report().Failures[0].Fixed)
 }
 
 func TestStateIsBounded(t *testing.T) {
@@ -249,14 +283,14 @@ func TestMergeCountsEachFailureOnce(t *testing.T) {
 	t.Parallel()
 	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
 	all := newSite(t, nil)
-	for shard, code := range []int{harness.ExitFail, harness.ExitFail, harness.ExitOK} {
+	for shard, code := range []int{harness.ExitOK, harness.ExitFail, harness.ExitFail} {
 		own := newSite(t, kinds)
 		own.main(code, fmt.Sprintf("-shard=%d/3 -runs=2", shard))
 		require.NoError(t, os.CopyFS(filepath.Join(all.dir, fmt.Sprint("machine-", shard)), os.DirFS(own.dir)))
 	}
 	text := all.main(harness.ExitFail, "-merge")
 	require.Contains(t, text, "FAIL 2× register seed 101: (new) stale read of k1\nFAIL 1× register seed 104")
-	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-1/shard-1/runs/register-101"))
+	require.Contains(t, text, "replay: toy -replay="+filepath.Join(all.dir, "machine-2/shard-2/runs/register-101"))
 	require.Equal(t, 2, strings.Count(all.read(results.IndexFile), `<tr class="new">`))
 	var j harness.JUnit
 	require.NoError(t, xml.Unmarshal([]byte(all.read(results.JUnitFile)), &j))
@@ -281,7 +315,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	s.edit("shard-1", func(state *results.Shard) { state.Status = results.Running })
 	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "1 of 3 shards finished; shard 1: died; shard 2: missing\nverdict: INCONCLUSIVE")
 	require.Contains(t, s.read(results.IndexFile), "Incomplete: shard 1 (died), shard 2 (missing).")
-	require.Contains(t, s.read(results.JUnitFile), `skipped="2"`)
+	require.Contains(t, s.read(results.JUnitFile), `errors="2"`)
 	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
 	s.main(harness.ExitOK, "-shard=2/3 -runs=1")
 	s.main(harness.ExitOK, "-merge")
@@ -328,6 +362,7 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 	}
 	refused("-shard=0/3", "belongs to a nightly run with other flags")
 	refused("-shard=1/2 -nemesis=kill", "belongs to a nightly run with other flags")
+	require.NoDirExists(t, filepath.Join(s.dir, "shard-1"))
 	good := s.read("shard-0/nightly.json")
 	for _, damaged := range []string{
 		"", good[:len(good)/2], "{}", "null", `{"workloads":["register"]}`, good + "more",
@@ -337,8 +372,9 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		refused("-shard=0/2", "shard-0/nightly.json is damaged")
 		refused("-merge", "shard-0/nightly.json is damaged")
 	}
-	s.main(harness.ExitOK, "-shard=1/2 -runs=1")
-	require.Contains(t, s.read(results.IndexFile), "Left out: shard-0/nightly.json is damaged")
+	page := s.read(results.IndexFile)
+	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is damaged", "other shards run, with a warning")
+	require.Equal(t, page, s.read(results.IndexFile))
 
 	s = newSite(t, nil)
 	require.NoError(t, errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644)))
@@ -356,8 +392,8 @@ func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 		}
 		return os.WriteFile(filepath.Join(c.Out, harness.ReportFile), failureReport(t), 0o644)
 	}
-	s.main(harness.ExitFail, "-shard=0/3 -runs=2")
 	s.main(harness.ExitFail, "-shard=1/3 -runs=2")
+	s.main(harness.ExitFail, "-shard=2/3 -runs=2")
 	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
 	text := func(selector string) string {
 		return browsertest.Ask[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")

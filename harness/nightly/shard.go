@@ -57,7 +57,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 	} else if err == nil && state.Index != c.index {
 		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
 	}
-	all, _ := results.FindShards(root) // the page and -merge report other shards that are damaged
+	all, damaged := results.FindShards(root)
 	var latest results.Night
 	for _, s := range all {
 		if err = cmp.Or(err, s.Compatible(fresh)); s.Tonight().Number > latest.Number {
@@ -69,6 +69,12 @@ func (c *command) load(now time.Time) (*shard, error) {
 	}
 	if err != nil {
 		return nil, harness.Usagef("in %s: %v; nothing was changed: move it away, or choose another -out", c.root, err)
+	}
+	for _, err := range damaged { // of other shards, which must not stop this one
+		c.Console.Line("ordeal: in %s: %v; %s and %s are not updated until it is moved away", c.root, err, results.IndexFile, results.JUnitFile)
+	}
+	if harness.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
+		c.Console.Line("-seed is not used: this shard continues the seeds that it began at %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
 	switch behind := len(s.Nights) == 0 || s.Tonight().Number < latest.Number; {
@@ -104,7 +110,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		number := pending[i]
 		delete(pending, i)
 		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
-		c.Console.Status(fmt.Sprintf("%s; %v left", s.Tally.Headline(time.Since(s.resumed)), max(0, c.For-time.Since(s.resumed)).Round(time.Second)))
+		c.Console.Status(fmt.Sprintf("%s, %v of %v", describe(*s.Tonight()), time.Since(s.resumed).Round(time.Second), c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
@@ -120,7 +126,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 	}
 	if !c.JSON {
-		c.print(r, verdict, fmt.Sprintf("night %d: %d runs; shard %d of %d: %s", s.Tonight().Number, s.Tonight().Runs, s.Index, s.Count, s.Status))
+		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describe(*s.Tonight()), s.Index, s.Count, s.Status))
 	}
 	return verdict, nil
 }
@@ -148,7 +154,10 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 func (s *shard) config(number uint64) harness.Config {
 	names := s.c.Workloads()
 	round := number / uint64(len(names))
-	cfg := s.c.ConfigFor(names[number%uint64(len(names))], s.Base+round*uint64(s.Count)+uint64(s.Index))
+	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
+	count := uint64(s.Count)
+	first := s.Base + (count+uint64(s.Index)-s.Base%count)%count
+	cfg := s.c.ConfigFor(names[number%uint64(len(names))], first+round*count)
 	cfg.Out, cfg.FailedOnly = s.path(path.Join(results.RunsDir, filepath.Base(cfg.Out))), round >= uint64(s.c.Keep)
 	return cfg
 }
@@ -187,7 +196,7 @@ func (s *shard) count(number uint64, sum *harness.Summary) {
 	n := s.Tonight()
 	n.Runs, n.States, n.Revision = n.Runs+1, len(s.Seen), sum.Revision
 	for _, f := range s.Failures {
-		if since := s.Tally.Count() - f.Last; f.Fixed == "" && since >= fixedAfter*f.Gap {
+		if since := s.Tally.Count() - f.Last; f.Fixed == "" && f.Confirmed < n.Number && since >= fixedAfter*f.Gap {
 			f.Fixed = fmt.Sprintf("not seen in %d runs, after it took %d to find", since, f.Gap)
 		}
 	}
@@ -208,7 +217,8 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		s.Failures = append(s.Failures, f)
 	}
 	isNew := f.Count == 0 || f.Fixed != ""
-	if obsolete = sum.RunDir; isNew || f.Run.Differs == "" && sum.WallS < f.Run.WallS {
+	// A run whose path was in a notification is not replaced by a faster one.
+	if obsolete = sum.RunDir; isNew || s.c.notify == "" && f.Run.Differs == "" && sum.WallS < f.Run.WallS {
 		if obsolete = ""; f.Count > 0 {
 			obsolete = s.path(f.Run.Dir)
 		}
@@ -218,6 +228,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		f.Found, f.Night, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
 	}
 	f.Count, f.Gap, f.Last = f.Count+1, max(f.Gap, gapMin, runs-f.Last), runs
+	f.Confirmed = n.Number
 	f.ByNight[n.Number]++
 	maps.DeleteFunc(f.ByNight, func(night, _ int) bool { return night <= n.Number-results.NightsMax })
 	return obsolete
@@ -262,6 +273,8 @@ func (s *shard) retry(ctx context.Context) error {
 	return s.c.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
 		if sum.Verdict == checker.OK {
 			failures[i].Fixed = "its run is OK now"
+		} else {
+			failures[i].Confirmed = s.Tonight().Number
 		}
 		return true
 	})
@@ -276,8 +289,8 @@ func (s *shard) save(publish bool) error {
 		return err
 	}
 	s.published = s.saved
-	if p := s.c.page(); p.Nightly != nil {
+	if p := s.c.page(); p.Nightly != nil && len(p.Problems) == 0 {
 		return s.c.publish(p)
 	}
-	return fmt.Errorf("%s cannot be read back", s.path(results.StateFile))
+	return nil
 }

@@ -39,18 +39,18 @@ type Report struct {
 // FindShards returns the shards in a directory, and an error for each state that cannot be read.
 func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 	_ = fs.WalkDir(fsys, ".", func(name string, e fs.DirEntry, err error) error {
-		if err != nil || !e.IsDir() {
+		if err != nil || e.Type().IsRegular() {
 			return nil // a directory that cannot be read, such as lost+found, has no shard
 		}
-		if _, err := fs.Stat(fsys, path.Join(name, StateFile)); err == nil {
+		_, notShard := fs.Stat(fsys, path.Join(name, StateFile))
+		if notShard == nil {
 			if s, err := ReadShard(fsys, name); err != nil {
 				problems = append(problems, err)
 			} else {
 				shards = append(shards, s)
 			}
-			return fs.SkipDir
 		}
-		if strings.Count(name, "/") >= shardDepthMax {
+		if e.IsDir() && (notShard == nil || strings.Count(name, "/") >= shardDepthMax) {
 			return fs.SkipDir
 		}
 		return nil
@@ -65,13 +65,17 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		return nil, nil
 	}
 	r = &Report{Shards: make([]*Shard, shards[0].Count), Flags: shards[0].Flags(), States: map[string]string{}}
+	latest := *slices.MaxFunc(shards, func(a, b *Shard) int { return a.Tonight().Number - b.Tonight().Number }).Tonight()
 	for _, s := range shards {
 		if err := s.Compatible(shards[0]); err != nil {
 			problems = append(problems, err)
 		} else if twin := r.Shards[s.Index]; twin != nil {
 			problems = append(problems, fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
+		} else if s.Updated.After(latest.Begun) {
+			// It took part in the latest night, which it numbers differently if it cannot see the others.
+			r.add(s, latest.Number-s.Tonight().Number)
 		} else {
-			r.add(s)
+			r.add(s, 0)
 		}
 	}
 	slices.SortFunc(r.Nights, func(a, b Night) int { return a.Number - b.Number })
@@ -91,11 +95,15 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	return r, problems
 }
 
-func (r *Report) add(s *Shard) {
-	r.Shards[s.Index], r.Others = new(*s), r.Others+s.Others
+// add adds a shard, whose night numbers are increased by shift.
+func (r *Report) add(s *Shard, shift int) {
+	s = new(*s)
+	r.Shards[s.Index], r.Others, s.Nights = s, r.Others+s.Others, slices.Clone(s.Nights)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
-	for _, n := range s.Nights {
+	for j := range s.Nights {
+		s.Nights[j].Number += shift
+		n := s.Nights[j]
 		i := slices.IndexFunc(r.Nights, func(o Night) bool { return o.Number == n.Number })
 		if i < 0 {
 			r.Nights = append(r.Nights, n)
@@ -107,7 +115,10 @@ func (r *Report) add(s *Shard) {
 	}
 	for _, own := range s.Failures {
 		f := *own
-		f.ByNight, f.Run.Dir = maps.Clone(f.ByNight), path.Join(s.Dir, f.Run.Dir)
+		f.ByNight, f.Night, f.Run.Dir = map[int]int{}, f.Night+shift, path.Join(s.Dir, f.Run.Dir)
+		for night, n := range own.ByNight {
+			f.ByNight[night+shift] = n
+		}
 		if sum := Find(r.Failures, f.Verdict, f.Kind); sum != nil {
 			sum.merge(f)
 		} else {
@@ -196,15 +207,15 @@ func (r *Report) Verdict() checker.Verdict {
 func (r *Report) JUnit(replay func(dir string) string) *harness.JUnit {
 	j := &harness.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
-		v, seconds := checker.INCONCLUSIVE, 0.0
-		if s.Status == Finished {
-			v, seconds = checker.OK, s.Tonight().Elapsed.Seconds()
+		if name := fmt.Sprint("shard ", s.Index); s.Status == Finished {
+			j.Add("shards", name, s.Tonight().Elapsed.Seconds(), checker.OK, "", "")
+		} else {
+			j.AddError("shards", name, s.Status)
 		}
-		j.Add("shards", fmt.Sprint("shard ", s.Index), seconds, v, s.Status, "")
 	}
 	for _, f := range r.Failures {
 		if f.Fixed == "" {
-			j.Add("failures", f.Kind, 0, f.Verdict, fmt.Sprintf("%s, %d runs: %s", r.Status(f), f.Count, f.Run.Reason), replay(f.Run.Dir))
+			j.Add("failures", f.Kind, 0, f.Verdict, fmt.Sprintf("%s, %d×: %s", r.Status(f), f.Count, f.Run.Reason), replay(f.Run.Dir))
 		}
 	}
 	return j

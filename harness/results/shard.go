@@ -43,6 +43,8 @@ const (
 	Died = "died"
 	// Missing is the status of a shard that has no state, or has not begun the latest night.
 	Missing = "missing"
+	// Stale is the status of a finished shard that is too old for the final merge of a night.
+	Stale = "stale"
 )
 
 // Shard is the saved state of one shard. Its size does not grow with the number of runs.
@@ -101,6 +103,8 @@ type Failure struct {
 	Found    time.Time `json:"found"`
 	Night    int       `json:"night"`
 	Revision string    `json:"revision,omitempty"`
+	// Confirmed is the latest night in which the failure occurred or its kept run still failed.
+	Confirmed int `json:"confirmed"`
 	// Last is the number of runs that the shard had performed at the latest occurrence, and Gap the
 	// largest number of runs that it took to find one.
 	Last int `json:"last"`
@@ -130,7 +134,7 @@ func (s *Shard) Tonight() *Night { return &s.Nights[len(s.Nights)-1] }
 // Flags returns the command line that all shards of a directory share.
 func (s *Shard) Flags() string {
 	args := slices.Delete(s.Config.Args(), 1, 3) // the seed and the number of seeds
-	return fmt.Sprintf("%s %s, %d shards", s.Program, strings.Join(args, " "), s.Count)
+	return fmt.Sprintf("%s %s -shard=i/%d", s.Program, strings.Join(args, " "), s.Count)
 }
 
 // Compatible returns an error unless the shard belongs to the same nightly run as o.

@@ -92,6 +92,8 @@ func TestFlagsThatAreWrong(t *testing.T) {
 		{"-bug=foo", `-bug=foo: unknown bug "foo": -bug=list prints`},
 		{"-checker=knossos", `-checker=knossos: unknown checker "knossos": want one of auto, porcupine, frontier, fast`},
 		{"-out= -keep=1", "-keep does not apply with an empty -out"},
+		{"-readers=9", "-readers=9: want -1 to 8"},
+		{"-junit=flags_test.go/junit.xml", "not a directory"},
 		{"-workload=lock", "want all, or a list of register,"},
 		{"-workload=set,set", "set is listed twice"},
 		{"-defaults=foo", `unknown group "foo"`},
@@ -131,7 +133,7 @@ func TestConfigurationRoundTrips(t *testing.T) {
 		want := decoded(t, strings.Fields(args)...)[0]
 		require.Equal(t, []simtest.Config{want}, decoded(t, want.Encode().Args()...), args)
 		dir := t.TempDir()
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Verdict: checker.FAIL, Config: want.Encode()}))
+		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.FAIL, Config: want.Encode()}))
 		require.Equal(t, want, decoded(t, "-replay="+dir)[0], args)
 	}
 }
@@ -141,9 +143,18 @@ func TestReplayChecksRecordedOptions(t *testing.T) {
 	for name, want := range map[string]string{"stores": "-stores=500: want", "nodes": "unknown option -nodes"} {
 		dir, c := t.TempDir(), decoded(t)[0].Encode()
 		c.Options[name] = "500"
-		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Verdict: checker.OK, Config: c}))
+		require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Program: Program, Verdict: checker.OK, Config: c}))
 		_, err := parse(t, "-replay="+dir)
 		require.ErrorContains(t, err, want)
 		require.True(t, harness.IsUsage(err))
 	}
+}
+
+func TestReplayOfAnotherSystemIsRefused(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	s := &harness.Summary{Program: "ordeal test etcd@v3.5.4", Verdict: checker.FAIL, Config: decoded(t)[0].Encode()}
+	require.NoError(t, harness.WriteSummary(dir, s))
+	_, err := parse(t, "-replay="+dir)
+	require.ErrorContains(t, err, `is a run of "ordeal test etcd@v3.5.4"`)
 }

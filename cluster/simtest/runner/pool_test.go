@@ -8,6 +8,7 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -32,6 +33,7 @@ const (
 	seedUsage
 	seedHang
 	seedNothing
+	seedKilled
 )
 
 func fakeRun(c harness.Config) (*harness.Summary, error) {
@@ -50,6 +52,9 @@ func fakeRun(c harness.Config) (*harness.Summary, error) {
 	case seedUsage:
 		return nil, harness.Usagef("no such thing")
 	case seedHang:
+		select {}
+	case seedKilled:
+		_ = syscall.Kill(os.Getpid(), syscall.SIGKILL)
 		select {}
 	case seedNothing:
 		return nil, nil
@@ -82,6 +87,7 @@ func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
 		{seedExit, checker.FAIL, "the worker process died in the run: exit status 7", "^$"},
 		{seedError, checker.UNKNOWN, "the run could not be performed: no space left", "^$"},
 		{seedNothing, checker.UNKNOWN, "the run could not be performed: the run ended without a summary", "^$"},
+		{seedKilled, checker.UNKNOWN, "the worker process died in the run: signal: killed", "^$"},
 		{seedOK + 50, checker.OK, "", ""},
 	} {
 		c := d.ConfigFor("register", want.seed)

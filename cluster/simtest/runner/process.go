@@ -132,7 +132,11 @@ func (p *process) crash(when string) error {
 			why = err.Error()
 		}
 	}
-	return &crashError{checker.FAIL, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
+	verdict := checker.FAIL
+	if status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGKILL {
+		verdict = checker.UNKNOWN // by the user or for lack of memory, which proves nothing about the store
+	}
+	return &crashError{verdict, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
 }
 
 // dump kills a worker that hangs, so that it prints its stacks.
