@@ -41,7 +41,7 @@ var plantedBugs = []testutil.PlantedMistake{
 	{"internal/linear/sweep.go", "case len(c.pending[maker]) == 0:", "case len(c.pending[maker]) == planted(N, 0, 1):"},
 	{"internal/linear/exit.go", "cl.consumer == none && s.Call <= until {", "cl.consumer == none && planted(N, s.Call <= until, false) {"},
 	{"internal/linear/exit.go", "exit{max(way.from, s.Call), w, v}", "exit{planted(N, max(way.from, s.Call), way.from), w, v}"},
-	{"internal/linear/queue.go", "if h[up].to <= e.to {", "if planted(N, h[up].to <= e.to, h[up].to >= e.to) {"},
+	{"internal/linear/sweep.go", ".Push(it.to, 0, e)", ".Push(planted(N, it.to, -it.to), 0, e)"},
 	{"internal/frontier/frontier.go", "s.mode[slot] != Reader || c.has(uint8(slot)) {", "planted(N, s.mode[slot] != Reader, s.mode[slot] > Reader) || c.has(uint8(slot)) {"},
 	{"internal/frontier/frontier.go", "(next != c.state || mode == Certain)", "planted(N, next != c.state || mode == Certain, next != c.state)"},
 	{"internal/frontier/frontier.go", "used.used++", "used.used += planted(N, uint32(1), 2)"},

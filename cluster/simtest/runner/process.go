@@ -53,7 +53,7 @@ func startProcess(path string) (*process, error) {
 	}
 	p.cmd.Args[0] = os.Args[0] // for ps
 	// The user's settings come later and take precedence, to test that runs do not depend on them.
-	p.cmd.Env = slices.Concat([]string{"GOMAXPROCS=1", "GOGC=400", "GOMEMLIMIT=1GiB"}, os.Environ(), []string{workerVariable + "=1"})
+	p.cmd.Env = slices.Concat(workerSettings, os.Environ(), []string{workerVariable + "=1"})
 	p.cmd.Stderr = p.stderr
 	p.cmd.WaitDelay = stopTimeout
 	var err error
