@@ -16,7 +16,7 @@ func KindOf(payload []byte) uint64 {
 			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
 		}
 	})
-	var b []byte
+	b := make([]byte, 0, 8*len(fields)) // on the stack
 	for _, f := range fields {
 		b = protowire.AppendFixed64(b, f)
 	}

@@ -33,7 +33,7 @@ func (b *packets) add(m *raft.Message) {
 
 // take returns one packet for each member and empties the list.
 func (b *packets) take(clusterID uint64) []world.Send {
-	var out []world.Send
+	out := make([]world.Send, 0, len(*b))
 	for _, l := range *b {
 		l.body.ClusterId = clusterID
 		out = append(out, world.Send{To: memberAt(l.to), Payload: wire.Marshal(&ordealpb.PDRequest{PdPacket: l.body})})

@@ -9,12 +9,14 @@ var checkStaleHibernation = property("peer hibernates though its leader is gone"
 	"A hibernating peer wakes up when the store of its leader is gone.")
 
 func watchStaleHibernation(v *Observer) {
+	var peers []event.Peer // reused
 	v.anyLook.On(func(c *sight) {
 		down := c.Down()
 		if len(down) == 0 {
 			return
 		}
-		for _, p := range c.Peers(nil) {
+		peers = c.Peers(peers[:0])
+		for _, p := range peers {
 			if !p.Hibernating {
 				continue
 			}

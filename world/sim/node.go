@@ -60,12 +60,17 @@ func (n *node) takes(ev *event) bool {
 
 // node returns the node of an id, and creates it on first use.
 func (w *World) node(id world.NodeID) *node {
+	cached := &w.recent[id%world.NodeID(len(w.recent))]
+	if *cached != nil && (*cached).id == id {
+		return *cached
+	}
 	n := w.nodeOf[id]
 	if n == nil {
 		n = &node{id: id, index: len(w.nodes), procsOf: map[string]uint64{}}
 		w.nodeOf[id] = n
 		w.nodes = append(w.nodes, n)
 	}
+	*cached = n
 	return n
 }
 
