@@ -134,7 +134,7 @@ func (s *Shard) Tonight() *Night { return &s.Nights[len(s.Nights)-1] }
 // Flags returns the command line that all shards of a directory share.
 func (s *Shard) Flags() string {
 	args := slices.Delete(s.Config.Args(), 1, 3) // the seed and the number of seeds
-	return fmt.Sprintf("%s %s -shard=i/%d", s.Program, strings.Join(args, " "), s.Count)
+	return fmt.Sprintf("%s %s (shards: %d)", s.Program, strings.Join(args, " "), s.Count)
 }
 
 // Compatible returns an error unless the shard belongs to the same nightly run as o.
