@@ -13,6 +13,8 @@
 //	                           one's own had done before
 //	read-atomic                who sees a transaction sees all of it
 //	read-committed             each read by itself sees what a transaction before it had left
+//	read-uncommitted           the writes of committed transactions have one order (no G0); reads may see
+//	                           aborted and intermediate writes (uncommitted.go)
 //
 // strong-session-serializable and strong-session-snapshot-isolation are the second and the fourth, in an order that fits
 // what each client did one after the other (Daudjee and Salem). weaker in level.go says which levels have which others.

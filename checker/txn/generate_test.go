@@ -32,6 +32,7 @@ var classes = []struct {
 	{[]Level{Causal}, 12},
 	{[]Level{ReadAtomic}, 12},
 	{[]Level{ReadCommitted}, 24},
+	{[]Level{ReadUncommitted}, 60},
 	{nil, 60},
 }
 

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 )
 
@@ -19,12 +20,13 @@ const (
 	Causal
 	ReadAtomic
 	ReadCommitted
+	ReadUncommitted
 	levels
 )
 
 var levelNames = [levels]string{
 	"strict-serializable", "strong-session-serializable", "serializable", "strong-snapshot-isolation",
-	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed",
+	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed", "read-uncommitted",
 }
 
 // String is the name that ParseLevel takes.
@@ -49,30 +51,22 @@ func ParseLevel(name string) (Level, error) {
 	return 0, fmt.Errorf("no level of isolation; want %s", LevelNames())
 }
 
-// weaker are, for each level, those that hold wherever it holds.
+// weaker lists, for each level, the next weaker levels.
 var weaker = [levels][]Level{
-	StrictSerializable: {StrongSessionSerializable, Serializable, StrongSnapshotIsolation, StrongSessionSnapshotIsolation,
-		SnapshotIsolation, Causal, ReadAtomic, ReadCommitted},
-	StrongSessionSerializable:      {Serializable, StrongSessionSnapshotIsolation, SnapshotIsolation, Causal, ReadAtomic, ReadCommitted},
-	Serializable:                   {SnapshotIsolation, ReadAtomic, ReadCommitted},
-	StrongSnapshotIsolation:        {StrongSessionSnapshotIsolation, SnapshotIsolation, Causal, ReadAtomic, ReadCommitted},
-	StrongSessionSnapshotIsolation: {SnapshotIsolation, Causal, ReadAtomic, ReadCommitted},
-	SnapshotIsolation:              {ReadAtomic, ReadCommitted},
-	Causal:                         {ReadAtomic, ReadCommitted},
+	StrictSerializable:             {StrongSessionSerializable, StrongSnapshotIsolation},
+	StrongSessionSerializable:      {Serializable, StrongSessionSnapshotIsolation},
+	Serializable:                   {SnapshotIsolation},
+	StrongSnapshotIsolation:        {StrongSessionSnapshotIsolation},
+	StrongSessionSnapshotIsolation: {SnapshotIsolation, Causal},
+	SnapshotIsolation:              {ReadAtomic},
+	Causal:                         {ReadAtomic},
 	ReadAtomic:                     {ReadCommitted},
+	ReadCommitted:                  {ReadUncommitted},
 }
 
-// Implies says whether a history that has level l has level o, too.
+// Implies reports whether every history that satisfies l also satisfies o.
 func (l Level) Implies(o Level) bool {
-	if l == o {
-		return true
-	}
-	for _, w := range weaker[l] {
-		if w == o {
-			return true
-		}
-	}
-	return false
+	return l == o || slices.ContainsFunc(weaker[l], func(w Level) bool { return w.Implies(o) })
 }
 
 // inTime says whether the level demands that a transaction sees what had ended before it began.

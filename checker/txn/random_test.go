@@ -159,7 +159,7 @@ func disagreement(h *History) (text string, has [levels]bool) {
 		found := slices.ContainsFunc(r.Holds, func(s Level) bool { return s.Implies(l) })
 		switch {
 		case slices.Contains(r.Open, l):
-			if !repeated(h) {
+			if !repeated(h) && (l != ReadUncommitted || !repeatedAmong(h, true)) {
 				text = fmt.Sprintf("%s: the checker does not know", l)
 			}
 		case found != has[l]:
@@ -177,11 +177,14 @@ func disagreement(h *History) (text string, has [levels]bool) {
 }
 
 // repeated says whether a value was written to a key twice by transactions that did not fail.
-func repeated(h *History) bool {
+func repeated(h *History) bool { return repeatedAmong(h, false) }
+
+// repeatedAmong is like repeated, and includes failed transactions if failed is set.
+func repeatedAmong(h *History, failed bool) bool {
 	known := map[string]bool{}
 	for i := range h.Txns {
 		for _, o := range h.Txns[i].Ops {
-			if o.Kind == Read || h.Txns[i].Outcome == checker.Failed {
+			if o.Kind == Read || h.Txns[i].Outcome == checker.Failed && !failed {
 				continue
 			}
 			if known[o.Key+" "+o.Value] {

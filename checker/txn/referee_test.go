@@ -79,6 +79,9 @@ func referee(h *History, l Level) bool {
 		}
 	}
 	r := trial{h: h, level: l}
+	if l == ReadUncommitted {
+		return r.tryAll(must) // the others may have aborted
+	}
 	for some := may; ; some = (some - 1) & may {
 		if r.tryAll(must | some) {
 			return true
@@ -106,6 +109,9 @@ func (r *trial) tryAll(left int) bool {
 }
 
 func (r *trial) next(left int) bool {
+	if left == 0 && r.level == ReadUncommitted {
+		return r.writesOrdered()
+	}
 	if left == 0 {
 		return r.level != Causal && r.level != ReadAtomic || r.allVisible()
 	}
@@ -153,6 +159,8 @@ func (r *trial) explained(t *Txn) bool {
 	case StrictSerializable, StrongSessionSerializable, Serializable:
 		_, ok := r.states[last].apply(r.h, t)
 		return ok
+	case ReadUncommitted:
+		return true
 	case ReadCommitted:
 		return r.committed(t)
 	}
@@ -209,6 +217,57 @@ func (r *trial) readable(o *Op, own []string) bool {
 			seen = slices.Concat(r.states[len(r.states)-1][keyOf(o)], own[:n+1])
 		}
 		if slices.Equal(seen, o.Saw) {
+			return true
+		}
+	}
+	return false
+}
+
+// writesOrdered reports whether the order of commits explains every read at read uncommitted.
+func (r *trial) writesOrdered() bool {
+	for n, t := range r.done {
+		for i := range t.Ops {
+			o := &t.Ops[i]
+			if !o.Known || len(o.Saw) == 0 {
+				continue
+			}
+			if r.h.Lists && !r.dirtyPrefix(o.Key, o.Saw, r.states[len(r.done)][keyOf(o)]) || !r.h.Lists && !r.dirtyRead(n, i) {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// wroteValue reports whether t wrote a value to a key, and whether it wrote the key again afterwards.
+func wroteValue(t *Txn, key, value string) (wrote, replaced bool) {
+	for _, o := range t.Ops {
+		if o.Kind != Read && o.Key == key {
+			wrote, replaced = wrote || o.Value == value, wrote
+		}
+	}
+	return wrote, replaced
+}
+
+// dirtyPrefix reports whether saw is a prefix of list, apart from uncommitted elements.
+func (r *trial) dirtyPrefix(key string, saw, list []string) bool {
+	if len(saw) == 0 || len(list) > 0 && saw[0] == list[0] && r.dirtyPrefix(key, saw[1:], list[1:]) {
+		return true
+	}
+	return slices.ContainsFunc(r.h.Txns, func(t Txn) bool {
+		wrote, _ := wroteValue(&t, key, saw[0])
+		return wrote && t.Outcome != checker.Ok
+	}) && r.dirtyPrefix(key, saw[1:], list)
+}
+
+// dirtyRead reports whether read i of the n-th commit saw a value that was written. A committed
+// version that the reader overwrites must precede the reader.
+func (r *trial) dirtyRead(n, i int) bool {
+	o := &r.done[n].Ops[i]
+	overwrites := writes(&Txn{Ops: r.done[n].Ops[i:]})>>keyOf(o)&1 == 1
+	for w := range r.h.Txns {
+		wrote, replaced := wroteValue(&r.h.Txns[w], o.Key, o.Saw[0])
+		if wrote && (!overwrites || replaced || slices.Index(r.done, &r.h.Txns[w]) <= n) {
 			return true
 		}
 	}

@@ -1,0 +1,78 @@
+package txn
+
+import (
+	"slices"
+
+	"ordeal/checker"
+)
+
+// uncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions have no
+// cycle (G0). It checks read committed on a copy of the history that keeps only the reads, or the
+// parts of reads, that show the order of those writes or a value that was never written.
+func (j *analysis) uncommitted() answer {
+	h := &History{Lists: j.h.Lists, Txns: slices.Clone(j.h.Txns)}
+	for t := range h.Txns {
+		if h.Txns[t].Ops = slices.Clone(h.Txns[t].Ops); h.Txns[t].Outcome == checker.Failed {
+			h.Txns[t].Outcome = checker.Unknown // its writes may be read
+		}
+	}
+	p, note := pack(h), ""
+	for t := range h.Txns {
+		for i := range h.Txns[t].Ops {
+			if p.keepWriteOrder(int32(t), i) {
+				note = " (elements of uncommitted transactions are omitted)"
+			}
+		}
+	}
+	sub := analyze(p, h.Lists)
+	found := slices.DeleteFunc(sub.found, func(a Anomaly) bool { return a.Breaks != ReadCommitted })
+	if a, proof := sub.decide(ReadCommitted); a == no && len(found) == 0 {
+		cycle := sub.explain(ReadCommitted, proof)
+		if cycle.Name, cycle.Elle = "dirty write", "G0"; !h.Lists {
+			cycle.Message += "; each then overwrote the value that it had read"
+		}
+		cycle.Breaks = ReadUncommitted
+		cycle.finish()
+		found = append(found, cycle)
+	}
+	for _, a := range found {
+		j.found = slices.DeleteFunc(j.found, func(b Anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
+		a.Breaks, a.Message = ReadUncommitted, a.Message+note
+		j.found = append(j.found, a)
+	}
+	if len(found) > 0 {
+		return no
+	}
+	if j.doubts == 0 {
+		j.doubts, j.doubted = sub.doubts, sub.doubted
+	}
+	return yes
+}
+
+// keepWriteOrder reduces operation i of transaction t, if it is a read, to its evidence of the
+// order of committed writes, and reports whether it removed elements from a list. A transaction of
+// unknown outcome may have aborted, so it counts as uncommitted. A read of a register orders two
+// writes only if the reader then overwrites the value.
+func (p *packed) keepWriteOrder(t int32, i int) bool {
+	o, key := &p.h.Txns[t].Ops[i], p.of(t)[i].key
+	if o.Known = o.Known && p.h.Txns[t].Outcome == checker.Ok; !o.Known {
+		return false
+	}
+	writesAfter := func(t, op int32) bool {
+		return slices.ContainsFunc(p.of(t)[op+1:], func(o packedOp) bool { return o.key == key && o.write != none })
+	}
+	n := len(o.Saw)
+	o.Saw = slices.DeleteFunc(slices.Clone(o.Saw), func(value string) bool {
+		id := p.find(key, value)
+		if id == none {
+			return false
+		}
+		w := &p.writes[id]
+		if !p.h.Lists && !writesAfter(t, int32(i)) {
+			return true
+		}
+		return !w.twice && (p.h.Txns[w.txn].Outcome != checker.Ok || !p.h.Lists && (w.txn == t || writesAfter(w.txn, w.op)))
+	})
+	o.Known = len(o.Saw) > 0
+	return p.h.Lists && len(o.Saw) < n
+}
