@@ -3,9 +3,12 @@ package formats
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"strconv"
+	"strings"
 
 	"ordeal/checker"
+	"ordeal/checker/revision"
 )
 
 // etcdRecord is an operation with a request of etcd's, as its robustness tests have them.
@@ -14,13 +17,12 @@ type etcdRecord struct {
 	in, answer *value
 }
 
-// etcdRequests are the types of requests; what does not read or write any key is passed over.
-var etcdRequests = map[string]bool{"range": true, "txn": true, "leaseRevoke": true, "leaseGrant": false, "defragment": false, "compact": false}
+// etcdRequests are the types of requests.
+var etcdRequests = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
 
 func isEtcd(input *value) bool {
 	typ, _ := input.at("Type").name()
-	_, known := etcdRequests[typ]
-	return known && input.kind == kindMap
+	return slices.Contains(etcdRequests, typ) && input.kind == kindMap
 }
 
 // at is what is inside maps, one name after the other; nothing if it is not there.
@@ -40,52 +42,42 @@ func (v *value) at(path ...string) *value {
 	return orNothing(v)
 }
 
-// etcdKeys is what is known of keys from all answers.
-type etcdKeys struct {
-	// held is what a key held since a revision, by both.
-	held map[string]*value
-	// leased are the values that were put with a lease, by its number.
-	leased map[string][]leasedValue
-	// puts says how many requests would put a value, by key and value.
-	puts map[string]int
-}
+// etcdLeases has the puts that named a lease, by the ID of the lease.
+type etcdLeases map[string][]*value
 
-type leasedValue struct {
-	key, value *value
-}
-
-func revisionOf(key *value, revision string) string { return revision + " " + key.text }
-
-// addEtcd makes operations on keys of requests. A condition names the revision that a key must have; whoever read or
-// wrote that revision says which value it was. Where nobody does, the operation is taken for one without a condition,
-// which demands less.
+// addEtcd converts the requests to operations on single keys, with their revisions.
 func (r *reader) addEtcd() *Broken {
-	all := r.etcd
-	k := etcdKeys{map[string]*value{}, map[string][]leasedValue{}, map[string]int{}}
-	for i := range all {
-		k.learn(&all[i])
-	}
-	var answers []atRevision
-	for i := range all {
-		calls, err := k.calls(&all[i])
-		if err != nil {
-			return &Broken{Line: int(all[i].call.line()), Err: err}
+	leases := etcdLeases{}
+	for i := range r.etcd {
+		branch, _ := r.etcd[i].branch()
+		for n := range branch {
+			if put := branch[n].at("Put"); put.at("LeaseID").integer() != 0 {
+				leases[put.at("LeaseID").text] = append(leases[put.at("LeaseID").text], put)
+			}
 		}
-		if severalKeys(calls) {
-			r.File.say("what one request did to several keys is judged for each key by itself")
+	}
+	for i := range r.etcd {
+		calls, err := r.etcd[i].calls(leases)
+		if err != nil {
+			return &Broken{Line: int(r.etcd[i].call.line()), Err: err}
+		}
+		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
+			r.File.say("the operations of one request on several keys are tied together only by their revision")
 		}
 		for n := range calls {
 			r.pairs.record(&calls[n])
 		}
-		if revision, told := all[i].revision(); told && len(calls) > 0 {
-			answers = append(answers, atRevision{revision, all[i].call.began, all[i].call.ended})
-		}
 	}
-	r.fall = fallOf(answers)
 	return nil
 }
 
-// content is the text of a value, or the hash that stands for a long one.
+// integer returns the value as a number, or 0.
+func (v *value) integer() int64 {
+	n, _ := strconv.ParseInt(v.text, 10, 64)
+	return n
+}
+
+// etcdValue returns the text of a value, or the hash that stands for a long one.
 func etcdValue(v *value) *value {
 	if text := v.at("Value"); text.text != "" {
 		return text
@@ -94,35 +86,6 @@ func etcdValue(v *value) *value {
 		return &value{kind: kindString, text: "hash " + hash.text}
 	}
 	return &value{kind: kindString}
-}
-
-func (k *etcdKeys) learn(r *etcdRecord) {
-	pairs := func(kvs *value) {
-		for i := range kvs.items {
-			kv := &kvs.items[i]
-			k.held[revisionOf(kv.at("Key"), kv.at("ModRevision").text)] = etcdValue(kv.at("Value"))
-		}
-	}
-	pairs(r.answer.at("Range", "KVs"))
-	results := r.answer.at("Txn", "Results").items
-	for i := range results {
-		pairs(results[i].at("KVs"))
-	}
-	k.count(r.in.at("Txn", "OperationsOnSuccess").items)
-	k.count(r.in.at("Txn", "OperationsOnFailure").items)
-	branch, _ := r.branch()
-	for i := range branch {
-		put := branch[i].at("Put")
-		if typ, _ := branch[i].at("Type").name(); typ != "put-operation" {
-			continue
-		}
-		if revision := r.answer.at("Revision").text; revision != "" && revision != "0" && !r.unknown() {
-			k.held[revisionOf(put.at("Key"), revision)] = etcdValue(put.at("Value"))
-		}
-		if lease := put.at("LeaseID").text; lease != "" && lease != "0" {
-			k.leased[lease] = append(k.leased[lease], leasedValue{put.at("Key"), etcdValue(put.at("Value"))})
-		}
-	}
 }
 
 // unknown says that the client does not know whether the request was carried out.
@@ -138,102 +101,111 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 	return r.in.at("Txn", "OperationsOnSuccess").items, false
 }
 
-// calls are the operations on single keys that a request comes to.
-func (k *etcdKeys) calls(r *etcdRecord) ([]call, error) {
-	base := *r.call
+// part returns an operation of the request, with the outcome and revision of the response.
+func (r *etcdRecord) part(f string, key, in *value) call {
+	c := *r.call
+	c.f, c.key, c.revision = f, key, &revision.Op{}
+	if in != nil {
+		c.in = in
+	}
 	if r.unknown() {
-		base.outcome = checker.Unknown
-		base.note = r.answer.at("Error")
+		c.outcome, c.note = checker.Unknown, r.answer.at("Error")
+	} else if n := r.answer.at("Revision").integer(); n > 0 {
+		c.revision.Revision, c.revision.HasRevision = n, true
 	}
+	return c
+}
+
+// calls returns the operations that make up the request. A compaction and a condition take the form
+// of a read; only package revision checks them.
+func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	typ, _ := r.in.at("Type").name()
+	refusal, asOf := r.answer.at("ClientError").text, r.in.at("Range", "Revision").integer()
 	switch {
-	case r.answer.at("ClientError").text != "" || r.answer.at("Revision").text == "-1":
-		return nil, nil // refused, or a read that need not be up to date
-	case typ == "range":
-		if at := r.in.at("Range", "Revision").text; at != "" && at != "0" {
-			return nil, nil // a read of the past
+	case typ == "range" && (refusal == "" || asOf > 0 && strings.Contains(refusal, "compacted")):
+		c, err := r.read(r.in.at("Range"), r.answer.at("Range", "KVs"))
+		c.revision.AsOf, c.revision.Compacted = max(asOf, 0), refusal != ""
+		if asOf <= 0 && r.answer.at("Revision").text == "-1" {
+			c.outcome = checker.Unknown // it need not be up to date
 		}
-		return one(etcdRange(base, r.in.at("Range"), r.answer.at("Range", "KVs")))
-	case typ == "leaseRevoke":
-		return k.revoked(base, r.in.at("LeaseRevoke", "LeaseID").text), nil
-	case typ != "txn":
-		return nil, nil
+		return []call{c}, err
+	case refusal != "": // it had no effect
+	case typ == "compact":
+		c := r.part("read", &value{kind: kindString}, nil)
+		c.revision.Kind, c.revision.AsOf = revision.Compact, r.in.at("Compact", "Revision").integer()
+		all = append(all, c)
+	case typ == "leaseRevoke": // it deletes the keys that still hold a value put with the lease
+		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
+			c := r.part("cas", put.at("Key"), &value{kind: kindList, items: []value{*etcdValue(put.at("Value")), {}}})
+			c.outcome = checker.Unknown
+			all = append(all, c)
+		}
+	case typ == "txn":
+		return r.transaction()
 	}
-	var all []call
+	return all, nil
+}
+
+// transaction returns the operations of the branch that was taken, and its conditions.
+func (r *etcdRecord) transaction() (all []call, err error) {
 	ops, failed := r.branch()
 	results := r.answer.at("Txn", "Results").items
+	writes := slices.ContainsFunc(ops, func(op value) bool { return op.at("Type").text != "range-operation" })
 	for i := range ops {
-		c := base
-		switch op, _ := ops[i].at("Type").name(); op {
+		var c call
+		switch op := &ops[i]; op.at("Type").text {
 		case "range-operation":
 			kvs := nothing
 			if i < len(results) {
 				kvs = results[i].at("KVs")
 			}
-			read, err := etcdRange(c, ops[i].at("Range"), kvs)
-			if err != nil {
+			if c, err = r.read(op.at("Range"), kvs); err != nil {
 				return nil, err
 			}
-			c = read
 		case "put-operation":
-			c.f, c.key, c.in = "write", ops[i].at("Put", "Key"), etcdValue(ops[i].at("Put", "Value"))
+			c = r.part("write", op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
 		case "delete-operation":
-			c.f, c.key = "delete", ops[i].at("Delete", "Key")
+			c = r.part("delete", op.at("Delete", "Key"), nil)
 		default:
-			return nil, fmt.Errorf("a transaction has the operation %.60s: want range-operation, put-operation or delete-operation", ops[i].at("Type"))
-		}
-		if !failed && c.f != "read" && c.f != scanCall {
-			k.condition(&c, r.in.at("Txn", "Conditions").items)
+			return nil, fmt.Errorf("a transaction has the operation %.60s: want range-operation, put-operation or delete-operation", op.at("Type"))
 		}
 		all = append(all, c)
 	}
-	if failed {
-		all = append(all, k.refused(base, r.in.at("Txn"))...)
+	conditions := r.in.at("Txn", "Conditions").items
+	if failed && len(conditions) > 1 {
+		return all, nil // the response does not report which of them was false
+	}
+	for i := range conditions {
+		key := conditions[i].at("Key")
+		cond := &revision.Condition{Modified: conditions[i].at("ExpectedRevision").integer(), Version: conditions[i].at("ExpectedVersion").integer()}
+		n := slices.IndexFunc(all, func(c call) bool { return c.kind().Writes() && c.key.text == key.text && c.revision.If == nil })
+		if failed || n < 0 {
+			n, all = len(all), append(all, r.part("read", key, nil))
+			all[n].revision.Kind, all[n].revision.Swapped = revision.Compare, !failed
+		} else if *cond == (revision.Condition{}) && all[n].f == "write" { // the key must be absent
+			all[n].f, all[n].in = "cas", &value{kind: kindList, items: []value{{}, *all[n].in}}
+		}
+		all[n].revision.If = cond
+	}
+	for _, c := range all {
+		if writes && !c.kind().Writes() {
+			c.revision.HasRevision = false // it may precede the writes that created the revision
+		}
 	}
 	return all, nil
 }
 
-func one(c call, err error) ([]call, error) {
-	if err != nil {
-		return nil, err
-	}
-	return []call{c}, nil
-}
-
-// condition makes a write that depends on what its key held a compare-and-set.
-func (k *etcdKeys) condition(c *call, conditions []value) {
-	for i := range conditions {
-		if conditions[i].at("Key").text != c.key.text || conditions[i].at("ExpectedVersion").text > "0" {
-			continue
-		}
-		revision := conditions[i].at("ExpectedRevision").text
-		expect, known := k.held[revisionOf(c.key, revision)]
-		if revision == "0" {
-			expect, known = nothing, true
-		}
-		if known {
-			c.f, c.in = "cas", &value{kind: kindList, items: []value{*expect, *c.in}}
-			return
+// read returns a read of one key or of a range, given the request and the pairs in the response.
+func (r *etcdRecord) read(asked, kvs *value) (call, error) {
+	c := r.part("read", r.call.key, nil)
+	for i := range kvs.items {
+		if at := kvs.items[i].at("ModRevision").integer(); at > 0 && len(c.revision.Modified) == i {
+			c.revision.Modified = append(c.revision.Modified, at)
 		}
 	}
-}
-
-// revoked deletes the keys whose values were put with a lease, if they still hold them.
-func (k *etcdKeys) revoked(base call, lease string) []call {
-	var all []call
-	for _, l := range k.leased[lease] {
-		c := base
-		c.f, c.key, c.in, c.outcome = "cas", l.key, &value{kind: kindList, items: []value{*l.value, {}}}, checker.Unknown
-		all = append(all, c)
-	}
-	return all
-}
-
-// etcdRange is a read of a key, or of all keys up to another one.
-func etcdRange(c call, asked, kvs *value) (call, error) {
 	start, end := asked.at("Start"), asked.at("End")
 	if end.text == "" {
-		c.f, c.key = "read", start
+		c.key = start
 		if len(kvs.items) > 0 {
 			c.out = etcdValue(kvs.items[0].at("Value"))
 		}

@@ -98,8 +98,6 @@ type File struct {
 	taken    int
 	made     *txn.History
 	unsorted bool
-	// fall is of files with etcd's revisions; nil if none fell.
-	fall *revisionFall
 
 	names    names
 	prefixes prefixes

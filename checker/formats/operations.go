@@ -56,6 +56,9 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 		if err := r.op(c, op); err != nil {
 			return nil, f.at(c, err)
 		}
+		if c.revision != nil && !c.revision.Current() {
+			op.Outcome = checker.Unknown // it does not report the current value of a register
+		}
 	}
 	return h, nil
 }

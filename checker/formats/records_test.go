@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 
@@ -104,8 +105,49 @@ func TestEtcdRevisions(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 		if c.name == "an older one" {
-			require.Contains(t, r.Violations[0].Message, "was answered at revision 2, although c1 had been told revision 3 by 40 ns. The first wrong answer came in line 1 of client-2")
+			require.Contains(t, r.Violations[0].Message, "at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first wrong answer came in line 1 of client-2")
 		}
+	}
+}
+
+// TestEtcdPast covers reads of past revisions, compactions and conditions on versions.
+func TestEtcdPast(t *testing.T) {
+	t.Parallel()
+	type request struct{ input, output string }
+	put := func(conditions, value, revision string) request {
+		return request{`{"Type":"txn","Txn":{"Conditions":[` + conditions + `],"OperationsOnSuccess":[{"Type":"put-operation",` +
+			`"Put":{"Key":"k","Value":{"Value":"` + value + `"}}}]}}`, `{"Txn":{"Results":[{}]},"Revision":` + revision + `}`}
+	}
+	read := func(end, asOf, value, modified string) request {
+		return request{`{"Type":"range","Range":{"Start":"k","End":"` + end + `","Revision":` + asOf + `}}`,
+			`{"Range":{"KVs":[{"Key":"k","Value":{"Value":"` + value + `"},"ModRevision":` + modified + `}]},"Revision":4}`}
+	}
+	compact := request{`{"Type":"compact","Compact":{"Revision":3}}`, `{"Compact":{},"Revision":-1}`}
+	refused := request{read("", "2", "", "0").input, `{"ClientError":"mvcc: required revision has been compacted"}`}
+	for name, c := range map[string]struct {
+		then []request
+		want checker.Verdict
+	}{
+		"past value":            {[]request{read("", "3", "b", "3"), read("z", "2", "a", "2")}, checker.OK},
+		"wrong past value":      {[]request{read("", "3", "a", "2")}, checker.FAIL},
+		"wrong past range":      {[]request{read("z", "2", "b", "3")}, checker.FAIL},
+		"future revision":       {[]request{read("", "5", "a", "4")}, checker.FAIL},
+		"old mod revision":      {[]request{read("", "0", "a", "2")}, checker.FAIL},
+		"compacted":             {[]request{compact, refused, read("", "3", "b", "3")}, checker.OK},
+		"read after compaction": {[]request{compact, read("", "2", "a", "2")}, checker.FAIL},
+		"refused too early":     {[]request{refused, compact}, checker.FAIL},
+		"same value, too old":   {[]request{put(`{"Key":"k","ExpectedRevision":2}`, "c", "5")}, checker.FAIL},
+		"current version":       {[]request{put(`{"Key":"k","ExpectedVersion":3}`, "c", "5")}, checker.OK},
+		"old version":           {[]request{put(`{"Key":"k","ExpectedVersion":2}`, "c", "5")}, checker.FAIL},
+		"another key":           {[]request{put(`{"Key":"j","ExpectedRevision":4}`, "c", "5")}, checker.FAIL},
+	} {
+		var text []string
+		start := []request{put("", "a", "2"), put("", "b", "3"), put("", "a", "4"), read("", "0", "a", "4")}
+		for i, r := range append(start, c.then...) {
+			text = append(text, fmt.Sprintf(`{"ClientId":0,"Input":%s,"Call":%d,"Output":%s,"Return":%d}`, r.input, 10*i+1, r.output, 10*i+5))
+		}
+		_, r := judge(t, lines(text...))
+		require.Equal(t, c.want, r.Verdict, "%s: %v", name, r.Reasons)
 	}
 }
 

@@ -1,0 +1,229 @@
+package revision
+
+import (
+	"cmp"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/internal/frontier"
+	"ordeal/world"
+)
+
+// state is the state of one key.
+type state struct {
+	found bool
+	value string
+	// modified is the revision of the last change or, unless exact is set, a lower bound for it.
+	modified int64
+	exact    bool
+	// version is the number of puts since the creation of the key; it is negative if unknown.
+	version int64
+	// now is the lowest revision that the store can have.
+	now int64
+	// done is the number of operations with a revision that have taken effect.
+	done int
+	// unobserved is set if the last operation was a write of unknown outcome.
+	unobserved bool
+}
+
+// modifiedAt reports whether the last change can have been at a revision, and if so records it.
+func (s *state) modifiedAt(revision int64) bool {
+	ok := revision == s.modified || !s.exact && revision > s.modified
+	s.modified, s.exact, s.now = revision, true, max(s.now, revision)
+	return ok
+}
+
+// satisfies reports whether a condition can have had the given result.
+func (s *state) satisfies(c *Condition, result bool) bool {
+	switch {
+	case !s.found || *c == Condition{}:
+		return result == (!s.found && *c == Condition{})
+	case c.Version > 0:
+		return s.version < 0 || result == (s.version == c.Version)
+	case result:
+		return s.modifiedAt(c.Modified)
+	}
+	return !s.exact || s.modified != c.Modified
+}
+
+// A key has the operations on one key. Those with a revision come first, in the order in which
+// they must take effect.
+type key struct {
+	*clock
+	name string
+	ops  []*Op
+	// counted is set if a condition depends on the number of puts.
+	counted bool
+}
+
+// step is the sequential model: it applies operation i, and reports whether its result is possible.
+func (k *key) step(s state, i int) (state, bool) {
+	o := k.ops[i]
+	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
+	if s.now = max(s.now, o.floor); o.known && s.done != i ||
+		o.If != nil && !s.satisfies(o.If, o.Kind != Compare || o.Swapped) ||
+		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
+		return s, false
+	}
+	// A write of unknown outcome that is overwritten unseen may as well not have happened. Rejecting
+	// that order keeps the search narrow.
+	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found)
+	ok := !s.unobserved || !blind || k.counted
+	if o.writes() {
+		ok = k.write(&s, o) && ok
+	} else if o.Kind != Compare && !o.ReadUnknown {
+		ok = k.read(&s, o)
+	}
+	if s.unobserved = o.Outcome != checker.Ok; o.known {
+		ok = ok && s.now <= o.at
+		s.now, s.done = o.at, s.done+1
+	}
+	return s, ok
+}
+
+func (k *key) write(s *state, o *Op) bool {
+	put := o.Kind == checker.Put || o.Kind == checker.CAS
+	if !put && !s.found {
+		return o.Outcome == checker.Ok // no change; one of unknown outcome need not be tried
+	}
+	next := state{found: put, exact: o.known, done: s.done, now: s.now + 1}
+	if next.modified = o.at; !o.known {
+		next.now = cmp.Or(k.unused[next.now], next.now)
+		next.modified = next.now
+	}
+	if put {
+		next.value, next.version = o.Value, s.version+1
+	}
+	if put && (s.version < 0 || !k.counted || o.Client == checker.Start) {
+		next.version = -1
+	}
+	*s = next
+	return true
+}
+
+func (k *key) read(s *state, o *Op) bool {
+	if s.found != o.Found || s.found && s.value != o.Read {
+		return false
+	}
+	if !s.found || len(o.Modified) == 0 {
+		return true
+	}
+	// In a store, a revision that no recorded write created may have rewritten the same value.
+	s.exact = s.exact && (k.scope == Key || k.unused[o.Modified[0]] != 0)
+	return s.modifiedAt(o.Modified[0])
+}
+
+// newKey sorts the operations that have a revision by it. Within one revision the change comes
+// first, then reads of the past, then the others by invocation.
+func newKey(c *clock, name string, ops []*Op) *key {
+	rank := func(o *Op) int {
+		// A delete whose revision had already been seen changed nothing.
+		return slices.Index([]bool{o.creates(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
+	}
+	counted := slices.ContainsFunc(ops, func(o *Op) bool { return o.If != nil && o.If.Version > 0 })
+	others := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.known })
+	ops = slices.DeleteFunc(ops, func(o *Op) bool { return !o.known })
+	slices.SortStableFunc(ops, func(a, b *Op) int {
+		return cmp.Or(cmp.Compare(a.at, b.at), rank(a)-rank(b), cmp.Compare(a.Invoke, b.Invoke))
+	})
+	return &key{c, name, append(ops, others...), counted}
+}
+
+// greedy tries one order: that of the revisions, with a write of unknown outcome wherever the next
+// operation needs one. It spares the search the many choices among writes of equal values. If it
+// returns false, another order may still exist.
+func (k *key) greedy() bool {
+	var open, puts []int
+	s, now := state{now: -1}, checker.Beginning
+	for i, o := range k.ops {
+		if o.Client == checker.Start {
+			s, _ = k.step(s, i)
+		} else if o.Outcome == checker.Unknown && o.Kind == checker.Put {
+			puts = append(puts, i)
+		} else if o.Outcome == checker.Unknown {
+			open = append(open, i)
+		} else if !o.known {
+			return false
+		}
+	}
+	open = append(open, puts...) // a put fits anywhere, so it is used last
+	// reach applies operation i after at most n writes that were invoked by the deadline.
+	var reach func(from state, i, n int, deadline world.Time) bool
+	reach = func(from state, i, n int, deadline world.Time) (ok bool) {
+		if n == 0 {
+			if from, ok = k.step(from, i); ok {
+				s = from
+			}
+			return ok
+		}
+		for at, u := range open {
+			if u < 0 || k.ops[u].Invoke > deadline {
+				continue
+			}
+			next, ok := k.step(from, u)
+			if open[at] = -1; ok && reach(next, i, n-1, deadline) {
+				now = max(now, k.ops[u].Invoke)
+				return true
+			}
+			open[at] = u
+		}
+		return false
+	}
+	for i := 0; i < len(k.ops) && k.ops[i].known; i++ {
+		o, before := k.ops[i], s
+		if !slices.ContainsFunc([]int{0, 1, 2, 3}, func(n int) bool { return reach(before, i, n, o.Return) }) {
+			return false
+		}
+		if o.AsOf == 0 {
+			now = max(now, o.Invoke)
+		}
+		if now > o.Return {
+			return false
+		}
+	}
+	return true
+}
+
+// search searches for a linearization. If there is none, wrong is the index of the operation that
+// could not take effect.
+func (k *key) search(limits frontier.Limits) (answer frontier.Answer, wrong int) {
+	if k.greedy() {
+		return frontier.Explained, 0
+	}
+	spans, call := make([]frontier.Span, len(k.ops)), checker.Beginning
+	for i, o := range k.ops {
+		spans[i] = frontier.Span{Call: o.Invoke, Ret: o.Return}
+		switch {
+		case o.known && o.AsOf != 0: // it takes effect where its revision was current
+			spans[i].Call = call
+		case o.known:
+			call = o.Invoke
+		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil:
+			spans[i].Mode, o.floor = frontier.Alike, -1
+		case o.Outcome == checker.Unknown:
+			spans[i].Mode = frontier.Optional
+		}
+	}
+	states, ids := []state{{now: -1}}, map[state]uint64{{now: -1}: 0}
+	passed := make([]bool, len(k.ops))
+	answer = frontier.Check(spans, func(id uint64, i int32) (uint64, bool) {
+		next, ok := k.step(states[id], int(i))
+		if !ok {
+			return id, false
+		}
+		if _, seen := ids[next]; !seen {
+			ids[next], states = uint64(len(states)), append(states, next)
+		}
+		passed[i] = true
+		return ids[next], true
+	}, 0, limits)
+	// Blame the first operation with a revision that never passed, or one without that ended earlier.
+	wrong = len(k.ops) - 1
+	for i, o := range slices.Backward(k.ops) {
+		if w := k.ops[wrong]; o.Outcome == checker.Ok && (w.Outcome != checker.Ok ||
+			!passed[i] && (passed[wrong] || w.known || o.Return <= w.Return)) {
+			wrong = i
+		}
+	}
+	return answer, wrong
+}

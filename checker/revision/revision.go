@@ -1,0 +1,328 @@
+// Package revision checks a key-value store that numbers its changes, as etcd does.
+//
+// The model is a sequence of states, one for each revision:
+//
+//   - Revisions never decrease in real time, and each write creates a new one.
+//   - A read returns the state at the revision in its response, or at the past revision that it
+//     requested.
+//   - A condition on the revision or version of a key is evaluated in the state before the write.
+//   - A read of a past revision is refused if and only if that revision has been compacted.
+//
+// Check first verifies the order of revisions and the compactions, which involve all keys. It then
+// searches for a linearization of each key under the sequential model in model.go. Revisions fix
+// the order of most operations, so only those without one, such as writes of unknown outcome,
+// widen the search. A transaction on several keys is tied together only by its revision.
+package revision
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/checker/internal/frontier"
+)
+
+// Kinds of operations in addition to those on registers.
+const (
+	// Compact discards the revisions before Op.AsOf.
+	Compact checker.OpKind = "compact"
+	// Compare evaluates Op.If, and sets Op.Swapped if it holds.
+	Compare checker.OpKind = "compare"
+)
+
+// Op is an operation on a store with revisions.
+type Op struct {
+	checker.Op
+	// HasRevision reports whether Revision is known. The versions of a key may begin at 0.
+	HasRevision bool
+	// AsOf is the past revision that a read requested, or 0. Compacted is set if the store refused
+	// the read because it had discarded that revision.
+	AsOf      int64
+	Compacted bool
+	// Modified has, for each key that a read returned, the revision of its last change, if known.
+	Modified []int64
+	// If is the condition of a write or of a Compare, or nil.
+	If *Condition
+
+	// at is the revision of the state that the operation read or created; known reports whether
+	// at is set. floor is the highest revision that any client had seen at the invocation.
+	at, floor int64
+	known     bool
+}
+
+// Condition requires that a key has had Version puts since its creation or, if Version is 0, that
+// its last change was at revision Modified. An absent key has 0 for both.
+type Condition struct{ Modified, Version int64 }
+
+// Current reports whether the operation reads or writes the current value of a register. The others
+// must be hidden from a check of linearizability.
+func (o *Op) Current() bool { return o.AsOf == 0 && o.Kind != Compact && o.Kind != Compare }
+
+// writes reports whether the operation changed its key, or may have.
+func (o *Op) writes() bool {
+	if o.Kind == checker.Delete && o.If != nil && *o.If == (Condition{}) {
+		return false // it requires the key to be absent
+	}
+	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
+	return o.Kind.Writes() && (!conditional || o.Swapped || o.Outcome != checker.Ok)
+}
+
+// creates reports whether the operation certainly created its revision. A delete of an absent key
+// does not create one.
+func (o *Op) creates() bool {
+	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil)
+}
+
+// Scope selects what a revision counts.
+type Scope string
+
+// The scopes. Their values are the terms that messages use.
+const (
+	// Store counts the changes of all keys.
+	Store Scope = "revision"
+	// Key counts the changes of each key separately, and may start again after a delete.
+	Key Scope = "version"
+)
+
+// FromHistory returns the operations of h, or nil if none of them has a revision.
+func FromHistory(h checker.Operations) []Op {
+	var buf checker.OpBuffer
+	found := false
+	for i := 0; i < h.Len() && !found; i++ {
+		found = h.At(i, &buf).Revision != 0
+	}
+	var ops []Op
+	for i := 0; found && i < h.Len(); i++ {
+		o := h.At(i, nil)
+		ops = append(ops, Op{Op: *o, HasRevision: o.Revision != 0})
+	}
+	return ops
+}
+
+// Check checks ops against the model. It does not check the form of scans, as [checker.Check] does.
+func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
+	r := checker.Result{Verdict: checker.OK}
+	groups := map[string][]*Op{}
+	for _, o := range ops {
+		if o.Outcome == checker.Failed || o.Outcome == checker.Unknown && !o.writes() && o.Kind != Compact {
+			continue
+		}
+		o.at = cmp.Or(o.AsOf, o.Revision)
+		o.known = o.Outcome == checker.Ok && (o.HasRevision || o.AsOf != 0) && !o.Compacted
+		group := ""
+		if scope == Key {
+			group = o.Key
+		}
+		if groups[group] = append(groups[group], &o); o.Client != checker.Start {
+			r.OpsChecked++
+		}
+	}
+	var keys []*key
+	for _, name := range slices.Sorted(maps.Keys(groups)) {
+		c, group := &clock{scope: scope}, groups[name]
+		if scope == Key {
+			separateIncarnations(group)
+		}
+		c.monotonic(group)
+		c.unique(group)
+		c.compactions(group)
+		split := c.split(group)
+		if r.KeysChecked += len(split); c.violation != nil {
+			r.Violations = append(r.Violations, *c.violation)
+		} else {
+			keys = append(keys, split...)
+		}
+	}
+	answers, wrong := make([]frontier.Answer, len(keys)), make([]int, len(keys))
+	skipped := opts.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Answer {
+		return func(i int, limits frontier.Limits) frontier.Answer {
+			answers[i], wrong[i] = keys[i].search(limits)
+			return answers[i]
+		}
+	})
+	for i, k := range keys {
+		if answers[i] == frontier.TooWide || slices.Contains(skipped, i) {
+			r.Lower(checker.UNKNOWN, "key %s: too many possible orders of the operations without a %s", checker.KeyName(k.name), scope)
+		} else if answers[i] == frontier.Unexplained {
+			r.Violations = append(r.Violations, *k.explain(wrong[i]))
+		}
+	}
+	r.Rank()
+	return r
+}
+
+// A clock is one sequence of revisions: that of the store, or that of one key.
+type clock struct {
+	scope Scope
+	// unused maps each revision that a known write created to the next one that none created.
+	unused map[int64]int64
+	// violation is the first violation, with the number of all.
+	violation *checker.Violation
+}
+
+// fail records a violation by wrong, whose description begins the message.
+func (c *clock) fail(wrong *Op, others []*Op, format string, args ...any) {
+	if c.violation == nil {
+		c.violation = c.newViolation(wrong, others, fmt.Sprintf(format, args...))
+	}
+	c.violation.Count++
+}
+
+func (c *clock) newViolation(wrong *Op, others []*Op, text string) *checker.Violation {
+	v := &checker.Violation{Check: string(c.scope) + "s", Key: wrong.Key, Wrong: wrong.ID, Message: c.describe(wrong) + text}
+	v.Anomaly, v.Headline = "inconsistent "+v.Check, "Inconsistent "+v.Check+": "+v.Message
+	for _, o := range append(others, wrong) {
+		v.Ops, v.Notes = append(v.Ops, o.Op), append(v.Notes, c.position(o))
+	}
+	return v
+}
+
+// explain returns the violation by operation i, with the last change before it.
+func (k *key) explain(i int) *checker.Violation {
+	wrong := k.ops[i]
+	text := " contradicts the changes of " + checker.KeyName(k.name)
+	if wrong.If != nil {
+		text = fmt.Sprintf(", with the condition %+v,%s", *wrong.If, text)
+	} else if wrong.Kind == checker.Get && wrong.Found {
+		text = fmt.Sprintf(" returned %q, which%s", wrong.Read, text)
+	}
+	for _, o := range slices.Backward(k.ops[:i]) {
+		if o.known && o.writes() && (wrong.known || o.Return < wrong.Invoke) {
+			return k.newViolation(wrong, []*Op{o}, text+"; the last known change is "+k.describe(o))
+		}
+	}
+	return k.newViolation(wrong, nil, text)
+}
+
+// position returns the revision of an operation in words, or "" if it has none.
+func (c *clock) position(o *Op) string {
+	switch {
+	case o.AsOf != 0:
+		return fmt.Sprintf("as of %s %d", c.scope, o.AsOf)
+	case o.HasRevision:
+		return fmt.Sprintf("at %s %d", c.scope, o.Revision)
+	}
+	return ""
+}
+
+func (c *clock) describe(o *Op) string {
+	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.Who(), o.Call(), c.position(o)))
+}
+
+// separateIncarnations makes the versions of one key comparable across deletes, by placing the
+// number of earlier deletes in their high bits. Versions that overlap a delete become unknown. The
+// version that a read returns is also that of the last change.
+func separateIncarnations(ops []*Op) {
+	for _, d := range ops {
+		if !d.writes() || d.Kind != checker.Delete && d.Kind != checker.CAD {
+			continue
+		}
+		for _, o := range ops {
+			if d.Outcome == checker.Ok && d.Return < o.Invoke {
+				o.at += 1 << 40
+			} else if d.Invoke <= o.Return {
+				o.known = false
+			}
+		}
+	}
+	for _, o := range ops {
+		if o.Modified = nil; o.known {
+			o.Modified = []int64{o.at}
+		}
+	}
+}
+
+// monotonic checks that revisions never decrease in real time, and sets the floor of each
+// operation. It sorts ops by invocation.
+func (c *clock) monotonic(ops []*Op) {
+	slices.SortStableFunc(ops, func(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	ended := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.known })
+	slices.SortStableFunc(ended, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
+	highest := &Op{at: -1}
+	for _, o := range ops {
+		for ; len(ended) > 0 && ended[0].Return < o.Invoke; ended = ended[1:] {
+			if ended[0].at > highest.at {
+				highest = ended[0]
+			}
+		}
+		switch o.floor = highest.at; {
+		case !o.known:
+		case o.AsOf != 0:
+			if o.floor = -1; o.HasRevision && o.AsOf > o.Revision && o.Kind != Compact {
+				c.fail(o, nil, " succeeded, although the store was only at revision %d", o.Revision)
+			}
+		case o.at < o.floor || o.creates() && o.at == o.floor:
+			c.fail(o, []*Op{highest}, " began after %s had returned, by %s", c.describe(highest), checker.Clock(highest.Return))
+		}
+	}
+}
+
+// compactions checks that exactly the compacted revisions are refused.
+func (c *clock) compactions(ops []*Op) {
+	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != Compact })
+	for _, o := range ops {
+		if o.AsOf == 0 || o.Kind == Compact {
+			continue
+		}
+		possible := slices.ContainsFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.Invoke <= o.Return })
+		certain := slices.IndexFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.known && k.Return < o.Invoke })
+		if o.Compacted && !possible {
+			c.fail(o, nil, " was refused as compacted, although no client had compacted that revision")
+		} else if !o.Compacted && certain >= 0 {
+			c.fail(o, []*Op{all[certain]}, " succeeded after %s had discarded that revision", c.describe(all[certain]))
+		}
+	}
+}
+
+// unique checks that no two clients created the same revision, and fills in c.unused.
+func (c *clock) unique(ops []*Op) {
+	creators := map[int64]*Op{}
+	for _, o := range ops {
+		if other := creators[o.at]; o.creates() && other != nil && other.Client != o.Client {
+			c.fail(o, []*Op{other}, " created the same %s as %s", c.scope, c.describe(other))
+		} else if o.creates() {
+			creators[o.at] = o
+		}
+	}
+	c.unused = map[int64]int64{}
+	for _, at := range slices.Backward(slices.Sorted(maps.Keys(creators))) {
+		c.unused[at] = cmp.Or(c.unused[at+1], at+1)
+	}
+}
+
+// split groups the operations by key. A scan becomes a read of each key in the range that it covered.
+func (c *clock) split(ops []*Op) (keys []*key) {
+	byKey := map[string][]*Op{}
+	for _, o := range ops {
+		if o.Kind != checker.Scan && o.Kind != Compact && !o.Compacted {
+			byKey[o.Key] = append(byKey[o.Key], o)
+		}
+		for i, p := range o.Pairs {
+			read := *o
+			read.Found, read.Read, read.Modified = true, p.Value, o.Modified[min(i, len(o.Modified)):]
+			byKey[p.Key] = append(byKey[p.Key], &read)
+		}
+	}
+	names := slices.Sorted(maps.Keys(byKey))
+	for _, o := range ops {
+		if o.Kind != checker.Scan || o.Compacted {
+			continue
+		}
+		end := o.End
+		if o.Limit > 0 && len(o.Pairs) >= o.Limit {
+			end = o.Pairs[len(o.Pairs)-1].Key
+		}
+		for i, _ := slices.BinarySearch(names, o.Start); i < len(names) && (end == "" || names[i] < end); i++ {
+			if !slices.ContainsFunc(o.Pairs, func(p checker.KV) bool { return p.Key == names[i] }) {
+				byKey[names[i]] = append(byKey[names[i]], o)
+			}
+		}
+	}
+	for _, name := range names {
+		keys = append(keys, newKey(c, name, byKey[name]))
+	}
+	return keys
+}

@@ -1,0 +1,268 @@
+package revision
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/anishathalye/porcupine"
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/world"
+)
+
+// anyVersion is the version of an operation whose response has none.
+const anyVersion = -1
+
+// content is the value of a register, if it has one.
+type content struct {
+	some bool
+	text string
+}
+
+// vOp is an operation on a register with versions.
+type vOp struct {
+	kind          checker.OpKind
+	version       int64
+	value, expect content
+	call, ret     world.Time
+	sure          bool
+}
+
+func (v *vOp) op(i int) Op {
+	o := Op{Op: checker.Op{ID: i + 1, Client: i, Kind: v.kind, Invoke: v.call, Return: v.ret, Outcome: checker.Unknown}}
+	if v.sure {
+		o.Outcome, o.Swapped = checker.Ok, v.kind == checker.CAS
+	}
+	if v.version != anyVersion {
+		o.Revision, o.HasRevision = v.version, true
+	}
+	if o.Value = v.value.text; v.kind == checker.Get {
+		o.Value, o.Found, o.Read = "", v.value.some, v.value.text
+	}
+	if v.expect.some {
+		o.Expect = &v.expect.text
+	}
+	return o
+}
+
+// versionsMax is more than any version in randomVersions.
+const versionsMax = 8
+
+// heldVersion is a state of a register that counts its changes.
+type heldVersion struct {
+	version int64
+	value   content
+}
+
+// versionModel is the reference: a write without a version may have created any higher one.
+var versionModel = porcupine.NondeterministicModel{
+	Init: func() []any {
+		var all []any
+		for v := range int64(versionsMax) {
+			all = append(all, heldVersion{version: v - 1})
+		}
+		return all
+	},
+	Step: func(state, input, _ any) (next []any) {
+		s, o := state.(heldVersion), input.(*vOp)
+		if o.kind == checker.Get {
+			if o.value == s.value && (o.version == anyVersion || o.version == s.version) {
+				return []any{s}
+			}
+			return nil
+		}
+		if o.kind == checker.CAS && o.expect != s.value {
+			if o.sure {
+				return nil
+			}
+			return []any{s}
+		}
+		for v := s.version + 1; v <= 2*versionsMax; v++ {
+			if o.version == anyVersion || o.version == v {
+				next = append(next, heldVersion{v, o.value})
+			}
+		}
+		return next
+	},
+	Equal: func(a, b any) bool { return a == b },
+}
+
+// randomVersions is what some clients did to a register, and then a little of it wrong.
+func randomVersions(r *rand.Rand) (ops []vOp) {
+	state := heldVersion{}
+	for i := range 2 + r.IntN(6) {
+		at := world.Time(10 * (i + 1))
+		o := vOp{version: anyVersion, call: at - world.Time(r.IntN(25)), ret: at + world.Time(r.IntN(25)), sure: r.IntN(6) > 0}
+		value := content{true, string(rune('a' + r.IntN(3)))}
+		switch r.IntN(4) {
+		case 0, 1:
+			o.kind, o.value, o.sure = checker.Get, state.value, true
+		case 2:
+			o.kind, o.value = checker.Put, value
+			state = heldVersion{state.version + 1, value}
+		default:
+			o.kind, o.expect, o.value = checker.CAS, state.value, value
+			state = heldVersion{state.version + 1, value}
+		}
+		if o.sure && r.IntN(8) > 0 {
+			o.version = state.version
+		}
+		if !o.sure {
+			o.ret = checker.Never
+		}
+		if r.IntN(12) == 0 && o.version > 0 {
+			o.version--
+		}
+		if r.IntN(12) == 0 {
+			o.value = value
+		}
+		ops = append(ops, o)
+	}
+	return ops
+}
+
+// TestVersionsAgreeWithPorcupine compares Check with a search by porcupine.
+func TestVersionsAgreeWithPorcupine(t *testing.T) {
+	t.Parallel()
+	r := rand.New(rand.NewPCG(4, 4))
+	model := versionModel.ToModel()
+	illegal := 0
+	for range 4_000 {
+		history := randomVersions(r)
+		var reference []porcupine.Operation
+		var ops []Op
+		for i := range history {
+			v := &history[i]
+			reference = append(reference, porcupine.Operation{ClientId: i, Input: v, Call: int64(v.call), Return: int64(v.ret)})
+			ops = append(ops, v.op(i))
+		}
+		want, got := porcupine.CheckOperations(model, reference), Check(ops, Key, checker.Options{})
+		require.Equal(t, want, got.Verdict == checker.OK, "%v %+v", got.Reasons, history)
+		if !want {
+			illegal++
+		}
+	}
+	require.Greater(t, illegal, 400)
+}
+
+// simulatedStore generates the history of a correct store.
+type simulatedStore struct {
+	r *rand.Rand
+	// past has the entries of both keys at each revision.
+	past      [][2]entry
+	compacted int64
+}
+
+type entry struct {
+	value             string
+	modified, version int64
+}
+
+// do executes a random operation. A write of unknown outcome may have no effect.
+func (s *simulatedStore) do(o *Op) {
+	r, k := s.r, s.r.IntN(2)
+	now := int64(len(s.past) - 1)
+	state := s.past[now]
+	o.Key = string(rune('a' + k))
+	o.Kind = []checker.OpKind{checker.Get, checker.Scan, checker.Put, checker.Put, checker.Put, checker.Delete, Compact}[r.IntN(7)]
+	switch o.Kind {
+	case Compact:
+		o.AsOf = 1 + r.Int64N(now)
+		s.compacted = max(s.compacted, o.AsOf)
+	case checker.Get, checker.Scan:
+		if o.Limit = r.IntN(2); r.IntN(2) == 0 {
+			o.AsOf = 1 + r.Int64N(now)
+			state, o.Compacted = s.past[o.AsOf], o.AsOf < s.compacted
+		}
+		for i, e := range state {
+			if e.version == 0 || o.Compacted {
+				continue
+			}
+			if o.Kind == checker.Get && i == k {
+				o.Found, o.Read, o.Modified = true, e.value, []int64{e.modified}
+			} else if o.Kind == checker.Scan && (o.Limit == 0 || len(o.Pairs) == 0) {
+				o.Pairs = append(o.Pairs, checker.KV{Key: string(rune('a' + i)), Value: e.value})
+				o.Modified = append(o.Modified, e.modified)
+			}
+		}
+	default:
+		old, holds := s.past[max(1, now-r.Int64N(3))][k], true
+		switch r.IntN(4) {
+		case 0:
+			o.If, holds = &Condition{Modified: old.modified}, old.modified == state[k].modified
+		case 1:
+			o.If, holds = &Condition{Version: old.version}, old.version == state[k].version
+		}
+		if r.IntN(4) == 0 {
+			o.Outcome, holds = checker.Unknown, holds && r.IntN(2) == 0
+		} else if !holds {
+			o.Kind = Compare
+		}
+		next := entry{}
+		if o.Kind == checker.Put {
+			o.Value = string(rune('x' + r.IntN(3)))
+			next = entry{o.Value, now + 1, state[k].version + 1}
+		}
+		if holds && next != state[k] {
+			state[k] = next
+			s.past = append(s.past, state)
+		}
+	}
+	o.Revision, o.HasRevision = int64(len(s.past)-1), r.IntN(8) > 0
+}
+
+// TestStore checks that histories of a correct store pass, and that most fail once a response is
+// falsified in one of several ways.
+func TestStore(t *testing.T) {
+	t.Parallel()
+	falsify := map[string]func(o *Op) bool{
+		"past value": func(o *Op) bool { o.Read += "?"; return o.AsOf != 0 && o.Found },
+		"past scan":  func(o *Op) bool { had := len(o.Pairs) > 0; o.Pairs = nil; return o.AsOf != 0 && had },
+		"revision":   func(o *Op) bool { o.Revision -= 3; return o.HasRevision && o.AsOf == 0 && o.Outcome == checker.Ok },
+		"condition":  func(o *Op) bool { o.Swapped = true; return o.Kind == Compare && o.HasRevision },
+		"compaction": func(o *Op) bool { o.Compacted = !o.Compacted; return o.AsOf != 0 && o.Kind != Compact },
+	}
+	tried, found := map[string]int{}, map[string]int{}
+	for seed := range uint64(3000) {
+		s := simulatedStore{r: rand.New(rand.NewPCG(seed, 5)), past: make([][2]entry, 2)}
+		ops := make([]Op, 14)
+		for i := range ops {
+			at := world.Time(10*i + 50)
+			ops[i].Op = checker.Op{ID: i + 1, Client: i, Outcome: checker.Ok,
+				Invoke: at - world.Time(s.r.IntN(25)), Return: at + world.Time(s.r.IntN(25))}
+			s.do(&ops[i])
+		}
+		r := Check(ops, Store, checker.Options{})
+		require.Equal(t, checker.OK, r.Verdict, "seed %d: %v", seed, r.Reasons)
+		i := s.r.IntN(len(ops))
+		for name, change := range falsify {
+			if wrong := slices.Clone(ops); change(&wrong[i]) {
+				if tried[name]++; Check(wrong, Store, checker.Options{}).Verdict == checker.FAIL {
+					found[name]++
+				}
+			}
+		}
+	}
+	t.Log(found, "of", tried)
+	for name := range falsify {
+		require.Greater(t, found[name], tried[name]/2, name)
+	}
+}
+
+// TestManyUnknownWrites checks a history that is too wide for the search: hundreds of writes of
+// unknown outcome repeat a few values, and half of them took effect.
+func TestManyUnknownWrites(t *testing.T) {
+	t.Parallel()
+	var ops []Op
+	for i := range 600 {
+		at := world.Time(10 * i)
+		v := vOp{kind: checker.Put, version: anyVersion, value: content{true, string(rune('a' + i/3%3))}, call: at, ret: checker.Never}
+		if i%3 == 2 {
+			v.kind, v.version, v.ret, v.sure = checker.Get, int64(i/3+1), at+5, true
+		}
+		ops = append(ops, v.op(i))
+	}
+	require.Equal(t, checker.OK, Check(ops, Key, checker.Options{}).Verdict)
+}
