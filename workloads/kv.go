@@ -97,6 +97,15 @@ type LogPosition struct {
 	Epoch               checker.Epoch
 	// Store is the node that answered, 0 if the client does not know.
 	Store uint64
+	// Revision is the revision of the store in the response, or 0.
+	Revision int64
+}
+
+// Revisions is implemented by the client of a store that numbers its changes. The history then
+// records the revisions, and package checker/revision checks them.
+type Revisions interface {
+	// Revision returns the revision of the store in the response to the last call, or 0.
+	Revision() int64
 }
 
 // NoEffect marks the error of a write that certainly had no effect. Its text stays as it is.

@@ -54,6 +54,7 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 func (c *Ctx) end(op *checker.Op, err error) bool {
 	if at := c.place(); err == nil && at != nil {
 		op.Region, op.Epoch, op.Term, op.ApplyIndex, op.Store = at.Region, at.Epoch, at.Term, at.Index, at.Store
+		op.Revision = at.Revision
 	}
 	return c.endAs(op, err)
 }

@@ -61,12 +61,16 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 	return err
 }
 
-// Places implements workloads.LogPositions: only the node is known.
+// Places implements workloads.LogPositions: only the node and the revision are known.
 func (c *client) Places() []workloads.LogPosition {
 	if _, native := c.sys.cfg.Adapter.(Native); native {
 		return nil // its client finds the leader itself
 	}
-	return []workloads.LogPosition{{Store: uint64(c.node.ID)}}
+	at := workloads.LogPosition{Store: uint64(c.node.ID)}
+	if r, ok := c.Client.(workloads.Revisions); ok {
+		at.Revision = r.Revision()
+	}
+	return []workloads.LogPosition{at}
 }
 
 // chooseWorkloads resolves -workload=all and refuses a workload that the adapter's client can't run, before anything is

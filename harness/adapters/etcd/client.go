@@ -23,6 +23,8 @@ type client struct {
 	serializable bool
 	held         heldLock
 	watch        *watch
+	// revision is that of the last response.
+	revision int64
 }
 
 func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
@@ -165,6 +167,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 
 // call sends one request, once. The standard client sends a POST again only if not one byte of it had left.
 func (c *client) call(ctx context.Context, path string, in, out any) error {
+	c.revision = 0
 	body, err := json.Marshal(in)
 	if err != nil {
 		return workloads.NoEffect(err)
@@ -190,10 +193,25 @@ func (c *client) call(ctx context.Context, path string, in, out any) error {
 	if resp.StatusCode != http.StatusOK {
 		return refusal(resp.Status, answer)
 	}
+	var a struct {
+		Header header `json:"header"`
+	}
+	if json.Unmarshal(answer, &a) == nil { // a snapshot is a stream of responses
+		c.revision = a.Header.Revision
+	}
 	if out == nil {
 		return nil
 	}
 	return json.Unmarshal(answer, out)
+}
+
+// Revision implements workloads.Revisions. Serializable reads may return any past revision, so
+// their client reports none.
+func (c *client) Revision() int64 {
+	if c.serializable {
+		return 0
+	}
+	return c.revision
 }
 
 // withoutEffect has the errors after which a write certainly has no effect, by the code of etcd's server

@@ -50,6 +50,12 @@ func TestAnswers(t *testing.T) {
 	require.Equal(t, workloads.Swap{Seen: &workloads.Value{Found: true, Value: "a"}}, swap)
 	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "an empty value is one")
 
+	c, _ = answering(t, http.StatusOK, `{"header":{"revision":"7"}}`)
+	require.NoError(t, c.Put(ctx, "k", "v"))
+	require.EqualValues(t, 7, c.Revision())
+	c.serializable = true
+	require.Zero(t, c.Revision(), "serializable reads may return any revision")
+
 	c, _ = answering(t, http.StatusOK, `{}`)
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 	require.Error(t, err, "neither done nor refused")

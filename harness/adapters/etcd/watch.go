@@ -41,11 +41,8 @@ type watch struct {
 
 // Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
-	var a struct {
-		Header header `json:"header"`
-	}
-	err := c.call(ctx, "kv/put", pair{[]byte(key), []byte(value)}, &a)
-	return a.Header.Revision, err
+	err := c.Put(ctx, key, value)
+	return c.revision, err
 }
 
 // Compact implements workloads.Watches.
