@@ -91,7 +91,7 @@ type part struct {
 	// at is which key of all a key is, and then where its next operation goes.
 	at        []int32
 	scans     []int32
-	outcomes  Counts
+	succeeded bool
 	judged    int
 	malformed error
 }
@@ -100,6 +100,8 @@ type part struct {
 type splitter struct {
 	h     Operations
 	parts []part
+	// validate checks the form of an operation on an object. It is nil for registers.
+	validate func(*Op) error
 	// keyOf says of each operation that has a say which key of its part it is on; 0 is none.
 	keyOf []int32
 	// places has the operations of one key after the other.
@@ -110,16 +112,18 @@ type splitter struct {
 	// scans holds what is wrong with the form of scans' results: no order could make it right.
 	scans []Violation
 
-	outcomes Counts
+	// succeeded reports whether any operation has the outcome Ok.
+	succeeded bool
 	// judged is how many operations have a say.
 	judged int
 	// malformed says what is wrong with the form of the first operation that is malformed; then nothing else counts.
 	malformed error
 }
 
-// split finds the operations of each key that the history names.
-func split(h Operations, spread func(n int, worker func() (do func(i int)))) *splitter {
-	s := &splitter{h: h, keyOf: make([]int32, h.Len())}
+// split groups the operations by key. If validate is nil, the keys are registers, and operations
+// without an effect or a response are omitted. Otherwise they are objects, and keep all operations.
+func split(h Operations, spread func(n int, worker func() (do func(i int))), validate func(*Op) error) *splitter {
+	s := &splitter{h: h, validate: validate, keyOf: make([]int32, h.Len())}
 	for from := 0; from < h.Len(); from += partOps {
 		s.parts = append(s.parts, part{from: from, to: min(from+partOps, h.Len())})
 	}
@@ -130,7 +134,7 @@ func split(h Operations, spread func(n int, worker func() (do func(i int)))) *sp
 			s.malformed = p.malformed
 			return s
 		}
-		s.outcomes.Ok += p.outcomes.Ok
+		s.succeeded = s.succeeded || p.succeeded
 		s.judged += p.judged
 	}
 	s.deal(s.merge())
@@ -151,17 +155,21 @@ func (s *splitter) count(p *part) {
 	p.counts, p.writes = make([]int32, 1, 64), make([]int32, 1, 64)
 	var last uint32
 	var room OpBuffer
+	registers, validate := s.validate == nil, s.validate
+	if registers {
+		validate = (*Op).register
+	}
 	for i := p.from; i < p.to; i++ {
 		o := s.h.At(i, &room)
-		if p.malformed = o.register(); p.malformed != nil {
+		if p.malformed = validate(o); p.malformed != nil {
 			return
 		}
-		p.outcomes.Add(o.Outcome)
-		silent := o.Outcome == Failed || o.Outcome == Unknown && !o.Kind.Writes() // no effect and no answer
+		p.succeeded = p.succeeded || o.Outcome == Ok
+		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) // no effect and no answer
 		if !silent {
 			p.judged++
 		}
-		if o.Kind == Scan {
+		if registers && o.Kind == Scan {
 			p.scans = append(p.scans, int32(i))
 			continue
 		}
@@ -170,7 +178,7 @@ func (s *splitter) count(p *part) {
 				p.counts, p.writes = append(p.counts, 0), append(p.writes, 0)
 			}
 		}
-		if silent {
+		if registers && silent {
 			continue
 		}
 		s.keyOf[i] = int32(last)
@@ -301,7 +309,7 @@ func (s *splitter) scan(place int32) {
 }
 
 func scanViolation(o *Op, complaint string) Violation {
-	return Violation{Check: checkScan, Ops: []Op{*o}, Message: fmt.Sprintf("%s's %s %s %s", o.Who(), o.Call(), o.span(), complaint)}
+	return Violation{Check: ScanForm, Ops: []Op{*o}, Message: fmt.Sprintf("%s's %s %s %s", o.Who(), o.Call(), o.span(), complaint)}
 }
 
 // rangeOf finds the sorted keys that a well-formed scan says something about.

@@ -42,7 +42,7 @@ func (s *shrinker) named(steps []step) (core, before []step) {
 }
 
 // firstAfter is who was the first to see the value again that flawInside is about.
-func (x *index) firstAfter(steps []step, f finding) int {
+func (x *index) firstAfter(steps []step, f conflict) int {
 	first, v := f.witness, steps[f.witness].Saw()
 	for i := range steps {
 		if st := &steps[i]; st.Sure && st.Saw() == v && st.Call > steps[f.cause].Ret && st.Ret < steps[first].Ret {
@@ -53,7 +53,7 @@ func (x *index) firstAfter(steps []step, f finding) int {
 }
 
 // completed is when all was there that makes a flaw.
-func completed(steps []step, f finding) world.Time {
+func completed(steps []step, f conflict) world.Time {
 	at := steps[f.witness].Ret
 	if f.flaw == flawTwice || f.flaw == flawOverlap {
 		at = max(at, steps[f.cause].Ret)

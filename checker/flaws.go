@@ -27,7 +27,7 @@ const (
 	flawOverlap
 )
 
-// finding is a flaw and the two steps it is about; cause is none where there is only one.
+// conflict is a flaw and the two steps it is about; cause is none where there is only one.
 //
 //	flawNoWriter  witness saw the value
 //	flawEarly     cause wrote the value, witness saw it
@@ -35,7 +35,7 @@ const (
 //	flawRefused   witness did not swap
 //	flawInside    cause acted inside the zone of the value that witness, which was invoked last, saw
 //	flawOverlap   cause and witness were invoked last of those that saw the two values
-type finding struct {
+type conflict struct {
 	flaw           flaw
 	cause, witness int
 }
@@ -110,14 +110,14 @@ func (x *index) build(steps []step, values int) (duplicate int) {
 }
 
 // findFlaw looks for what no order could explain, after settle has said which steps are sure.
-func (x *index) findFlaw(steps []step) finding {
+func (x *index) findFlaw(steps []step) conflict {
 	for i := range steps {
 		st := &steps[i]
 		if !st.Sure {
 			continue
 		}
 		if st.Kind == register.Read && st.Value == st.Expect {
-			return finding{flawRefused, none, i}
+			return conflict{flawRefused, none, i}
 		}
 		v := st.Saw()
 		if v == absent {
@@ -125,14 +125,14 @@ func (x *index) findFlaw(steps []step) finding {
 		}
 		w := int(x.writer[v])
 		if w == none {
-			return finding{flawNoWriter, none, i}
+			return conflict{flawNoWriter, none, i}
 		}
 		if st.Ret < steps[w].Call {
-			return finding{flawEarly, w, i}
+			return conflict{flawEarly, w, i}
 		}
 		if st.Kind == register.Swap {
 			if first := x.consumer[v]; first != none {
-				return finding{flawTwice, int(first), i}
+				return conflict{flawTwice, int(first), i}
 			}
 			x.consumer[v] = int32(i)
 		}
@@ -146,7 +146,7 @@ func (x *index) findFlaw(steps []step) finding {
 // findZoneFlaw looks for two zones that overlap, and for a step that lies within the zone of a value other than the one
 // that it leaves the key with. Most of what clusters do wrong shows here, long before a search would have tried all
 // orders.
-func (x *index) findZoneFlaw(steps []step) finding {
+func (x *index) findZoneFlaw(steps []step) conflict {
 	x.zones = x.zones[:0]
 	for v, w := range x.writer {
 		if l := x.last[v]; l != none && steps[w].Ret < steps[l].Call {
@@ -166,15 +166,15 @@ func (x *index) findZoneFlaw(steps []step) finding {
 		}
 		z := x.zones[n-1]
 		if st.Ret < z.to && (z.v != st.Value && !st.Untold() || z.v == st.Expect && st.Untold()) {
-			return finding{flawInside, i, int(x.last[z.v])}
+			return conflict{flawInside, i, int(x.last[z.v])}
 		}
 	}
 	for i := 1; i < len(x.zones); i++ {
 		if a, b := x.zones[i-1], x.zones[i]; b.from < a.to && a.from < b.to {
-			return finding{flawOverlap, int(x.last[a.v]), int(x.last[b.v])}
+			return conflict{flawOverlap, int(x.last[a.v]), int(x.last[b.v])}
 		}
 	}
-	return finding{flaw: noFlaw}
+	return conflict{flaw: noFlaw}
 }
 
 // firstSight is the step whose return begins the zone of a value: the write, or one that saw it earlier.
@@ -185,10 +185,10 @@ func (x *index) firstSight(steps []step, v value) int {
 	return int(x.writer[v])
 }
 
-// evidence picks the steps that a finding rests on, from the steps as they were recorded; settled are the same ones
+// evidence picks the steps that a conflict rests on, from the steps as they were recorded; settled are the same ones
 // after settle. Of a swap that is there for what it wrote it keeps only that: what it expected was explained by steps
-// that are left out. The finding holds for these steps whatever the others were, since values are unique.
-func (x *index) evidence(recorded, settled []step, f finding) []step {
+// that are left out. The conflict holds for these steps whatever the others were, since values are unique.
+func (x *index) evidence(recorded, settled []step, f conflict) []step {
 	var picked, strong []int
 	var pick func(i int, sighting bool)
 	pick = func(i int, sighting bool) {

@@ -44,8 +44,6 @@ const (
 	untraced
 	// entangled: a client's reads have no order, since some overlap.
 	entangled
-	// skipped: another key has a violation, and this one would have taken longer.
-	skipped
 )
 
 // keyChecker decides for one key at a time. It keeps scratch memory, so that many keys cost no more allocations than one.
@@ -68,8 +66,8 @@ type keyChecker struct {
 	model  porcupine.Model
 	// searches counts the keys for which it took a search.
 	searches int
-	// bugs are what shows that a checker is wrong.
-	bugs []error
+	// bug is set if an engine contradicts its own certificate.
+	bug error
 }
 
 // box prepares the model for keys of so many values. porcupine keeps states in interfaces: boxed once, they cost no
@@ -114,7 +112,7 @@ func (j *keyChecker) key(steps []step, values int) judgement {
 	case answer == linear.Unexplained:
 		return unexplained
 	case !errors.Is(err, linear.ErrValueTwice) && !errors.Is(err, linear.ErrLooseDelete):
-		j.bugs = append(j.bugs, err)
+		j.bug = err
 	}
 	if j.engine == Fast {
 		return undecided

@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"cmp"
 	"slices"
 
 	"ordeal/checker/internal/linear"
@@ -67,7 +66,7 @@ func (s *shrinker) around(steps []step, begin, end world.Time) []step {
 	left = slices.DeleteFunc(left, func(st step) bool {
 		return over(&st) && st.Value != absent && s.seen[st.Value] == 0
 	})
-	present, finds := presences(left), absences(left)
+	finds, barrier := absences(left)
 	blind := 0
 	return slices.DeleteFunc(left, func(st step) bool {
 		if st.Kind == register.Read || st.Value != absent || !over(&st) {
@@ -75,68 +74,25 @@ func (s *shrinker) around(steps []step, begin, end world.Time) []step {
 		}
 		if !st.Sure { // all over are blind by now, and the earliest come first
 			blind++
-			return blind > len(finds)
+			return blind > finds
 		}
-		return !finds.needs(st.Call, present.after(st.Ret))
+		return finds == 0 || st.Ret < barrier
 	})
 }
 
-// bound is the best time of those in a list up to here, or from here on.
-type bound struct{ call, best world.Time }
-
-type (
-	// presence has the calls of steps that certainly left or found a value, with the least return from there on.
-	presence []bound
-	// absence has the calls of steps that found the key absent, with the greatest return up to there.
-	absence []bound
-)
-
-// presences leaves conditional deletes aside, since they may go.
-func presences(steps []step) presence {
-	var p presence
-	least := Never
-	for i := len(steps) - 1; i >= 0; i-- {
-		if st := &steps[i]; st.Sure && st.Value != absent {
-			least = min(least, st.Ret)
-			p = append(p, bound{st.Call, least})
-		}
-	}
-	slices.Reverse(p)
-	return p
-}
-
-func absences(steps []step) absence {
-	var a absence
-	greatest := world.Time(0)
+// absences counts the steps that found the key absent. barrier is the latest call of a step that
+// proves the key present before any of them began: an earlier delete cannot explain an absence.
+func absences(steps []step) (finds int, barrier world.Time) {
+	first, barrier := Never, Beginning
 	for i := range steps {
 		if st := &steps[i]; st.SawNothing() {
-			greatest = max(greatest, st.Ret)
-			a = append(a, bound{st.Call, greatest})
+			finds, first = finds+1, min(first, st.Call)
 		}
 	}
-	return a
-}
-
-// after is the least return of those that were invoked after t, or Never.
-func (p presence) after(t world.Time) world.Time {
-	n, found := slices.BinarySearchFunc(p, t, byBound)
-	for found && n < len(p) && p[n].call == t {
-		n++
+	for i := range steps {
+		if st := &steps[i]; st.Sure && st.Value != absent && !st.Untold() && st.Ret < first {
+			barrier = max(barrier, st.Call)
+		}
 	}
-	if n == len(p) {
-		return Never
-	}
-	return p[n].best
+	return finds, barrier
 }
-
-// needs says whether somebody who returned at call or later, and was invoked at present or earlier, found the key
-// absent.
-func (a absence) needs(call, present world.Time) bool {
-	n, found := slices.BinarySearchFunc(a, present, byBound)
-	for found && n < len(a) && a[n].call == present {
-		n++
-	}
-	return n > 0 && a[n-1].best >= call
-}
-
-func byBound(b bound, t world.Time) int { return cmp.Compare(b.call, t) }

@@ -7,6 +7,7 @@ import (
 
 	"github.com/anishathalye/porcupine"
 
+	"ordeal/checker/internal/ddmin"
 	"ordeal/checker/internal/reads"
 	"ordeal/checker/internal/register"
 )
@@ -76,30 +77,32 @@ func (r Reads) promise() string {
 // WeakerReads is the strongest level that a history has on all keys, if it is not linearizable; "" is none of them.
 // known is false where that is not certain.
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
-	if opts.KeyTimeout <= 0 {
-		opts.KeyTimeout = DefaultKeyTimeout
-	}
 	opts.Engine, opts.Reads = Auto, ""
-	c := checking{h: h, opts: opts, by: map[judgement][]*keyHistory{}}
-	s := split(h, opts.Work)
+	c := checking{h, opts}
+	s := split(h, opts.Work, nil)
 	if s.malformed != nil || len(s.scans) > 0 {
 		return "", false
 	}
-	c.judge(s.keys)
-	failed := c.by[unexplained]
-	if len(failed) == 0 || len(c.by[explained])+len(failed) < len(s.keys) {
+	var failed []*keyHistory
+	for i, f := range c.judge(s.keys) {
+		if f != nil && f.Message == "" {
+			return "", false
+		} else if f != nil {
+			failed = append(failed, s.keys[i])
+		}
+	}
+	if len(failed) == 0 {
 		return "", false
 	}
-	refuted := false
 	for _, l := range readsLevels {
-		weaker := checking{h: h, opts: opts, by: map[judgement][]*keyHistory{}}
-		weaker.opts.Reads = l.name
-		if weaker.judge(failed); len(weaker.by[explained]) == len(failed) {
+		c.opts.Reads = l.name
+		found := slices.DeleteFunc(c.judge(failed), func(f *Finding) bool { return f == nil })
+		if len(found) == 0 {
 			return l.name, true
 		}
-		refuted = len(weaker.by[unexplained]) > 0
+		known = slices.ContainsFunc(found, func(f *Finding) bool { return f.Message != "" })
 	}
-	return "", refuted
+	return "", known
 }
 
 // isRead says whether less may be demanded of an operation.
@@ -136,27 +139,12 @@ func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 	return all, start
 }
 
-// explainWeakly is explain where less is demanded of reads. Where writes are wrong by themselves, that is told.
-func (c *checking) explainWeakly(k *keyHistory) (Violation, porcupine.CheckResult) {
-	k.look(c.h)
-	all := k.steps
-	k.steps = slices.DeleteFunc(slices.Clone(all), func(st step) bool {
-		return isRead(c.h.At(int(st.Op), nil))
-	})
-	if c.newJudge(shrinkTimeout).key(k.steps, len(k.values)) == unexplained {
-		return c.explainSteps(k)
-	}
-	k.steps = all
-	core := c.shrinkWeakly(all)
-	v := Violation{Check: c.promise(core), Key: k.key, Message: c.narrateWeakly(k, core)}
-	if i := c.wrongRead(core); i != none {
-		v.Wrong = c.op(&core[i]).ID
-	}
-	for i := range core {
-		o := c.op(&core[i])
-		v.Ops, v.Notes = append(v.Ops, *o), append(v.Notes, k.note(&core[i], o))
-	}
-	return v, porcupine.Illegal
+// explainWeakly returns the counterexample of a key whose reads violate the requested level.
+func (c *checking) explainWeakly(k *keyHistory) Finding {
+	core := c.shrinkWeakly(k.steps)
+	f := c.counterexample(k, core, c.wrongRead(core))
+	f.Check, f.Message, f.Confirmed = c.promise(core), c.narrateWeakly(k, core), porcupine.Illegal
+	return f
 }
 
 // promise names the weakest level that steps don't have.
@@ -191,18 +179,7 @@ func (c *checking) shrinkWeakly(steps []step) []step {
 		last := steps[ends[n]].Ret
 		cur = slices.DeleteFunc(slices.Clone(steps), func(st step) bool { return st.Call > last || st.Kind == register.Read && st.Ret > last })
 	}
-	for size := (len(cur) + 1) / 2; size >= 1; size /= 2 {
-		for again := true; again; {
-			again = false
-			for from := 0; from < len(cur); {
-				if less := without(cur, from, min(from+size, len(cur))); wrong(less) {
-					cur, again = less, size == 1
-				} else {
-					from += size
-				}
-			}
-		}
-	}
+	cur = ddmin.Minimize(cur, without, wrong)
 	register.Sort(cur)
 	return cur
 }

@@ -71,7 +71,7 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 			require.False(t, before == OK && got.Verdict != OK, "%s is %s though more holds: %q%s", l.name, got.Verdict, got.Reasons, told(h))
 			before = got.Verdict
 			for _, v := range got.Violations {
-				if v.Check == checkScan {
+				if v.Check == ScanForm {
 					continue
 				}
 				failed++

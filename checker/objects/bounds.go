@@ -17,20 +17,17 @@ const amountMax = 1 << 40
 // more than all that had begun before it ended. No order explains that, however many there are to try; and it can be
 // told in a sentence. It returns nil if there is none, which does not mean that there is an order.
 func (k *keyed) bounds() *finding {
-	var begun, acknowledged []*checker.Op
+	var begun []*checker.Op
 	for _, o := range k.ops {
 		if o.Kind == checker.Get {
 			continue
 		}
-		if n := amount(o.Value); n < 0 || n > amountMax {
+		if n := integer(o.Value); n < 0 || n > amountMax {
 			return nil
 		}
 		begun = append(begun, o) // they are in this order
-		if o.Outcome == checker.Ok {
-			acknowledged = append(acknowledged, o)
-		}
 	}
-	slices.SortStableFunc(acknowledged, func(a, b *checker.Op) int { return cmp.Compare(a.Return, b.Return) })
+	acknowledged := completed(begun)
 	most, least := sums(begun), sums(acknowledged)
 	for _, o := range k.ops {
 		n := int64(0)
@@ -57,8 +54,8 @@ func (k *keyed) bounds() *finding {
 	return nil
 }
 
-// amount is by how much an increment increments, which was validated.
-func amount(text string) int64 {
+// integer parses a number that has been validated.
+func integer(text string) int64 {
 	n, _ := strconv.ParseInt(text, 10, 64)
 	return n
 }
@@ -67,21 +64,13 @@ func amount(text string) int64 {
 func sums(ops []*checker.Op) []int64 {
 	all := make([]int64, len(ops)+1)
 	for i, o := range ops {
-		all[i+1] = all[i] + amount(o.Value)
+		all[i+1] = all[i] + integer(o.Value)
 	}
 	return all
 }
 
 // beyond is the violation of a read that increments do not allow.
 func (k *keyed) beyond(increments []*checker.Op, read *checker.Op, why string) *finding {
-	v := &checker.Violation{Check: "linearizability", Key: k.key, Message: told(read) + ", " + why}
-	for _, o := range increments[max(0, len(increments)-shownMax+1):] {
-		v.Ops = append(v.Ops, *o)
-	}
-	v.Ops = append(v.Ops, *read)
-	slices.SortStableFunc(v.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
-	if hidden := len(increments) + 1 - len(v.Ops); hidden > 0 {
-		v.Message += fmt.Sprintf("; %d more of them are not shown", hidden)
-	}
-	return &finding{violation: v, confirmed: k.collection.confirm(append(slices.Clone(increments), read), k.timeout)}
+	ops := append(slices.Clone(increments), read)
+	return &finding{Message: told(read) + ", " + why, Ops: ops, Wrong: read, Confirmed: counterModel().confirm(ops, k.timeout)}
 }

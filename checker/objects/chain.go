@@ -62,14 +62,7 @@ func newChain(k *keyed) *chain {
 	return c
 }
 
-// fault is a few operations that no order explains, as far as they concern a few elements.
-type fault struct {
-	ops      []*checker.Op
-	elements []string
-	message  string
-}
-
-func (c *chain) judge() *fault {
+func (c *chain) judge() *finding {
 	for _, r := range c.reads {
 		if f := c.form(r); f != nil {
 			return f
@@ -85,17 +78,17 @@ func (c *chain) judge() *fault {
 }
 
 // form finds what a read can't have seen, whatever others saw.
-func (c *chain) form(r *checker.Op) *fault {
+func (c *chain) form(r *checker.Op) *finding {
 	seen := map[string]bool{}
 	for _, e := range r.Items {
 		w := c.writer[e]
 		switch {
 		case w == nil && c.refused[e] != nil:
-			return &fault{[]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, although %s failed", told(r), e, brief(c.refused[e]))}
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, although %s failed", told(r), e, brief(c.refused[e])))
 		case w == nil:
-			return &fault{[]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, which nobody ever wrote", told(r), e)}
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, which nobody ever wrote", told(r), e))
 		case seen[e]:
-			return &fault{[]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s has %q twice, although it was written once", told(r), e)}
+			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s has %q twice, although it was written once", told(r), e))
 		}
 		seen[e] = true
 	}
@@ -103,7 +96,7 @@ func (c *chain) form(r *checker.Op) *fault {
 }
 
 // grows compares a read with one that saw at least as many elements.
-func (c *chain) grows(a, b *checker.Op) *fault {
+func (c *chain) grows(a, b *checker.Op) *finding {
 	var only, instead string
 	if c.collection.chain == inList {
 		i := 0
@@ -127,8 +120,8 @@ func (c *chain) grows(a, b *checker.Op) *fault {
 	if c.collection.chain == inList {
 		what = "has %q where others have %q"
 	}
-	return &fault{[]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
-		fmt.Sprintf("%s "+what+", and %s contradicts it", told(b), instead, only, told(a))}
+	return c.fault([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
+		fmt.Sprintf("%s "+what+", and %s contradicts it", told(b), instead, only, told(a)))
 }
 
 func elements(r *checker.Op) map[string]bool {
@@ -176,7 +169,7 @@ func (c *chain) rankOf(o *checker.Op) int {
 }
 
 // inTime finds an operation that returned before one in front of it was invoked.
-func (c *chain) inTime(ops []*checker.Op) *fault {
+func (c *chain) inTime(ops []*checker.Op) *finding {
 	var latest *checker.Op
 	for _, o := range ops {
 		switch {
@@ -190,61 +183,47 @@ func (c *chain) inTime(ops []*checker.Op) *fault {
 }
 
 // contradiction explains why first, which was invoked after second had returned, must have come before it all the same.
-func (c *chain) contradiction(first, second *checker.Op) *fault {
+func (c *chain) contradiction(first, second *checker.Op) *finding {
 	reads := func(o *checker.Op) bool { return o.Kind == checker.Get }
 	switch {
 	case !reads(first) && reads(second):
-		return &fault{[]*checker.Op{second, first}, []string{first.Value},
-			fmt.Sprintf("%s has %q, although %s was only invoked at %s", told(second), first.Value, brief(first), checker.Clock(first.Invoke))}
+		return c.fault([]*checker.Op{second, first}, []string{first.Value},
+			fmt.Sprintf("%s has %q, although %s was only invoked at %s", told(second), first.Value, brief(first), checker.Clock(first.Invoke)))
 	case reads(first) && !reads(second):
-		return &fault{[]*checker.Op{second, first}, []string{second.Value},
-			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", told(first), second.Value, brief(second), checker.Clock(second.Return))}
+		return c.fault([]*checker.Op{second, first}, []string{second.Value},
+			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", told(first), second.Value, brief(second), checker.Clock(second.Return)))
 	case reads(first):
 		had := elements(first)
 		gone := second.Items[slices.IndexFunc(second.Items, func(e string) bool { return !had[e] })]
-		return &fault{[]*checker.Op{c.writer[gone], second, first}, []string{gone},
-			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", told(first), gone, second.Who(), checker.Clock(second.Return))}
+		return c.fault([]*checker.Op{c.writer[gone], second, first}, []string{gone},
+			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", told(first), gone, second.Who(), checker.Clock(second.Return)))
 	}
 	// A read says so: of a list the longest, of a set the first that has the one and so lacks the other.
 	i := slices.IndexFunc(c.reads, func(r *checker.Op) bool { return slices.Contains(r.Items, first.Value) })
 	if c.collection.chain == inList {
 		i = len(c.reads) - 1
 	}
-	return &fault{[]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
+	return c.fault([]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
 		fmt.Sprintf("%s has %q without %q in front of it, although %s had been acknowledged at %s, before %s was invoked",
-			told(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first))}
+			told(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
 }
 
 // brief names a write.
 func brief(o *checker.Op) string { return fmt.Sprintf("%s's %s of %q", o.Who(), o.Kind, o.Value) }
 
-// violation shows the fault.
-func (f *fault) violation(key string) *checker.Violation {
-	v := &checker.Violation{Check: "linearizability", Key: key, Message: f.message}
-	slices.SortStableFunc(f.ops, func(a, b *checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
-	for _, o := range f.ops {
-		note := ""
-		if o.Kind == checker.Get {
-			note = fmt.Sprintf("of the elements %q it has %q", f.elements, f.of(o))
-		}
-		v.Ops, v.Notes = append(v.Ops, *o), append(v.Notes, note)
-	}
-	return v
-}
-
-// of is the part of what a read saw that matters.
-func (f *fault) of(r *checker.Op) []string {
-	return slices.DeleteFunc(slices.Clone(r.Items), func(e string) bool { return !slices.Contains(f.elements, e) })
-}
-
-// projected is the operations as if no other elements had ever been. Where they have no order, there is none with the
-// others.
-func (f *fault) projected() []*checker.Op {
-	var ops []*checker.Op
-	for _, o := range f.ops {
+// fault returns a violation that concerns only some elements. Porcupine confirms it on the
+// projection of ops to these elements: if that has no linearization, the whole history has none.
+func (c *chain) fault(ops []*checker.Op, elements []string, message string) *finding {
+	slices.SortStableFunc(ops, func(a, b *checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	f := &finding{Message: message, Ops: ops, Notes: make([]string, len(ops))}
+	var projected []*checker.Op
+	for i, o := range ops {
 		p := *o
-		p.Items = f.of(o)
-		ops = append(ops, &p)
+		p.Items = slices.DeleteFunc(slices.Clone(o.Items), func(e string) bool { return !slices.Contains(elements, e) })
+		if projected = append(projected, &p); o.Kind == checker.Get {
+			f.Notes[i] = fmt.Sprintf("of the elements %q it has %q", elements, p.Items)
+		}
 	}
-	return ops
+	f.Confirmed = c.collection.model().confirm(projected, c.timeout)
+	return f
 }

@@ -14,7 +14,7 @@ import (
 func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
 	return check(h, opts, (*checker.Op).Validate, func(k *keyed) finding {
 		if !slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Get }) {
-			return finding{unsure: true, doubt: "nobody read after the last write had ended: there is nothing to judge"}
+			return finding{Inconclusive: true, Doubt: "nobody read after the last write had ended: there is nothing to judge"}
 		}
 		judge := k.union
 		if slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Increment }) {
@@ -22,12 +22,12 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		}
 		never, late := judge()
 		switch {
-		case late.wrong == "" || !marked && never.wrong != "":
+		case late.Message == "" || !marked && never.Message != "":
 			return never
 		case marked:
 			return late // it came first
 		}
-		return finding{unsure: true, doubt: late.wrong + "; it may still arrive: mark reads after replicas had time to converge with :final? true"}
+		return finding{Inconclusive: true, Doubt: late.Message + "; it may still arrive: mark reads after replicas had time to converge with :final? true"}
 	})
 }
 
@@ -47,7 +47,7 @@ func (k *keyed) sum() (never, late finding) {
 		switch {
 		case o.Kind != checker.Increment:
 		case err != nil:
-			return finding{doubt: fmt.Sprintf("%s: want a whole number", told(o))}, late
+			return finding{Doubt: fmt.Sprintf("%s: want a whole number", told(o))}, late
 		case o.Outcome == checker.Ok:
 			sure += n
 		default:
@@ -57,7 +57,7 @@ func (k *keyed) sum() (never, late finding) {
 				more[sum], more[sum+n] = true, true
 			}
 			if sums = more; len(sums) > sumsMax {
-				return finding{doubt: "too many increments of unknown outcome"}, late
+				return finding{Doubt: "too many increments of unknown outcome"}, late
 			}
 		}
 	}
@@ -67,11 +67,11 @@ func (k *keyed) sum() (never, late finding) {
 			continue
 		}
 		if err != nil || !sums[read-sure] {
-			f := finding{last: o, ops: []*checker.Op{o}, wrong: fmt.Sprintf("%s: in the end it should be %d, with what was acknowledged", told(o), sure)}
+			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: in the end it should be %d, with what was acknowledged", told(o), sure)}
 			if err != nil && o.Found || read < low || read > high {
 				return f, late
 			}
-			if late.wrong == "" {
+			if late.Message == "" {
 				late = f
 			}
 		}
@@ -97,12 +97,12 @@ func (k *keyed) union() (never, late finding) {
 		has := map[string]bool{}
 		for _, item := range o.Items {
 			if has[item] = true; added[item] == nil {
-				return finding{last: o, ops: []*checker.Op{o}, wrong: fmt.Sprintf("%s: nobody added %q", told(o), item)}, late
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: nobody added %q", told(o), item)}, late
 			}
 		}
 		for _, a := range k.ops {
-			if late.wrong == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = finding{last: o, ops: []*checker.Op{a, o}, wrong: fmt.Sprintf("%s: in the end it still lacks %q, which %s had added", told(o), a.Value, a.Who())}
+			if late.Message == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
+				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: in the end it still lacks %q, which %s had added", told(o), a.Value, a.Who())}
 			}
 		}
 	}

@@ -3,11 +3,15 @@
 // Each must be linearizable: some order of its operations, in which each acts between its call and its return, explains
 // all answers.
 //
-// Lists and sets of which each element is written once, and none removed, are decided exactly and in n log n (chain.go):
-// what was read says in which order elements came, so there is one order to try. What is found of them is shown to
-// porcupine. Queues and stacks into which no value goes twice are decided exactly, in polynomial time, by the intervals in which
-// each value was certainly there (queue.go, stack.go). Locks are counted (lock.go), accounts are moved from one read to
-// the next (bank.go). What is left goes to package frontier, which is UNKNOWN where too much overlaps.
+// Each object is a sequential model for package frontier, which is exact, but gives up (UNKNOWN) if
+// too many orders remain possible. Some rules need no search, and apply to histories of any size:
+//
+//   - Lists and sets whose elements are written once and never removed are decided in n log n,
+//     because the reads leave only one order to try (chain.go).
+//   - Queues and bags whose values are unique are decided by the intervals in which each value was
+//     certainly present (queue.go). A stack must satisfy the rules of a bag.
+//   - A read of a counter must lie between the acknowledged and the attempted sum (bounds.go).
+//   - All reads of a bank must have the same total (bank.go).
 //
 // Streams (stream.go) and work queues (work_queue.go) promise less than that, and are judged by their own rules.
 //

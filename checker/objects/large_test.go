@@ -50,35 +50,68 @@ func played(seed uint64, name string, ops, clients, lost int) *checker.History {
 // never is so seldom that no outcome is unknown.
 const never = 1 << 40
 
-// TestLong: 10,000 operations of eight clients are judged in a second or two, also where one in a hundred has an
-// unknown outcome. One wrong answer in the middle is found where all else is known, and may be explained by what is
-// not.
+// TestLong: 10,000 operations of eight clients are checked in a second or two, also if some have an
+// unknown outcome. One wrong response in the middle is found if all outcomes are known; otherwise
+// the unknown ones may explain it.
+//
+// The search cannot linearize that many operations of a stack, or of a bank with unknown outcomes.
+// TestBeyondTheSearch covers those.
 func TestLong(t *testing.T) {
 	t.Parallel()
 	for i := range compared {
 		for _, lost := range []int{never, 100, 20} {
-			name := compared[i].Name
-			if name == "bank" && lost == 20 {
-				continue // that is too much: UNKNOWN, after some seconds
+			name, ops := compared[i].Name, 10_000
+			switch {
+			case name == "stack" && lost == 20:
+				ops = 150
+			case name == "stack":
+				ops = 300
+			case name == "bank" && lost != never:
+				ops = 30 * lost
 			}
 			t.Run(fmt.Sprint(name, " ", lost), func(t *testing.T) {
 				t.Parallel()
-				h := played(3, name, 10_000, 8, lost)
-				judged := func() (verdict checker.Verdict) {
-					begun := time.Now()
-					r, err := compared[i].Check(h, "2", checker.Options{})
-					require.NoError(t, err)
-					t.Logf("%s after %s %.300s", r.Verdict, time.Since(begun), strings.Join(r.Reasons, "\n"))
-					return r.Verdict
-				}
-				require.Equal(t, checker.OK, judged())
+				h := played(3, name, ops, 8, lost)
+				require.Equal(t, checker.OK, checked(t, name, h).Verdict)
 				spoil(h, name)
-				if verdict := judged(); lost == never {
+				if verdict := checked(t, name, h).Verdict; lost == never {
 					require.Equal(t, checker.FAIL, verdict)
 				}
 			})
 		}
 	}
+}
+
+func checked(t *testing.T, name string, h *checker.History) checker.Result {
+	begun := time.Now()
+	r, err := ByName(name).Check(h, "2", checker.Options{})
+	require.NoError(t, err)
+	t.Logf("%s after %s %.300s", r.Verdict, time.Since(begun), strings.Join(r.Reasons, "\n"))
+	return r
+}
+
+// TestBeyondTheSearch: a valid history that is too much for the search is UNKNOWN, and the rules
+// that need no search still find a violation at its end.
+func TestBeyondTheSearch(t *testing.T) {
+	t.Parallel()
+	t.Run("bank", func(t *testing.T) {
+		t.Parallel()
+		h := played(3, "bank", 10_000, 8, 20)
+		r := checked(t, "bank", h)
+		require.Equal(t, checker.UNKNOWN, r.Verdict)
+		require.Contains(t, r.Reasons[0], "every read has the total 30")
+		h.Ops = append(h.Ops, balances(0, "10", "21", 1000, 1001))
+		r = checked(t, "bank", h)
+		require.Equal(t, checker.FAIL, r.Verdict)
+		require.Contains(t, r.Reasons[0], "all accounts held 31")
+	})
+	t.Run("stack", func(t *testing.T) {
+		t.Parallel()
+		h := played(3, "stack", 10_000, 8, never)
+		require.Equal(t, checker.UNKNOWN, checked(t, "stack", h).Verdict)
+		spoil(h, "stack")
+		require.Equal(t, checker.FAIL, checked(t, "stack", h).Verdict)
+	})
 }
 
 // spoil makes one answer in the middle wrong.
@@ -100,7 +133,7 @@ func spoil(h *checker.History, name string) {
 			o.Kind = checker.Acquire
 		case !o.Found:
 			continue
-		case last == nil || i < last.ID+200:
+		case last == nil || i < last.ID+len(h.Ops)/50:
 			if last == nil {
 				last = o
 			}

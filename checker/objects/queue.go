@@ -19,22 +19,46 @@ import (
 
 func judgeQueue(k *keyed) finding {
 	f := k.first(func(k *keyed) finding { return k.queue(true) })
-	if f.wrong != "" && k.queue(false).wrong == "" {
-		f.note = "each value came out at most once, and none was lost: if the queue promises no order, -model=bag is the right model"
+	if f.Message != "" && k.queue(false).Message == "" {
+		f.Note = "each value came out at most once, and none was lost: if the queue promises no order, -model=bag is the right model"
 	}
 	return f
 }
 
 func judgeBag(k *keyed) finding { return k.first(func(k *keyed) finding { return k.queue(false) }) }
 
+// judgeStack applies the rules of a bag, which decide histories of any size, and then searches for
+// a linearization.
+func judgeStack(k *keyed) finding {
+	return k.first(func(k *keyed) finding {
+		c, wrong, twice := k.contentOf()
+		if twice {
+			return k.search(stackModel(k.ops), k.ops)
+		}
+		if wrong == nil {
+			wrong = c.missed()
+		}
+		if wrong != nil {
+			return *wrong
+		}
+		// A push and a pop of one value that overlap can act back to back, whatever the stack holds.
+		keep := map[*checker.Op]bool{}
+		for _, e := range c.elements {
+			keep[e.put], keep[e.take] = e.certain(), e.certain()
+		}
+		ops := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return (isPut(o) || o.Found) && !keep[o] })
+		return k.search(stackModel(ops), ops)
+	})
+}
+
 // queue judges a queue that keeps the order, or one that does not.
 func (k *keyed) queue(ordered bool) finding {
 	c, wrong, twice := k.contentOf()
 	switch {
 	case twice && ordered:
-		return k.search(fifo)
+		return k.search(queueModel(), k.ops)
 	case twice:
-		return k.search(multiset)
+		return k.search(bagModel(), k.ops)
 	case wrong != nil:
 		return *wrong
 	}
@@ -71,13 +95,13 @@ func (c *content) overtakes() *finding {
 }
 
 func overtaken(front, e *element) *finding {
-	f := &finding{ops: evidence(front, e)}
-	f.wrong = fmt.Sprintf("%s: %q was taken out, although %q was in front of it: %s's %s had ended at %s, before %s's %s began at %s",
+	f := &finding{Ops: evidence(front, e)}
+	f.Message = fmt.Sprintf("%s: %q was taken out, although %q was in front of it: %s's %s had ended at %s, before %s's %s began at %s",
 		told(e.take), e.value, front.value, front.put.Who(), front.put.Call(), checker.Clock(front.in.to), e.put.Who(), e.put.Call(), checker.Clock(e.in.from))
 	if front.take != nil {
-		f.wrong += fmt.Sprintf("; %s's %s took that out only after %s", front.take.Who(), front.take.Call(), checker.Clock(front.out.from))
+		f.Message += fmt.Sprintf("; %s's %s took that out only after %s", front.take.Who(), front.take.Call(), checker.Clock(front.out.from))
 	} else {
-		f.wrong += ", and nobody had taken that out by then"
+		f.Message += ", and nobody had taken that out by then"
 	}
 	return f
 }
@@ -176,19 +200,19 @@ func (c *content) notEmpty(o *checker.Op) *finding {
 			there = append(there, e)
 		}
 	}
-	f := &finding{ops: append(evidence(there...), o)}
+	f := &finding{Ops: append(evidence(there...), o)}
 	for _, e := range there {
 		if e.in.to < o.Invoke && e.out.from > o.Return {
-			f.ops = append(evidence(e), o)
-			f.wrong = fmt.Sprintf("%s: it was found empty, although %q was there: %s's %s had ended at %s, ", told(o), e.value, e.put.Who(), e.put.Call(), checker.Clock(e.in.to))
+			f.Ops = append(evidence(e), o)
+			f.Message = fmt.Sprintf("%s: it was found empty, although %q was there: %s's %s had ended at %s, ", told(o), e.value, e.put.Who(), e.put.Call(), checker.Clock(e.in.to))
 			if e.take == nil {
-				f.wrong += "and nobody had taken that out by then"
+				f.Message += "and nobody had taken that out by then"
 			} else {
-				f.wrong += fmt.Sprintf("and %s's %s took that out only after %s", e.take.Who(), e.take.Call(), checker.Clock(e.out.from))
+				f.Message += fmt.Sprintf("and %s's %s took that out only after %s", e.take.Who(), e.take.Call(), checker.Clock(e.out.from))
 			}
 			return f
 		}
 	}
-	f.wrong = fmt.Sprintf("%s: it was found empty, although at every moment until then one of %d values was there", told(o), len(there))
+	f.Message = fmt.Sprintf("%s: it was found empty, although at every moment until then one of %d values was there", told(o), len(there))
 	return f
 }

@@ -119,11 +119,10 @@ func refereedCollection(model string, ops []checker.Op) bool {
 
 // loaded is the only key of a history.
 func loaded(t *testing.T, m *Object, h *checker.History) *keyed {
-	keys, _, err := split(h, m.validate)
+	var k *keyed
+	_, err := check(h, checker.Options{}, m.validate, func(only *keyed) finding { k = only; return finding{} })
 	require.NoError(t, err)
-	k := keys[0]
-	k.load(h)
-	k.collection, k.limits, k.timeout = m.collection, frontier.Usual, checker.DefaultKeyTimeout
+	k.collection, k.limits = m.collection, frontier.Usual
 	return k
 }
 
@@ -141,8 +140,8 @@ func TestScripts(t *testing.T) {
 		require.NoError(t, err, name)
 		key := loaded(t, m, &s.h)
 		bySearch := key.ordered()
-		require.Empty(t, bySearch.doubt, name)
-		require.Equal(t, s.reject, bySearch.wrong != "", name)
+		require.Empty(t, bySearch.Doubt, name)
+		require.Equal(t, s.reject, bySearch.Message != "", name)
 		if newChain(key) != nil {
 			byChain[fmt.Sprint(s.model, " ", s.reject)]++
 		}

@@ -4,22 +4,19 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 
 	"ordeal/checker"
 )
 
 // judgeIDs judges ids: none is given out twice.
 func judgeIDs(k *keyed) finding {
-	ops := slices.Clone(k.ops)
-	slices.SortStableFunc(ops, func(a, b *checker.Op) int { return cmp.Compare(a.Return, b.Return) })
 	first := map[string]*checker.Op{}
-	for _, o := range ops {
-		if o.Outcome != checker.Ok || !o.Found {
+	for _, o := range completed(k.ops) {
+		if !o.Found {
 			continue
 		}
 		if had := first[o.Read]; had != nil {
-			return finding{last: o, ops: []*checker.Op{had, o}, wrong: fmt.Sprintf("%s: %s had got the same id by %s", told(o), had.Who(), checker.Clock(had.Return))}
+			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had got the same id by %s", told(o), had.Who(), checker.Clock(had.Return))}
 		}
 		first[o.Read] = o
 	}
@@ -57,12 +54,11 @@ func judgeStream(k *keyed) finding {
 			s.times[o.Value]++
 		}
 	}
-	byReturn := slices.Clone(k.ops)
-	slices.SortStableFunc(byReturn, func(a, b *checker.Op) int { return cmp.Compare(a.Return, b.Return) })
-	if f := s.learn(byReturn); f.wrong != "" {
+	byReturn := completed(k.ops)
+	if f := s.learn(byReturn); f.Message != "" {
 		return f
 	}
-	if f := s.rises(byReturn); f.wrong != "" {
+	if f := s.rises(byReturn); f.Message != "" {
 		return f
 	}
 	last := map[int]record{} // the last record of each client
@@ -75,12 +71,12 @@ func judgeStream(k *keyed) finding {
 			goesOn = false
 		}
 		if o.Value != "" {
-			before, goesOn = record{at: offset(o.Value), by: o}, true
+			before, goesOn = record{at: integer(o.Value), by: o}, true
 		}
 		for _, pair := range o.Pairs {
-			r := record{offset(pair.Key), pair.Value, o}
+			r := record{integer(pair.Key), pair.Value, o}
 			if goesOn {
-				if f := s.follows(before, r); f.wrong != "" {
+				if f := s.follows(before, r); f.Message != "" {
 					return f
 				}
 			}
@@ -91,12 +87,6 @@ func judgeStream(k *keyed) finding {
 	return finding{}
 }
 
-// offset reads one; validate has seen to it that it is a number.
-func offset(text string) int64 {
-	n, _ := strconv.ParseInt(text, 10, 64)
-	return n
-}
-
 // learn finds out which record is where.
 func (s *stream) learn(ops []*checker.Op) finding {
 	at, of := map[int64]record{}, map[string]record{}
@@ -105,21 +95,18 @@ func (s *stream) learn(ops []*checker.Op) finding {
 		if o.Kind == checker.Send && o.Found {
 			pairs = []checker.KV{{Key: o.Read, Value: o.Value}}
 		}
-		if o.Outcome != checker.Ok {
-			continue
-		}
 		for _, pair := range pairs {
-			r := record{offset(pair.Key), pair.Value, o}
+			r := record{integer(pair.Key), pair.Value, o}
 			sent := s.sent[r.value]
 			if sent == nil {
-				return finding{last: o, ops: []*checker.Op{o}, wrong: fmt.Sprintf("%s: nobody sent %q", told(o), r.value)}
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: nobody sent %q", told(o), r.value)}
 			}
 			other, known := at[r.at]
 			if known && other.value != r.value {
-				return finding{name: "two records at one offset", last: o, ops: []*checker.Op{other.by, o}, wrong: fmt.Sprintf("%s: offset %d has %q, and %s had found %q there", told(o), r.at, r.value, other.by.Who(), other.value)}
+				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d has %q, and %s had found %q there", told(o), r.at, r.value, other.by.Who(), other.value)}
 			}
 			if twin, doubled := of[r.value]; doubled && twin.at != r.at && s.times[r.value] == 1 && sent.Outcome == checker.Ok {
-				return finding{name: "duplicate record", last: o, ops: []*checker.Op{sent, twin.by, o}, wrong: fmt.Sprintf("%s: %q is at offset %d and at offset %d, and was sent once", told(o), r.value, twin.at, r.at)}
+				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offset %d and at offset %d, and was sent once", told(o), r.value, twin.at, r.at)}
 			}
 			if !known {
 				at[r.at], of[r.value] = r, r
@@ -139,13 +126,13 @@ func (s *stream) rises(byReturn []*checker.Op) finding {
 		if o.Kind != checker.Send || !o.Found {
 			continue
 		}
-		for ; byReturn[n].Return < o.Invoke; n++ {
-			if r := byReturn[n]; r.Kind == checker.Send && r.Found && (highest == nil || offset(r.Read) > offset(highest.Read)) {
+		for ; n < len(byReturn) && byReturn[n].Return < o.Invoke; n++ {
+			if r := byReturn[n]; r.Kind == checker.Send && r.Found && (highest == nil || integer(r.Read) > integer(highest.Read)) {
 				highest = r
 			}
 		}
-		if highest != nil && offset(o.Read) <= offset(highest.Read) {
-			return finding{name: "offset that does not rise", last: o, ops: []*checker.Op{highest, o}, wrong: fmt.Sprintf("%s: it came before %s's record at offset %s, which had been acknowledged by %s",
+		if highest != nil && integer(o.Read) <= integer(highest.Read) {
+			return finding{Anomaly: "offset that does not rise", Wrong: o, Ops: []*checker.Op{highest, o}, Message: fmt.Sprintf("%s: it came before %s's record at offset %s, which had been acknowledged by %s",
 				told(o), highest.Who(), highest.Read, checker.Clock(highest.Return))}
 		}
 	}
@@ -155,11 +142,11 @@ func (s *stream) rises(byReturn []*checker.Op) finding {
 // follows says whether a consumer went from one record to the next.
 func (s *stream) follows(before, r record) finding {
 	if r.at <= before.at {
-		return finding{name: "record out of order", last: r.by, ops: []*checker.Op{before.by, r.by}, wrong: fmt.Sprintf("%s: offset %d came after offset %d", told(r.by), r.at, before.at)}
+		return finding{Anomaly: "record out of order", Wrong: r.by, Ops: []*checker.Op{before.by, r.by}, Message: fmt.Sprintf("%s: offset %d came after offset %d", told(r.by), r.at, before.at)}
 	}
 	i, _ := slices.BinarySearchFunc(s.known, before.at+1, func(k record, at int64) int { return cmp.Compare(k.at, at) })
 	if skipped := s.known[i]; skipped.at < r.at {
-		return finding{name: "skipped record", last: r.by, ops: []*checker.Op{skipped.by, before.by, r.by}, wrong: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
+		return finding{Anomaly: "skipped record", Wrong: r.by, Ops: []*checker.Op{skipped.by, before.by, r.by}, Message: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
 			told(r.by), skipped.value, skipped.at, before.at, r.at)}
 	}
 	return finding{}

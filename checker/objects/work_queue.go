@@ -17,7 +17,7 @@ func judgeWorkQueue(k *keyed) finding {
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
-			return finding{doubt: fmt.Sprintf("%q is enqueued twice: want values that are written once", o.Value)}
+			return finding{Doubt: fmt.Sprintf("%q is enqueued twice: want values that are written once", o.Value)}
 		case o.Kind == checker.Enqueue:
 			enqueued[o.Value] = o
 		case o.Kind == checker.Drain && o.Outcome == checker.Ok:
@@ -40,21 +40,21 @@ func judgeWorkQueue(k *keyed) finding {
 			return *k.fromNowhere(o, o.Read)
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
-			return finding{name: "redelivery after ack", last: o, ops: []*checker.Op{put, ack, o},
-				wrong: fmt.Sprintf("%s: it was delivered again after %s", told(o), told(ack))}
+			return finding{Anomaly: "redelivery after ack", Wrong: o, Ops: []*checker.Op{put, ack, o},
+				Message: fmt.Sprintf("%s: it was delivered again after %s", told(o), told(ack))}
 		}
 	}
 	for _, drain := range drains {
 		for _, o := range k.ops {
 			if ack := tried[o.Value]; o.Kind == checker.Enqueue && o.Outcome == checker.Ok && o.Return < drain.Invoke &&
 				(ack == nil || ack.Invoke > drain.Return) {
-				return finding{name: "lost message", last: drain, ops: []*checker.Op{o, drain},
-					wrong: fmt.Sprintf("%s: the message of %s is gone, and no client had acknowledged it", told(drain), told(o))}
+				return finding{Anomaly: "lost message", Wrong: drain, Ops: []*checker.Op{o, drain},
+					Message: fmt.Sprintf("%s: the message of %s is gone, and no client had acknowledged it", told(drain), told(o))}
 			}
 		}
 	}
 	if len(drains) == 0 {
-		return finding{unsure: true, doubt: "it was never found empty, so a lost message would not show"}
+		return finding{Inconclusive: true, Doubt: "it was never found empty, so a lost message would not show"}
 	}
 	return finding{}
 }

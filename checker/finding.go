@@ -1,0 +1,189 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/anishathalye/porcupine"
+
+	"ordeal/checker/internal/frontier"
+)
+
+// Finding is the result of checking one key, be it a register or another object. The zero value
+// means that the key passed.
+type Finding struct {
+	// Message describes a violation. It is empty if none was found.
+	Message string
+	// Check names the violated property; the default is linearizability. Anomaly is the established
+	// name of the violation, if it has one.
+	Check, Anomaly string
+	// Ops is the counterexample, and Wrong is its first operation with a wrong response, if known.
+	Ops   []*Op
+	Wrong *Op
+	// Notes, Count and Picture are copied to the Violation.
+	Notes   []string
+	Count   int
+	Picture []byte
+	// Confirmed is porcupine's result for the counterexample, or "" if porcupine did not check it.
+	Confirmed porcupine.CheckResult
+
+	// Doubt is the reason why the key could not be checked. It makes the verdict UNKNOWN, or
+	// INCONCLUSIVE if Inconclusive is set.
+	Doubt        string
+	Inconclusive bool
+	// Wide reports that the search reached its limits, and might finish within larger ones.
+	Wide bool
+	// Note is a remark that does not affect the verdict.
+	Note string
+}
+
+// A keyCheck checks one key within the limits of a search.
+type keyCheck func(k *keyHistory, limits frontier.Limits) Finding
+
+// checkKeys returns the finding of each key, or nil for a key that passed without a note. Each
+// goroutine calls worker once.
+func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Finding {
+	found := make([]*Finding, len(keys))
+	skipped := o.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Answer {
+		check := worker()
+		return func(i int, limits frontier.Limits) frontier.Answer {
+			f := check(keys[i], limits)
+			if found[i] = nil; f.Message != "" || f.Doubt != "" || f.Note != "" {
+				found[i] = new(f)
+			}
+			switch {
+			case f.Wide:
+				return frontier.TooWide
+			case f.Message != "":
+				return frontier.Unexplained
+			}
+			return frontier.Explained
+		}
+	})
+	for _, i := range skipped {
+		found[i] = &Finding{Doubt: SkippedKey}
+	}
+	return found
+}
+
+// shownMax is the maximum number of operations in the violation of an object.
+const shownMax = 24
+
+// CheckObjects checks a history in which each key is an independent object. It passes check the
+// operations of one key, sorted by invocation. It returns the first error of validate.
+//
+// CheckObjects is the front end of packages objects and lincheck, which most callers should use.
+func CheckObjects(h Operations, opts Options, validate func(*Op) error,
+	check func(ops []*Op, limits frontier.Limits) Finding) (Result, error) {
+	s := split(h, opts.Work, validate)
+	if s.malformed != nil {
+		return Result{Verdict: OK}, s.malformed
+	}
+	return s.result(opts.checkKeys(s.keys, func() keyCheck {
+		return func(k *keyHistory, limits frontier.Limits) Finding {
+			ops := make([]*Op, len(k.ops))
+			for i, place := range k.ops {
+				ops[i] = h.At(int(place), nil)
+			}
+			slices.SortStableFunc(ops, byInvoke)
+			f := check(ops, limits)
+			f.trim()
+			return f
+		}
+	})), nil
+}
+
+func byInvoke(a, b *Op) int { return cmp.Compare(a.Invoke, b.Invoke) }
+
+// trim sorts the counterexample, and keeps Wrong and the latest of the other operations.
+func (f *Finding) trim() {
+	slices.SortStableFunc(f.Ops, byInvoke)
+	f.Ops = slices.Compact(f.Ops)
+	if hidden := len(f.Ops) - shownMax; hidden > 0 {
+		f.Message += fmt.Sprintf("; the latest %d operations are shown", shownMax)
+		if f.Ops = slices.Clone(f.Ops[hidden:]); f.Wrong != nil && !slices.Contains(f.Ops, f.Wrong) {
+			f.Ops[0] = f.Wrong
+		}
+	}
+}
+
+// violation converts a finding that has a message.
+func (f *Finding) violation(key string) Violation {
+	v := Violation{Check: cmp.Or(f.Check, checkLinear), Key: key, Message: f.Message, Anomaly: f.Anomaly,
+		Notes: f.Notes, Count: f.Count, Picture: f.Picture}
+	if f.Anomaly != "" {
+		v.Headline = Sentence(f.Anomaly) + ": " + f.Message
+	}
+	if f.Confirmed == porcupine.Unknown {
+		v.Message += "; porcupine timed out confirming it"
+	}
+	if f.Wrong != nil {
+		v.Wrong = f.Wrong.ID
+	}
+	for _, o := range f.Ops {
+		v.Ops = append(v.Ops, *o)
+	}
+	return v
+}
+
+// disagreement begins the reason for a key on which two engines contradict each other.
+const disagreement = "THE CHECKERS DISAGREE, which is a bug in one of them: "
+
+// result combines the findings of all keys. The first violation is the first reason, and keys with
+// the same doubt or note share one reason.
+func (s *splitter) result(found []*Finding) Result {
+	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.judged, Violations: s.scans}
+	if !s.succeeded {
+		r.Lower(INCONCLUSIVE, "no operation succeeded: there is nothing to judge")
+	}
+	var remarks []string
+	keys := map[string][]string{}
+	remark := func(key string, v Verdict, text string) {
+		if text == "" {
+			return
+		}
+		if keys[text] == nil {
+			remarks = append(remarks, text)
+		}
+		r.Verdict, keys[text] = Worst(r.Verdict, v), append(keys[text], key)
+	}
+	for i, f := range found {
+		if f == nil {
+			continue
+		}
+		key, doubtful := s.keys[i].key, UNKNOWN
+		if f.Inconclusive {
+			doubtful = INCONCLUSIVE
+		}
+		if f.Confirmed == porcupine.Ok {
+			remark(key, UNKNOWN, disagreement+"porcupine linearized this counterexample: "+f.Message)
+		} else if f.Message != "" {
+			r.Violations = append(r.Violations, f.violation(key))
+		}
+		remark(key, doubtful, f.Doubt)
+		remark(key, OK, f.Note)
+	}
+	r.Rank()
+	for _, text := range remarks {
+		r.Reasons = append(r.Reasons, keyPrefix(keys[text])+text)
+	}
+	return r
+}
+
+// keyPrefix lists at most namesMax keys. It returns "" for the unnamed object of a history without keys.
+func keyPrefix(keys []string) string {
+	if len(keys) == 1 && keys[0] == "" {
+		return ""
+	}
+	var names []string
+	for _, k := range keys[:min(len(keys), namesMax)] {
+		names = append(names, KeyName(k))
+	}
+	s := "key " + strings.Join(names, ", ")
+	if n := len(keys) - len(names); n > 0 {
+		s += fmt.Sprintf(" and %d more", n)
+	}
+	return s + ": "
+}

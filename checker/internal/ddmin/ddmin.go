@@ -1,0 +1,22 @@
+// Package ddmin minimizes a failing input by delta debugging (Zeller and Hildebrandt, 2002).
+package ddmin
+
+// Minimize removes ever smaller chunks from items while fails reports true, and returns the rest.
+// without returns a copy of its argument that lacks the chunk [from, to). It may keep items of the
+// chunk that others depend on, or remove their dependents too; it returns nil to skip the chunk.
+func Minimize[T any](items []T, without func(items []T, from, to int) []T, fails func([]T) bool) []T {
+	for size := (len(items) + 1) / 2; size >= 1; size /= 2 {
+		for again := true; again; {
+			again = false
+			for from := 0; from < len(items); {
+				rest := without(items, from, min(from+size, len(items)))
+				if len(rest) > 0 && len(rest) < len(items) && fails(rest) {
+					items, again = rest, size == 1
+				} else {
+					from += size
+				}
+			}
+		}
+	}
+	return items
+}

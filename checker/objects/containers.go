@@ -1,0 +1,169 @@
+package objects
+
+import (
+	"cmp"
+	"encoding/binary"
+	"slices"
+	"sort"
+	"strconv"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// This file has the sequential models of containers. The state of a container is a string with a
+// code of codeSize bytes for each element. A model numbers values as it meets them, so it must not
+// be shared between goroutines.
+
+const codeSize = 4
+
+// codes maps values to their codes.
+type codes map[string]string
+
+func (c codes) of(value string) string {
+	if c[value] == "" {
+		c[value] = string(binary.BigEndian.AppendUint32(nil, uint32(len(c))))
+	}
+	return c[value]
+}
+
+// find returns the offset of code in a sorted state, or the offset at which it belongs.
+func find(state, code string) (at int, found bool) {
+	at = codeSize * sort.Search(len(state)/codeSize, func(i int) bool { return state[i*codeSize:] >= code })
+	return at, strings.HasPrefix(state[at:], code)
+}
+
+// listModel: append adds a value at the end, and get returns all values in order.
+func listModel() Model[string] {
+	c := codes{}
+	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		if o.Kind == checker.Append {
+			return now + c.of(o.Value), true
+		}
+		ok := len(now) == codeSize*len(o.Items)
+		for i := len(o.Items) - 1; ok && i >= 0; i-- {
+			ok = strings.HasPrefix(now[i*codeSize:], c.of(o.Items[i]))
+		}
+		return now, ok
+	}}
+}
+
+// setModel: add and remove succeed whether or not the value is present, and get returns all values.
+func setModel() Model[string] {
+	c, reads := codes{}, map[*checker.Op]string{}
+	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		if o.Kind == checker.Get {
+			if reads[o] == "" {
+				var all []string
+				for _, item := range o.Items {
+					all = append(all, c.of(item))
+				}
+				slices.Sort(all)
+				reads[o] = strings.Join(all, "")
+			}
+			return now, now == reads[o]
+		}
+		switch at, found := find(now, c.of(o.Value)); {
+		case found == (o.Kind == checker.Add):
+			return now, true
+		case found:
+			return now[:at] + now[at+codeSize:], true
+		default:
+			return now[:at] + c.of(o.Value) + now[at:], true
+		}
+	}}
+}
+
+// counterModel: a counter starts at 0 and wraps around. An absent counter reads as 0.
+func counterModel() Model[string] {
+	return Model[string]{Start: "0", anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		if o.Kind == checker.Increment {
+			return strconv.FormatInt(integer(now)+integer(o.Value), 10), true
+		}
+		n, err := strconv.ParseInt(o.Read, 10, 64)
+		return now, o.Found && err == nil && n == integer(now) || !o.Found && now == "0"
+	}}
+}
+
+// queueModel: enqueue adds a value at the end, and dequeue removes the first one.
+func queueModel() Model[string] {
+	c := codes{}
+	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		if isPut(o) {
+			return now + c.of(o.Value), true
+		}
+		return c.takeFirst(now, o)
+	}}
+}
+
+// stackModel: push adds a value at the front, and pop removes the first one. Values that no
+// operation of ops pops share one code, because their order cannot be observed.
+func stackModel(ops []*checker.Op) Model[string] {
+	c := codes{}
+	for _, o := range ops {
+		if o.Found {
+			c.of(o.Read)
+		}
+	}
+	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		if isPut(o) {
+			return cmp.Or(c[o.Value], wildcard) + now, true
+		}
+		return c.takeFirst(now, o)
+	}}
+}
+
+// takeFirst removes the first element, and reports whether that matches the response of o.
+func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
+	if now == "" {
+		return now, !o.Found
+	}
+	return now[codeSize:], o.Outcome == checker.Unknown || o.Found && strings.HasPrefix(now, c.of(o.Read))
+}
+
+// wildcard is a code that no value has. It sorts after all others.
+const wildcard = "\xff\xff\xff\xff"
+
+// bagModel: dequeue removes any value. A dequeue with an unknown outcome only leaves a wildcard,
+// which removes one value when the bag is next found empty.
+func bagModel() Model[string] {
+	c := codes{}
+	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
+		switch {
+		case isPut(o):
+			at, _ := find(now, c.of(o.Value))
+			return now[:at] + c.of(o.Value) + now[at:], true
+		case o.Outcome == checker.Unknown:
+			return now + wildcard, true
+		case !o.Found:
+			values, _ := find(now, wildcard)
+			return now[min(2*values, len(now)):], 2*values <= len(now)
+		}
+		at, found := find(now, c.of(o.Read))
+		return now[:at] + now[min(at+codeSize, len(now)):], found
+	}}
+}
+
+// search checks a queue, a bag or a stack. A drain counts as a dequeue for each of its items, and
+// one that finds the object empty.
+func (k *keyed) search(m Model[string], ops []*checker.Op) finding {
+	var single []*checker.Op
+	for _, o := range ops {
+		if o.Kind != checker.Drain {
+			single = append(single, o)
+			continue
+		}
+		if o.Outcome == checker.Unknown {
+			return finding{Doubt: "values were put in more than once, and drains of unknown outcome may have taken out any of them"}
+		}
+		empty := *o
+		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil
+		for _, value := range o.Items {
+			one := empty
+			one.Found, one.Read = true, value
+			single = append(single, &one)
+		}
+		single = append(single, &empty)
+	}
+	return m.search(single, k.limits)
+}
