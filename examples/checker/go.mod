@@ -2,11 +2,11 @@ module example.com/checker
 
 go 1.26.0
 
-require ordeal v0.0.0
-
 require (
-	github.com/anishathalye/porcupine v1.3.1 // indirect
-	github.com/cespare/xxhash/v2 v2.3.0 // indirect
+	github.com/anishathalye/porcupine v1.3.1
+	ordeal v0.0.0
 )
+
+require github.com/cespare/xxhash/v2 v2.3.0 // indirect
 
 replace ordeal => ../..

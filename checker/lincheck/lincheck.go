@@ -1,0 +1,158 @@
+// Package lincheck checks a porcupine history against a porcupine model. It returns porcupine's
+// verdict and, for a history that is not linearizable, a minimal counterexample and an HTML report.
+//
+// Replace
+//
+//	ok := porcupine.CheckOperations(model, history)
+//
+// with
+//
+//	r := lincheck.Check(model, history, checker.Options{})
+//	if r.Verdict != checker.OK {
+//		r.WriteReport("report.html")
+//		t.Fatal(r)
+//	}
+//
+// The model needs no changes. Check uses its Init, Step or StepContext, Partition, Equal, Hash and
+// DescribeOperation.
+package lincheck
+
+import (
+	"bytes"
+	"cmp"
+	"fmt"
+	"math"
+	"os"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/anishathalye/porcupine"
+
+	"ordeal/checker"
+	"ordeal/checker/internal/frontier"
+	"ordeal/checker/report"
+	"ordeal/world"
+)
+
+// Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable, UNKNOWN if
+// a search timed out or an operation returns before its call, INCONCLUSIVE if no operation
+// returned, and OK otherwise. It has a violation for each partition that failed, the smallest first.
+type Result struct {
+	checker.Result
+	// Counterexample holds the operations of the first violation, sorted by call. They are not
+	// linearizable by themselves.
+	Counterexample []porcupine.Operation
+
+	describe func(input, output any) string
+	// ops are all operations. history has the same ones, and an ID there is an index here, plus 1.
+	ops     []porcupine.Operation
+	history checker.History
+}
+
+// Check verifies that history is linearizable. An operation that never returned should have the
+// Return math.MaxInt64. Of opts, Check uses KeyTimeout, which limits each search in a partition,
+// and Parallel.
+func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Options) *Result {
+	r := &Result{describe: model.DescribeOperation}
+	if r.describe == nil {
+		r.describe = func(input, output any) string { return fmt.Sprintf("%v -> %v", input, output) }
+	}
+	partitions := [][]porcupine.Operation{history}
+	if model.Partition != nil {
+		partitions = model.Partition(history)
+	}
+	r.convert(partitions)
+	var err error
+	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
+	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, _ frontier.Limits) checker.Finding {
+		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
+		core, wrong, answer := s.run(ops)
+		if answer == porcupine.Unknown {
+			return checker.Finding{Doubt: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
+		} else if answer == porcupine.Ok {
+			return checker.Finding{}
+		}
+		for _, o := range core {
+			r.label(o)
+			cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
+		}
+		return checker.Finding{Anomaly: "not linearizable", Ops: core, Wrong: wrong,
+			Message: fmt.Sprintf("no order of %d operations explains %s", len(core), wrong)}
+	})
+	if err != nil {
+		r.Lower(checker.UNKNOWN, "the history is malformed: %v", err)
+	}
+	if len(r.Violations) > 0 {
+		r.Counterexample = cores[r.Violations[0].Wrong]
+	}
+	return r
+}
+
+func validate(o *checker.Op) error {
+	if o.Return < o.Invoke {
+		return fmt.Errorf("an operation of client %d returns at %s, before its call at %s", o.Client, o.Return, o.Invoke)
+	}
+	return nil
+}
+
+// convert fills in r.ops and r.history. The key of an operation is the number of its partition.
+func (r *Result) convert(partitions [][]porcupine.Operation) {
+	r.ops = slices.Concat(partitions...)
+	// Times are shown as they are, unless they are negative or seem to be nanoseconds since 1970.
+	origin := int64(math.MaxInt64)
+	for _, op := range r.ops {
+		origin = min(origin, op.Call)
+	}
+	if origin >= 0 && origin < 1e15 {
+		origin = 0
+	}
+	r.history.Ops = make([]checker.Op, 0, len(r.ops))
+	for n, ops := range partitions {
+		for _, op := range ops {
+			o := checker.Op{ID: len(r.history.Ops) + 1, Client: op.ClientId, Kind: checker.Opaque, Outcome: checker.Ok,
+				Invoke: world.Time(op.Call - origin), Return: world.Time(op.Return - origin)}
+			if len(partitions) > 1 {
+				o.Key = "#" + strconv.Itoa(n)
+			}
+			if op.Return == math.MaxInt64 {
+				o.Outcome, o.Return = checker.Unknown, checker.Never
+			}
+			r.history.Ops = append(r.history.Ops, o)
+		}
+	}
+}
+
+// label describes an operation. By porcupine's convention, an arrow precedes the output.
+func (r *Result) label(o *checker.Op) {
+	op := &r.ops[o.ID-1]
+	o.Value, o.Read, _ = strings.Cut(strings.ReplaceAll(r.describe(op.Input, op.Output), " → ", " -> "), " -> ")
+}
+
+// String returns the verdict, its reasons and the counterexample, one on each line.
+func (r *Result) String() string {
+	lines := append([]string{string(r.Verdict)}, r.Reasons...)
+	if len(r.Violations) > 0 {
+		for _, o := range r.Violations[0].Ops {
+			lines = append(lines, "  "+o.String())
+		}
+	}
+	return strings.Join(lines, "\n")
+}
+
+// WriteReport writes a self-contained HTML page with the verdict, the counterexample and a timeline
+// of the history.
+func (r *Result) WriteReport(path string) error {
+	h := &checker.History{Ops: slices.Clone(r.history.Ops)}
+	for i := range h.Ops {
+		r.label(&h.Ops[i])
+	}
+	slices.SortStableFunc(h.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
+	var page bytes.Buffer
+	err := report.Write(&page, report.Data{Source: "porcupine operations", Workload: "porcupine model",
+		Verdict: r.Verdict, Reasons: r.Reasons, Violations: r.Violations, History: h})
+	if err != nil {
+		return err
+	}
+	return os.WriteFile(path, page.Bytes(), 0o644)
+}

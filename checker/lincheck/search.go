@@ -1,0 +1,156 @@
+package lincheck
+
+import (
+	"cmp"
+	"context"
+	"slices"
+	"sort"
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"ordeal/checker"
+	"ordeal/checker/internal/ddmin"
+)
+
+const (
+	// shrinkBudget limits the total number of operations in the candidates for a counterexample.
+	shrinkBudget = 2_000_000
+	// statesMax is the number of rejecting states that a counterexample must preserve at most.
+	statesMax = 100
+)
+
+// search checks one partition.
+type search struct {
+	model   porcupine.Model
+	ops     []porcupine.Operation
+	timeout time.Duration
+}
+
+// run checks ops. If they are not linearizable, it returns the first operation whose response made
+// them so, and a counterexample.
+func (s *search) run(ops []*checker.Op) (core []*checker.Op, wrong *checker.Op, answer porcupine.CheckResult) {
+	if s.model.StepContext == nil {
+		step := s.model.Step
+		s.model.StepContext = func(_ context.Context, state, input, output any) (bool, any) { return step(state, input, output) }
+	}
+	if s.model.Equal == nil {
+		s.model.Equal = func(a, b any) bool { return a == b }
+	}
+	returns := slices.SortedFunc(slices.Values(ops), byReturn)
+	last := len(returns) - 1
+	if answer = s.check(ops, returns[last], nil); answer != porcupine.Illegal {
+		return nil, nil, answer
+	}
+	wrong = returns[sort.Search(last, func(i int) bool { return s.check(ops, returns[i], nil) == porcupine.Illegal })]
+	ops = slices.DeleteFunc(ops, func(o *checker.Op) bool { return o.Invoke > wrong.Return })
+	return s.shrink(ops, wrong), wrong, answer
+}
+
+func byReturn(a, b *checker.Op) int {
+	return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.ID, b.ID))
+}
+
+// shrink removes operations until none can be removed, or the budget is spent.
+//
+// It is not enough that the rest fails: a correct read fails too, once its write is removed. So the
+// rest must fail for the same reason. It must be linearizable up to the response of wrong, and
+// offer wrong every state that rejected it before. If an earlier state would have accepted wrong,
+// as for a stale read, the rest must reach such a state too.
+func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
+	op := &s.ops[wrong.ID-1]
+	var want trace
+	if s.check(ops, wrong, want.record(s, op, nil)) != porcupine.Illegal {
+		return ops
+	}
+	budget := shrinkBudget
+	without := func(ops []*checker.Op, from, to int) []*checker.Op {
+		if budget -= len(ops); budget < 0 || slices.Contains(ops[from:to], wrong) {
+			return nil
+		}
+		return slices.Concat(ops[:from], ops[to:])
+	}
+	return ddmin.Minimize(ops, without, func(rest []*checker.Op) bool {
+		var got trace
+		answer := s.check(rest, wrong, got.record(s, op, &want))
+		if answer == porcupine.Unknown {
+			budget = 0
+		}
+		return answer == porcupine.Illegal && len(got.rejected) == len(want.rejected) &&
+			(got.acceptable || !want.acceptable) && got.onlyWrongLeft
+	})
+}
+
+// trace records how a search treated the wrong operation.
+type trace struct {
+	// rejected are the states in which the operation was tried and rejected.
+	rejected []any
+	// acceptable reports whether any state of the search would have accepted it.
+	acceptable bool
+	// onlyWrongLeft reports whether all operations that returned earlier could be linearized.
+	onlyWrongLeft bool
+}
+
+// An observer is called for each step of a search, with the state before it and the model's result.
+type observer func(ctx context.Context, from state, op *porcupine.Operation, ok bool)
+
+// record returns the observer that fills in t. If among is not nil, only its states are recorded.
+func (t *trace) record(s *search, wrong *porcupine.Operation, among *trace) observer {
+	return func(ctx context.Context, from state, op *porcupine.Operation, ok bool) {
+		if !t.acceptable {
+			t.acceptable, _ = s.model.StepContext(ctx, from.model, wrong.Input, wrong.Output)
+		}
+		if op != wrong || ok {
+			return
+		}
+		t.onlyWrongLeft = t.onlyWrongLeft || from.left == 1
+		same := func(other any) bool { return s.model.Equal(from.model, other) }
+		if len(t.rejected) < statesMax && !slices.ContainsFunc(t.rejected, same) && (among == nil || slices.ContainsFunc(among.rejected, same)) {
+			t.rejected = append(t.rejected, from.model)
+		}
+	}
+}
+
+// state is a state of the model, with the number of operations that still have to take effect.
+type state struct {
+	model any
+	left  int
+}
+
+// check checks ops as they were known when last returned. An operation that was still pending then
+// may have taken effect, but need not.
+func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) porcupine.CheckResult {
+	var history []porcupine.Operation
+	required := 0
+	for _, o := range ops {
+		if byReturn(o, last) <= 0 {
+			required++
+		}
+		if o.Invoke <= last.Return {
+			history = append(history, porcupine.Operation{Input: o, Call: int64(o.Invoke), Return: int64(o.Return)})
+		}
+	}
+	model := porcupine.Model{
+		Init: func() any { return state{s.model.Init(), required} },
+		StepContext: func(ctx context.Context, before, input, _ any) (bool, any) {
+			from, o := before.(state), input.(*checker.Op)
+			if from.left == 0 {
+				return true, before
+			}
+			op := &s.ops[o.ID-1]
+			ok, next := s.model.StepContext(ctx, from.model, op.Input, op.Output)
+			if observe != nil {
+				observe(ctx, from, op, ok)
+			}
+			if byReturn(o, last) <= 0 {
+				from.left--
+			}
+			return ok, state{next, from.left}
+		},
+		Equal: func(a, b any) bool { return s.model.Equal(a.(state).model, b.(state).model) },
+	}
+	if s.model.Hash != nil {
+		model.Hash = func(a any) uint64 { return s.model.Hash(a.(state).model) }
+	}
+	return porcupine.CheckOperationsTimeout(model, history, s.timeout)
+}
