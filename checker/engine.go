@@ -1,10 +1,6 @@
 package checker
 
-import (
-	"fmt"
-	"slices"
-	"strings"
-)
+import "fmt"
 
 // Engine names what judges the steps of a key.
 type Engine string
@@ -21,22 +17,11 @@ const (
 	Fast Engine = "fast"
 )
 
-// Engines lists all engines in the order in which messages name them.
-var Engines = [...]Engine{Auto, Porcupine, Frontier, Fast}
-
-// ParseEngine reads the name of an engine.
+// ParseEngine returns the engine with the given name.
 func ParseEngine(name string) (Engine, error) {
-	if e := Engine(name); slices.Contains(Engines[:], e) {
+	switch e := Engine(name); e {
+	case Auto, Porcupine, Frontier, Fast:
 		return e, nil
 	}
-	return "", fmt.Errorf("unknown checker %q: want one of %s", name, EngineNames())
-}
-
-// EngineNames is the names of all engines, joined by commas.
-func EngineNames() string {
-	var names []string
-	for _, e := range Engines {
-		names = append(names, string(e))
-	}
-	return strings.Join(names, ", ")
+	return "", fmt.Errorf("unknown checker %q: want one of auto, porcupine, frontier, fast", name)
 }

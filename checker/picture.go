@@ -20,19 +20,17 @@ func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (por
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
 	}
-	lanes := map[int]int{} // porcupine wants clients numbered from 0, without holes
 	var clients []int
 	for i := range steps {
 		clients = append(clients, h.At(int(steps[i].Op), nil).Client)
 	}
 	slices.Sort(clients)
-	for n, c := range slices.Compact(clients) {
-		lanes[c] = n
-	}
+	clients = slices.Compact(clients) // porcupine wants clients numbered from 0, without holes
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
 		st := &steps[i]
-		ops[i] = porcupine.Operation{ClientId: lanes[h.At(int(st.Op), nil).Client], Input: st, Call: int64(st.Call), Return: int64(st.Ret)}
+		lane := slices.Index(clients, h.At(int(st.Op), nil).Client)
+		ops[i] = porcupine.Operation{ClientId: lane, Input: st, Call: int64(st.Call), Return: int64(st.Ret)}
 	}
 	model := porcupine.Model{
 		Init: func() any { return absent },
@@ -83,13 +81,15 @@ var (
 type drawing struct {
 	Partitions []struct {
 		History               json.RawMessage
-		PartialLinearizations [][]struct {
-			Index            int
-			StateDescription string
-		}
-		Largest map[int]int
+		PartialLinearizations [][]drawnStep
+		Largest               map[int]int
 	}
 	Annotations json.RawMessage
+}
+
+type drawnStep struct {
+	Index            int
+	StateDescription string
 }
 
 // canonical makes porcupine's page the same in every run, and fit for a frame. porcupine collects partial orders in a
@@ -103,19 +103,8 @@ func canonical(page []byte) []byte {
 	}
 	for p := range d.Partitions {
 		part := &d.Partitions[p]
-		slices.SortFunc(part.PartialLinearizations, func(a, b []struct {
-			Index            int
-			StateDescription string
-		}) int {
-			if c := cmp.Compare(len(b), len(a)); c != 0 {
-				return c
-			}
-			for i := range a {
-				if c := cmp.Compare(a[i].Index, b[i].Index); c != 0 {
-					return c
-				}
-			}
-			return 0
+		slices.SortFunc(part.PartialLinearizations, func(a, b []drawnStep) int {
+			return cmp.Or(len(b)-len(a), slices.CompareFunc(a, b, func(x, y drawnStep) int { return x.Index - y.Index }))
 		})
 		part.Largest = map[int]int{}
 		for i, order := range part.PartialLinearizations {

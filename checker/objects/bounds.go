@@ -71,6 +71,10 @@ func sums(ops []*checker.Op) []int64 {
 
 // beyond is the violation of a read that increments do not allow.
 func (k *keyed) beyond(increments []*checker.Op, read *checker.Op, why string) *finding {
-	ops := append(slices.Clone(increments), read)
-	return &finding{Message: told(read) + ", " + why, Ops: ops, Wrong: read, Confirmed: counterModel().confirm(ops, k.timeout)}
+	const shown = 23
+	ops, hidden := append(slices.Clone(increments), read), max(0, len(increments)-shown)
+	if hidden > 0 {
+		why += fmt.Sprintf("; %d more of them are not shown", hidden)
+	}
+	return &finding{Message: told(read) + ", " + why, Ops: slices.Clone(ops[hidden:]), Confirmed: counterModel().confirm(ops, k.timeout)}
 }

@@ -1,7 +1,6 @@
 package objects
 
 import (
-	"cmp"
 	"fmt"
 	"slices"
 	"sort"
@@ -36,11 +35,7 @@ func judgeMutex(k *keyed) finding {
 // fences judges the numbers that a lock gives out, if it does: they rise with each holder, so that a resource can refuse
 // who held the lock before. Numbers that are each client's own, or all the same, are none.
 func (k *keyed) fences() finding {
-	type fence struct {
-		*checker.Op
-		n int64
-	}
-	var byCall []fence
+	var fenced []*checker.Op
 	own, same := true, true
 	for _, o := range k.ops {
 		if !takes(o) || o.Outcome != checker.Ok || !o.Found {
@@ -50,29 +45,33 @@ func (k *keyed) fences() finding {
 		if err != nil {
 			return finding{}
 		}
-		own = own && n == int64(o.Client)
-		byCall = append(byCall, fence{o, n})
-		same = same && n == byCall[0].n
+		fenced = append(fenced, o)
+		own, same = own && n == int64(o.Client), same && n == integer(fenced[0].Read)
 	}
-	if own || same {
+	highest, o := firstNotRising(fenced)
+	if own || same || o == nil {
 		return finding{}
 	}
-	byReturn := slices.Clone(byCall)
-	slices.SortStableFunc(byReturn, func(a, b fence) int { return cmp.Compare(a.Return, b.Return) })
-	var highest fence
-	for _, f := range byCall {
-		for ; byReturn[0].Return < f.Invoke; byReturn = byReturn[1:] {
-			if highest.Op == nil || byReturn[0].n > highest.n {
+	return finding{Anomaly: "fence that does not rise", Wrong: o, Ops: []*checker.Op{highest, o},
+		Message: fmt.Sprintf("%s: the fence does not rise, since %s had got %s by %s", told(o), highest.Who(), highest.Read, checker.Clock(highest.Return)),
+		Note:    "if these numbers are no fences, -model=semaphore -initial=1 judges the lock alone"}
+}
+
+// firstNotRising returns the first of ops whose number is not greater than that of an operation
+// which returned before it began, and that operation. Both are nil if the numbers rise.
+func firstNotRising(ops []*checker.Op) (highest, o *checker.Op) {
+	byReturn := completed(ops)
+	for _, o := range ops {
+		for ; len(byReturn) > 0 && byReturn[0].Return < o.Invoke; byReturn = byReturn[1:] {
+			if highest == nil || integer(byReturn[0].Read) > integer(highest.Read) {
 				highest = byReturn[0]
 			}
 		}
-		if highest.Op != nil && f.n <= highest.n {
-			return finding{Anomaly: "fence that does not rise", Wrong: f.Op, Ops: []*checker.Op{highest.Op, f.Op},
-				Message: fmt.Sprintf("%s: the fence does not rise, since %s had got %d by %s", told(f.Op), highest.Who(), highest.n, checker.Clock(highest.Return)),
-				Note:    "if these numbers are no fences, -model=semaphore -initial=1 judges the lock alone"}
+		if highest != nil && integer(o.Read) <= integer(highest.Read) {
+			return highest, o
 		}
 	}
-	return finding{}
+	return nil, nil
 }
 
 // stranger is the first release by a client that can't have held the lock, or nil.

@@ -18,28 +18,27 @@ import (
 // is known to have taken: each for one that had to leave by a time after it was called.
 
 func judgeQueue(k *keyed) finding {
-	f := k.first(func(k *keyed) finding { return k.queue(true) })
-	if f.Message != "" && k.queue(false).Message == "" {
+	f := k.first((*keyed).queue)
+	if f.Message != "" && k.bag().Message == "" {
 		f.Note = "each value came out at most once, and none was lost: if the queue promises no order, -model=bag is the right model"
 	}
 	return f
 }
 
-func judgeBag(k *keyed) finding { return k.first(func(k *keyed) finding { return k.queue(false) }) }
+func judgeBag(k *keyed) finding   { return k.first((*keyed).bag) }
+func judgeStack(k *keyed) finding { return k.first((*keyed).stack) }
 
-// judgeStack applies the rules of a bag, which decide histories of any size, and then searches for
-// a linearization.
-func judgeStack(k *keyed) finding {
-	return k.first(func(k *keyed) finding {
-		c, wrong, twice := k.contentOf()
-		if twice {
-			return k.search(stackModel(k.ops), k.ops)
-		}
-		if wrong == nil {
-			wrong = c.missed()
-		}
-		if wrong != nil {
-			return *wrong
+func (k *keyed) queue() finding {
+	return k.container(queueModel(), func(c *content) *finding { return cmp.Or(c.overtakes(), c.missed()) })
+}
+
+func (k *keyed) bag() finding { return k.container(bagModel(), (*content).missed) }
+
+// stack applies the rules of a bag, which hold at any size, and then searches for a linearization.
+func (k *keyed) stack() finding {
+	return k.container(stackModel(k.ops), func(c *content) *finding {
+		if f := c.missed(); f != nil {
+			return f
 		}
 		// A push and a pop of one value that overlap can act back to back, whatever the stack holds.
 		keep := map[*checker.Op]bool{}
@@ -47,30 +46,19 @@ func judgeStack(k *keyed) finding {
 			keep[e.put], keep[e.take] = e.certain(), e.certain()
 		}
 		ops := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return (isPut(o) || o.Found) && !keep[o] })
-		return k.search(stackModel(ops), ops)
+		return new(k.search(stackModel(ops), ops))
 	})
 }
 
-// queue judges a queue that keeps the order, or one that does not.
-func (k *keyed) queue(ordered bool) finding {
+// container checks the content with rule if all values are unique, and searches m otherwise.
+func (k *keyed) container(m Model[string], rule func(*content) *finding) finding {
 	c, wrong, twice := k.contentOf()
-	switch {
-	case twice && ordered:
-		return k.search(queueModel(), k.ops)
-	case twice:
-		return k.search(bagModel(), k.ops)
-	case wrong != nil:
+	if twice {
+		return k.search(m, k.ops)
+	} else if wrong != nil {
 		return *wrong
 	}
-	if ordered {
-		if f := c.overtakes(); f != nil {
-			return *f
-		}
-	}
-	if f := c.missed(); f != nil {
-		return *f
-	}
-	return finding{}
+	return *cmp.Or(rule(c), &finding{})
 }
 
 // overtakes finds a value that left although another was in front of it.

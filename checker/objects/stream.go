@@ -54,12 +54,14 @@ func judgeStream(k *keyed) finding {
 			s.times[o.Value]++
 		}
 	}
-	byReturn := completed(k.ops)
-	if f := s.learn(byReturn); f.Message != "" {
+	if f := s.learn(completed(k.ops)); f.Message != "" {
 		return f
 	}
-	if f := s.rises(byReturn); f.Message != "" {
-		return f
+	placed := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return o.Kind != checker.Send || !o.Found })
+	if highest, o := firstNotRising(placed); o != nil {
+		return finding{Anomaly: "offset that does not rise", Wrong: o, Ops: []*checker.Op{highest, o},
+			Message: fmt.Sprintf("%s: it came before %s's record at offset %s, which had been acknowledged by %s",
+				told(o), highest.Who(), highest.Read, checker.Clock(highest.Return))}
 	}
 	last := map[int]record{} // the last record of each client
 	for _, o := range k.ops {
@@ -115,27 +117,6 @@ func (s *stream) learn(ops []*checker.Op) finding {
 		}
 	}
 	slices.SortFunc(s.known, func(a, b record) int { return cmp.Compare(a.at, b.at) })
-	return finding{}
-}
-
-// rises says whether a record came behind those that had been acknowledged before it was sent.
-func (s *stream) rises(byReturn []*checker.Op) finding {
-	var highest *checker.Op
-	n := 0
-	for _, o := range s.ops {
-		if o.Kind != checker.Send || !o.Found {
-			continue
-		}
-		for ; n < len(byReturn) && byReturn[n].Return < o.Invoke; n++ {
-			if r := byReturn[n]; r.Kind == checker.Send && r.Found && (highest == nil || integer(r.Read) > integer(highest.Read)) {
-				highest = r
-			}
-		}
-		if highest != nil && integer(o.Read) <= integer(highest.Read) {
-			return finding{Anomaly: "offset that does not rise", Wrong: o, Ops: []*checker.Op{highest, o}, Message: fmt.Sprintf("%s: it came before %s's record at offset %s, which had been acknowledged by %s",
-				told(o), highest.Who(), highest.Read, checker.Clock(highest.Return))}
-		}
-	}
 	return finding{}
 }
 

@@ -25,7 +25,7 @@ func Span(v *checker.Violation) (from, to world.Time) {
 }
 
 // around says what was going on when a violation's operations ran: faults, changes of leader and of ranges of the
-// regions that answered them, and whether the answers themselves tell of an odd order.
+// regions that answered them.
 func around(d *Data, v *checker.Violation) []string {
 	from, to := Span(v)
 	if to == 0 {
@@ -37,9 +37,6 @@ func around(d *Data, v *checker.Violation) []string {
 		if n := len(what) - aroundMax; n > 0 {
 			all = append(all, fmt.Sprintf(more, n))
 		}
-	}
-	if len(v.Events) == 0 { // else they tell it
-		add(backwards(v), "and %d more answers out of order")
 	}
 	if len(d.Violations) == 0 || v != &d.Violations[0] { // else the chain of causes has them
 		add(faultsAround(d, from, to), "and %d more faults")
@@ -73,29 +70,6 @@ func regionsNamed(text string) (all []uint64) {
 	for _, m := range regionNamed.FindAllStringSubmatch(text, -1) {
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {
 			all = append(all, id)
-		}
-	}
-	return all
-}
-
-// backwards tells of answers from an older place in a region's log than one that had come before they were asked for.
-func backwards(v *checker.Violation) []string {
-	var all []string
-	for i := range v.Ops {
-		late := &v.Ops[i]
-		for k := range v.Ops {
-			early := &v.Ops[k]
-			if early.Region == 0 || early.Region != late.Region || early.Return >= late.Invoke {
-				continue
-			}
-			switch {
-			case late.Term < early.Term:
-				all = append(all, fmt.Sprintf("%s's %s was answered in term %d of region %d, after %s's %s had been answered in term %d: an older leader answered later.",
-					late.Who(), late.Kind, late.Term, late.Region, early.Who(), early.Kind, early.Term))
-			case late.Term == early.Term && late.ApplyIndex < early.ApplyIndex:
-				all = append(all, fmt.Sprintf("%s's %s was answered as of index %d of region %d, after %s's %s had been answered as of index %d: an older state answered later.",
-					late.Who(), late.Kind, late.ApplyIndex, late.Region, early.Who(), early.Kind, early.ApplyIndex))
-			}
 		}
 	}
 	return all

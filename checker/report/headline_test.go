@@ -6,6 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 )
 
 // TestHeadlines: a failure is named as far as it is known what it is.
@@ -26,12 +27,15 @@ func TestHeadlines(t *testing.T) {
 		ops  []checker.Op
 		want string
 	}{
-		{[]checker.Op{one, two, found("1")}, "A client read an old value."},
-		{[]checker.Op{one, get}, "A client found nothing where there was a value."},
-		{[]checker.Op{one, found("3")}, "A client read a value that was not there."},
+		{[]checker.Op{one, two, found("1")}, `Lost write: c2 found x = "1", after a put had been acknowledged`},
+		{[]checker.Op{one, get}, "Lost write: c2 found x absent, after a put had been acknowledged"},
+		{[]checker.Op{one, found("3")}, `Read from nowhere: c2 got "3", which nobody had written to x`},
 	} {
-		r := checker.Check(&checker.History{Ops: c.ops}, checker.Options{})
+		h := &checker.History{Ops: c.ops}
+		r := checker.Check(h, checker.Options{})
 		require.Equal(t, checker.FAIL, r.Verdict)
+		require.Contains(t, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "Linearizability: c2's get found x")
+		anomaly.Explain(&r.Violations[0], h)
 		require.Equal(t, c.want, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "%q", r.Reasons)
 	}
 	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/anomaly"
 	"ordeal/world"
 )
 
@@ -110,20 +111,23 @@ func TestRiverOfManyRegions(t *testing.T) {
 	require.Less(t, len(render(t, d)), 2<<20)
 }
 
-// The answers of a counter-example tell when an older state answered later.
+// The report shows the faults around a counterexample, and that an older state responded later.
 func TestAroundTellsOfOlderStates(t *testing.T) {
 	t.Parallel()
 	put := checker.Op{Client: 1, Kind: checker.Put, Key: "x", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 9}
 	get := checker.Op{Client: 2, Kind: checker.Get, Key: "x", Invoke: 3, Return: 4, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 8}
 	tell := func() string {
-		return strings.Join(around(&Data{Faults: []world.FaultRecord{{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"}, {Fault: "nightfall", AtS: 9, HealS: 9}}},
-			&checker.Violation{Ops: []checker.Op{put, get}}), "\n")
+		v := checker.Violation{Key: "x", Ops: []checker.Op{put, get}}
+		anomaly.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
+		d := &Data{Faults: []world.FaultRecord{{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"}, {Fault: "nightfall", AtS: 9, HealS: 9}}}
+		return strings.Join(append(around(d, &v), v.Headline), "\n")
 	}
-	require.Contains(t, tell(), "an older state answered later")
+	put.ID, get.ID = 1, 2
+	require.Contains(t, tell(), "Stale read: region 5 answered as of index 8 after region 5 had acknowledged a put at index 9")
 	require.Contains(t, tell(), "Fault kill(s1), 2 ns to 3 ns: down.")
 	require.NotContains(t, tell(), "nightfall")
 	get.Term = 6
-	require.Contains(t, tell(), "an older leader answered later")
+	require.Contains(t, tell(), "Stale read: region 5 answered from term 6")
 	get.Term, get.ApplyIndex = 7, 9
-	require.NotContains(t, tell(), "older")
+	require.NotContains(t, tell(), "Stale read")
 }

@@ -1,4 +1,5 @@
-// Package ddmin minimizes a failing input by delta debugging (Zeller and Hildebrandt, 2002).
+// Package ddmin minimizes a failing input by delta debugging (Zeller and Hildebrandt, 2002). It
+// tries to remove halves, then quarters, and so on down to single items.
 package ddmin
 
 // Minimize removes ever smaller chunks from items while fails reports true, and returns the rest.
