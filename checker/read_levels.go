@@ -79,7 +79,7 @@ func (r Reads) promise() string {
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	opts.Engine, opts.Reads = Auto, ""
 	c := checking{h, opts}
-	s := split(h, opts.Work, nil)
+	s := split(h, opts.work, nil)
 	if s.malformed != nil || len(s.scans) > 0 {
 		return "", false
 	}

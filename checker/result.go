@@ -104,8 +104,8 @@ type Options struct {
 	Parallel func(n int, worker func() (do func(i int)))
 }
 
-// Work does n pieces of work as Spread says.
-func (o *Options) Work(n int, worker func() (do func(i int))) {
+// work does n pieces of work, with o.Parallel if it is set.
+func (o *Options) work(n int, worker func() (do func(i int))) {
 	if o.Parallel != nil {
 		o.Parallel(n, worker)
 		return

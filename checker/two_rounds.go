@@ -15,7 +15,7 @@ var narrow = frontier.Limits{Width: 10_000, Work: 5_000_000}
 // that one are skipped, whatever was found of them: each may take seconds, and the verdict is there.
 func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits frontier.Limits) frontier.Answer)) (skipped []int) {
 	answers := make([]frontier.Answer, n)
-	o.Work(n, func() func(int) {
+	o.work(n, func() func(int) {
 		search := worker()
 		return func(i int) { answers[i] = search(i, narrow) }
 	})
@@ -30,7 +30,7 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 	}
 	var end atomic.Int64 // behind the first of them that has no order
 	end.Store(int64(len(wide)))
-	o.Work(len(wide), func() func(int) {
+	o.work(len(wide), func() func(int) {
 		search := worker()
 		return func(i int) {
 			if int64(i) >= end.Load() || search(wide[i], frontier.Usual) != frontier.Unexplained {

@@ -38,7 +38,6 @@ type record struct {
 }
 
 type stream struct {
-	*keyed
 	// sent has who sent each value, or tried to, and how often.
 	sent  map[string]*checker.Op
 	times map[string]int
@@ -47,7 +46,7 @@ type stream struct {
 }
 
 func judgeStream(k *keyed) finding {
-	s := stream{keyed: k, sent: map[string]*checker.Op{}, times: map[string]int{}}
+	s := stream{sent: map[string]*checker.Op{}, times: map[string]int{}}
 	for _, o := range k.ops {
 		if o.Kind == checker.Send {
 			s.sent[o.Value] = o

@@ -12,6 +12,7 @@
 // acts as soon as it can. Optional operations that are all alike are
 // counted, and of two configurations that differ in nothing else the one that has used fewer can do all that the other
 // can. An operation that can't act twice by the rules of the model needs no mark that it has acted.
+// A caller can also declare operations interchangeable (Search.Precedes), so that only one of their orders is tried.
 package frontier
 
 import "slices"
@@ -63,7 +64,7 @@ const (
 	TooWide
 )
 
-// slotsMax is how many operations can be open at a time, beside those of modes Alike and Once.
+// slotsMax is how many operations can be open at a time, beside those of modes Alike, AlikeToo and Once.
 const slotsMax = 128
 
 // Search is the frontier after the events that it was given. Each is given in the order of time; where a call and a

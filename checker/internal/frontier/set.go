@@ -34,7 +34,7 @@ func (c *config) hash() uint64 {
 	return mix(h^0x94d049bb133111eb, c.acted[1]^0xd6e8feb86659fd93)
 }
 
-// set holds configurations, of those that differ only in used the one that has used fewest. A few are looked through;
+// set holds configurations, but none that like finds dominated by another. A few are looked through;
 // more are in a hash table with linear probing, whose clear costs what was in it.
 type set struct {
 	list  []config
