@@ -9,7 +9,7 @@
 //   - Lists and sets whose elements are written once and never removed are decided in n log n,
 //     because the reads leave only one order to try (chain.go).
 //   - Queues and bags whose values are unique are decided by the intervals in which each value was
-//     certainly present (queue.go). A stack must satisfy the rules of a bag.
+//     certainly present (queue.go). So are stacks without pops of unknown outcome (stack.go).
 //   - A read of a counter must lie between the acknowledged and the attempted sum (bounds.go).
 //   - All reads of a bank must have the same total (bank.go).
 //

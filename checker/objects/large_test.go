@@ -54,7 +54,7 @@ const never = 1 << 40
 // unknown outcome. One wrong response in the middle is found if all outcomes are known; otherwise
 // the unknown ones may explain it.
 //
-// The search cannot linearize that many operations of a stack, or of a bank with unknown outcomes.
+// The search cannot linearize that many operations of a stack or a bank with unknown outcomes.
 // TestBeyondTheSearch covers those.
 func TestLong(t *testing.T) {
 	t.Parallel()
@@ -64,7 +64,7 @@ func TestLong(t *testing.T) {
 			switch {
 			case name == "stack" && lost == 20:
 				ops = 150
-			case name == "stack":
+			case name == "stack" && lost != never:
 				ops = 300
 			case name == "bank" && lost != never:
 				ops = 30 * lost
@@ -107,9 +107,9 @@ func TestBeyondTheSearch(t *testing.T) {
 	})
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()
-		h := played(3, "stack", 10_000, 8, never)
+		h := played(3, "stack", 10_000, 8, 20)
 		require.Equal(t, checker.UNKNOWN, checked(t, "stack", h).Verdict)
-		spoil(h, "stack")
+		h.Ops = append(h.Ops, op(0, checker.Pop, "never pushed", 1000, 1001))
 		require.Equal(t, checker.FAIL, checked(t, "stack", h).Verdict)
 	})
 }

@@ -34,11 +34,14 @@ func (k *keyed) queue() finding {
 
 func (k *keyed) bag() finding { return k.container(bagModel(), (*content).missed) }
 
-// stack applies the rules of a bag, which hold at any size, and then searches for a linearization.
+// stack applies the rules of a bag, which hold at any size, and then checks the order. If pops
+// have unknown outcomes, that takes a search.
 func (k *keyed) stack() finding {
 	return k.container(stackModel(k.ops), func(c *content) *finding {
 		if f := c.missed(); f != nil {
 			return f
+		} else if len(c.loose) == 0 {
+			return c.outOfOrder()
 		}
 		// A push and a pop of one value that overlap can act back to back, whatever the stack holds.
 		keep := map[*checker.Op]bool{}

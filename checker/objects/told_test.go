@@ -48,7 +48,7 @@ func TestTold(t *testing.T) {
 		{"bag", `"a" was taken out, and nobody had put it in`, 1, 1, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)}},
 		{"bag", "at every moment until then one of 2 values was there", 5, 4,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "a", 6, 7), op(2, deq, "b", 11, 12), op(3, deq, "", 3, 10)}},
-		{"stack", `c1's pop → "a" at [0.005 s, 0.006 s]: no order of the 3 operations`, 3, 3,
+		{"stack", `"a" was taken out, although "b" lay on top of it`, 3, 3,
 			[]checker.Op{op(0, push, "a", 1, 2), op(0, push, "b", 3, 4), op(1, pop, "a", 5, 6), op(1, pop, "b", 7, 8)}},
 		{"queue", "no order of the 4 operations up to then", 4, 4,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(0, enq, "a", 5, 6), op(1, deq, "b", 7, 8)}},

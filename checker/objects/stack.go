@@ -1,0 +1,61 @@
+package objects
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+)
+
+// notLIFO decides whether unique values with known pushes and pops can form a stack, in any number.
+// It returns nil if they can, and otherwise a subset that cannot. It applies three reductions, none
+// of which changes the answer:
+//   - A value that need not have been present at any moment is dropped.
+//   - At a moment at which no value was certainly present, the stack splits into two stacks.
+//   - A value that may have been pushed before all others and popped after them is dropped.
+//
+// If none applies, the stack was never empty, yet no value can have been at its bottom.
+func notLIFO(elements []*element) []*element {
+	elements = slices.DeleteFunc(slices.Clone(elements), func(e *element) bool { return !e.certain() })
+	slices.SortStableFunc(elements, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
+	for parts := [][]*element{elements}; len(parts) > 0; {
+		part := parts[len(parts)-1]
+		if parts = parts[:len(parts)-1]; len(part) < 2 {
+			continue
+		}
+		first, last, from := part[0].in.to, part[0].out.from, 0
+		for i, e := range part {
+			if i > 0 && e.in.to >= last { // the stack may have been empty
+				parts, from = append(parts, part[from:i]), i
+			}
+			last = max(last, e.out.from)
+		}
+		rest := part[from:]
+		if from == 0 {
+			rest = slices.DeleteFunc(slices.Clone(part), func(e *element) bool { return e.in.from <= first && e.out.to >= last })
+		}
+		if len(rest) == len(part) {
+			return part
+		}
+		parts = append(parts, rest)
+	}
+	return nil
+}
+
+// outOfOrder returns the violation of a stack without pops of unknown outcome, or nil.
+func (c *content) outOfOrder() *finding {
+	bad := notLIFO(c.pointers())
+	if bad == nil {
+		return nil
+	}
+	for size := len(bad) / 2; size > 0; size /= 2 { // drop the values that the violation does not need
+		for at := 0; at < len(bad); at += size {
+			if still := notLIFO(slices.Concat(bad[:at], bad[min(len(bad), at+size):])); still != nil {
+				bad, at = still, -size
+			}
+		}
+	}
+	if low, high := bad[0], bad[1]; len(bad) == 2 {
+		return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("%s: %q was taken out, although %q lay on top of it", told(low.take), low.value, high.value)}
+	}
+	return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("these %d values cannot have been popped in the reverse order of their pushes", len(bad))}
+}
