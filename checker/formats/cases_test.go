@@ -19,9 +19,11 @@ import (
 // userCase is a case of testdata/cases.txt.
 type userCase struct {
 	name, args, right string
-	words             []string
-	files             []string
-	texts             map[string]string
+	// needs is a flag without which the history is not judged, and which the answer must print.
+	needs string
+	words []string
+	files []string
+	texts map[string]string
 }
 
 func userCases(t *testing.T) []*userCase {
@@ -45,6 +47,8 @@ func userCases(t *testing.T) []*userCase {
 		case c == nil || word == "":
 		case word == "args":
 			c.args = rest
+		case word == "needs":
+			c.needs = rest
 		case word == "right":
 			c.right = rest
 		case word == "words":
@@ -65,9 +69,12 @@ func (c *userCase) answer(t *testing.T) (verdict, said string) {
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
 	initial, values, order, fields := fs.String("initial", "", ""), fs.String("values", "auto", ""), fs.String("order", "auto", ""), fs.String("fields", "", "")
 	reads, level := fs.String("reads", "", ""), fs.String("consistency", "", "")
+	ops := fs.String("ops", "", "")
 	require.NoError(t, fs.Parse(strings.Fields(c.args)))
-	opts := Options{Initial: ParseInitial(*initial)}
+	opts := Options{Initial: ParseInitial(*initial), Flags: strings.Fields(c.args)}
 	var err error
+	opts.Ops, err = ParseOps(*ops)
+	require.NoError(t, err)
 	opts.Values, err = ParseValues(*values)
 	require.NoError(t, err)
 	opts.Order, err = ParseOrder(*order)
@@ -104,8 +111,8 @@ func (c *userCase) answer(t *testing.T) (verdict, said string) {
 		return "refused", err.Error()
 	}
 	all := append(f.Says(), r.Reasons...)
-	if f.Skipped > 0 {
-		all = append(all, "lines are no operations")
+	for _, u := range f.Unchecked() {
+		all = append(all, u.String())
 	}
 	for _, v := range r.Violations {
 		all = append(all, v.Message)
@@ -123,6 +130,15 @@ func TestUserCases(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			verdict, said := c.answer(t)
+			if c.needs != "" {
+				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, said)
+				args := strings.Fields(c.args + " " + c.needs)
+				require.Contains(t, said, Command(args, c.files))
+				c.args = strings.Join(args, " ")
+				var more string
+				verdict, more = c.answer(t)
+				said += more
+			}
 			require.Contains(t, strings.Fields(c.right), verdict, said)
 			for _, words := range c.words {
 				require.Contains(t, said, words)

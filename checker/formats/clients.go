@@ -18,31 +18,28 @@ type client struct {
 	name string
 }
 
-// client is the place of who an event is of; false if that is no client, but the nemesis, or who else only reports.
-func (r *reader) client(process *value, typ string) (place int, isClient bool, err error) {
-	n, isNumber := process.number()
-	name := process.text
+// client returns the index of the client of an operation named f. It returns false, and counts the
+// line as unchecked, if the line is not a client's or -ops declares the operation irrelevant.
+func (r *reader) client(process *value, typ, f string, line int) (index int, checked bool) {
+	c := client{r.file, process.text}
+	index, known := r.clients.places[c]
+	_, isNumber := process.number()
 	switch {
-	case isNumber && n == -1: // jepsen.history has that for the nemesis
-		if typ == invoked {
-			r.say("what process -1 did was passed over, as done by the nemesis")
-		}
-		return 0, false, nil
-	case isNumber:
-	case process.kind != kindString && process.kind != kindWord && process.kind != kindAtom, name == "nemesis", name == "":
-		return 0, false, nil
-	}
-	c := client{r.file, name}
-	place, known := r.clients.places[c]
-	if !known && !isNumber && typ == unsure {
-		return 0, false, nil // it has begun nothing so far
-	}
-	if !known {
-		place = len(r.clients.all)
-		r.clients.places[c] = place
+	case f == ignored:
+		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "declared irrelevant by -ops"})
+	case known:
+		return index, true
+	case c.name == "nemesis" || !isNumber && typ == unsure || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
+		matters := verbs[f] != "" && c.name != "nemesis"
+		reason := map[bool]string{false: "not operations of clients", true: "they look like operations, but have no client"}[matters]
+		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, Hides: matters, Explains: matters})
+	default:
+		c.name = strings.Clone(c.name)
+		r.clients.places[c] = len(r.clients.all)
 		r.clients.all = append(r.clients.all, c)
+		return len(r.clients.all) - 1, true
 	}
-	return place, true, nil
+	return 0, false
 }
 
 // numbers are what clients are called in a history. Most files number them already, and then those numbers stay; who

@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"bufio"
 	"bytes"
 	"fmt"
 	"slices"
@@ -27,10 +26,9 @@ func TestEDNValues(t *testing.T) {
 		"##NaN": "##NaN", `#inst "x"`: `"x"`, "#a #b 3": "3", "#_1 2": "2", "#_ #_ 1 2 3": "3", "; c\n4": "4", "[#_1]": "[]", "\\( ": `\(`,
 		`"\ud83d\ude00"`: `"😀"`, "1N": "1", "+1": "1", "-1N": "-1", "+": "+", "-": "-", "N": "N", "+a": "+a", "1.5M": "1.5M", "9999999999999999999999N": "9999999999999999999999",
 	} {
-		e := newEDN(bufio.NewReader(strings.NewReader(text)))
-		v, _, ok, err := e.next(topDepth)
+		v, closing, err := newEDN(strings.NewReader(text), false).next()
 		require.NoError(t, err, text)
-		require.True(t, ok, text)
+		require.Zero(t, closing, text)
 		require.Equal(t, want, v.String(), text)
 	}
 }
@@ -122,7 +120,7 @@ func TestEDNIsReadBack(t *testing.T) {
 		want, got := checker.Check(h, opts), checker.Check(again, opts)
 		require.Equal(t, want.Verdict, got.Verdict, "%s%v\n%v", b.String(), want.Reasons, got.Reasons)
 		require.Equal(t, want.OpsChecked, got.OpsChecked, b.String())
-		require.Equal(t, h.Count(), again.(*checker.History).Count(), b.String())
+		require.Equal(t, h.Count(), count(again), b.String())
 		verdicts[want.Verdict]++
 	})
 	require.Positive(t, verdicts[checker.OK])
@@ -157,7 +155,7 @@ func TestEDNOfObjectsIsReadBack(t *testing.T) {
 			for _, file := range []*File{f, ours} {
 				got, err := Check(file, model, checker.Options{})
 				require.NoError(t, err, b.String())
-				if !file.answered() {
+				if ops, _ := file.history(model); !file.tally(ops) {
 					require.Equal(t, checker.INCONCLUSIVE, checker.Worst(want.Verdict, got.Verdict), b.String())
 					continue
 				}
@@ -166,7 +164,7 @@ func TestEDNOfObjectsIsReadBack(t *testing.T) {
 			}
 			again, err := model.History(f)
 			require.NoError(t, err)
-			require.Equal(t, h.Count(), again.(*checker.History).Count(), b.String())
+			require.Equal(t, h.Count(), count(again), b.String())
 			verdicts[want.Verdict]++
 		})
 		require.Positive(t, verdicts[checker.OK], name)
@@ -254,4 +252,12 @@ func FuzzEDN(f *testing.F) {
 			require.Equal(t, checker.Check(h, opts).Verdict, checker.Check(h2, opts).Verdict, b.String())
 		}
 	})
+}
+
+// count counts operations by outcome.
+func count(h checker.Operations) (c checker.Counts) {
+	for i := range h.Len() {
+		c.Add(h.At(i, nil).Outcome)
+	}
+	return c
 }

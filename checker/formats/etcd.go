@@ -61,6 +61,13 @@ func (r *reader) addEtcd() *Broken {
 		if err != nil {
 			return &Broken{Line: int(r.etcd[i].call.line()), Err: err}
 		}
+		line := int(r.etcd[i].call.line())
+		if len(calls) == 0 {
+			r.skip(line, Unchecked{What: "requests that were refused or touch no key", Reason: "they had no effect on keys"})
+		}
+		if _, failed := r.etcd[i].branch(); failed && len(r.etcd[i].in.at("Txn", "Conditions").items) > 1 {
+			r.skipPart(r.etcd[i].call, "txn.conditions", Unchecked{Reason: "the response does not report which was false", Hides: true})
+		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
 			r.File.say("the operations of one request on several keys are tied together only by their revision")
 		}

@@ -3,6 +3,7 @@ package formats
 import (
 	"bytes"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
@@ -176,7 +177,7 @@ func spoilFields(r *rand.Rand, all []line, ours bool) (what string) {
 func TestSoundStoresAreNeverBlamed(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(9, 9))
-	verdicts := map[checker.Verdict]int{}
+	verdicts, asked := map[checker.Verdict]int{}, 0
 	for range *misread {
 		h := soundHistory(r)
 		shape := r.IntN(len(shapes))
@@ -190,6 +191,11 @@ func TestSoundStoresAreNeverBlamed(t *testing.T) {
 			continue
 		}
 		result, err := Check(f, ModelFor(f), checker.Options{})
+		var unknown *NotUnderstoodError
+		if errors.As(err, &unknown) {
+			require.ErrorContains(t, err, "if it does not matter: ordeal check -fields=ignore=")
+			asked++
+		}
 		if err != nil {
 			continue
 		}
@@ -197,5 +203,6 @@ func TestSoundStoresAreNeverBlamed(t *testing.T) {
 		verdicts[result.Verdict]++
 	}
 	t.Log(verdicts)
-	require.Greater(t, verdicts[checker.OK], *misread/10)
+	require.Greater(t, verdicts[checker.OK], *misread/20)
+	require.Greater(t, verdicts[checker.OK]+asked, *misread/5)
 }

@@ -21,6 +21,9 @@ var packedNames = []string{"", ".gz", ".zst"}
 // clientFiles are what each client of etcd's robustness tests leaves.
 const clientFiles = "client-*/operations.json"
 
+// stdinName is the name of standard input in messages.
+const stdinName = "standard input"
+
 // Files are the files of one history.
 type Files struct {
 	Sources []Source
@@ -41,7 +44,7 @@ func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 	f := &Files{}
 	for _, name := range names {
 		if name == "-" {
-			f.Sources = append(f.Sources, Source{"standard input", stdin})
+			f.Sources = append(f.Sources, Source{stdinName, stdin})
 			continue
 		}
 		found, err := find(name)

@@ -1,10 +1,11 @@
 package formats
 
 import (
-	"bufio"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"maps"
 	"slices"
 	"strings"
 
@@ -33,19 +34,18 @@ const (
 	Sessions Format = "sessions"
 )
 
-// Formats lists all formats in the order in which messages name them.
-var Formats = [...]Format{Auto, JSONL, EDN, JSON, Records, Log, Sessions}
-
-// ParseFormat reads the name of a format.
+// ParseFormat parses the name of a format.
 func ParseFormat(name string) (Format, error) {
-	if f := Format(name); slices.Contains(Formats[:], f) {
-		return f, nil
+	return oneOf("format", name, Auto, JSONL, EDN, JSON, Records, Log, Sessions)
+}
+
+// oneOf returns name if it is one of the valid values of an option.
+func oneOf[S ~string](option, name string, valid ...S) (S, error) {
+	if slices.Contains(valid, S(name)) {
+		return S(name), nil
 	}
-	var names []string
-	for _, f := range Formats {
-		names = append(names, string(f))
-	}
-	return "", fmt.Errorf("unknown format %q: want one of %s", name, strings.Join(names, ", "))
+	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(valid), "[]"), " ", ", ")
+	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, list)
 }
 
 // Broken says where a file could not be read any further.
@@ -59,6 +59,9 @@ type Broken struct {
 
 func (b *Broken) Error() string { return fmt.Sprintf("line %d: %v", b.Line, b.Err) }
 
+// Unwrap returns what is wrong with the line.
+func (b *Broken) Unwrap() error { return b.Err }
+
 // Options say what a file does not say itself, or not clearly. The zero value lets the file decide.
 type Options struct {
 	Format Format
@@ -68,6 +71,10 @@ type Options struct {
 	Initial Initial
 	// Fields says what fields mean that have other names than those that are known.
 	Fields Fields
+	// Ops does the same for the names of operations.
+	Ops Ops
+	// Flags are the flags of `ordeal check` that commands in messages repeat.
+	Flags []string
 }
 
 // File is a history as it was read, from one file or several.
@@ -79,15 +86,17 @@ type File struct {
 	Skipped int
 	// says is what people should know of how the file was understood.
 	says []string
-	// files are the names of all files, and passed the fields that were passed over, of which strangers may matter.
-	files, passed []string
-	strangers     []stranger
+	// files are the names of all files.
+	files     []string
+	unchecked []Unchecked
 	// untimed says that only the transactions of each client are in order.
 	untimed bool
-	// rows is how many maps were read, whole says that they are whole operations, and tuples that keys are in the values
-	// of their operations.
-	rows          int
-	whole, tuples bool
+	// rows counts the maps that were read, and whole is set if they are whole operations.
+	rows  int
+	whole bool
+	// shaped caches the result of shape, and converted that of history for each model.
+	shaped    Values
+	converted map[*Model]checker.Operations
 	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come
 	// before what is there.
 	ops *checker.Packed
@@ -138,10 +147,13 @@ type reader struct {
 	clients clients
 	pairs   pairing
 	// known are the fields that have turned up. endsInOutput says that outputs are words for how operations ended.
-	known        map[string]fieldName
+	known        map[string]*fieldName
 	endsInOutput bool
-	// several are the small operations of the present event, while it is read.
-	several []plainOp
+	// words caches the results of word.
+	words map[string]string
+	// row is the current map.
+	row row
+	recent
 	// etcd are requests of all files, since one client may depend on what another one wrote.
 	etcd []etcdRecord
 	// packed are the operations of a JSONL file.
@@ -152,9 +164,12 @@ type reader struct {
 // whose format can't be told; what is wrong with its content is in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
-	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]fieldName{}, clients: clients{places: map[client]int{}}}
-	for i, s := range sources {
+	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
+		clients: clients{places: map[client]int{}}}
+	for _, s := range sources {
 		f.files = append(f.files, s.Name)
+	}
+	for i, s := range sources {
 		r.file = int32(i)
 		if err := r.read(s); err != nil {
 			if len(sources) > 1 {
@@ -181,13 +196,14 @@ func (r *reader) read(s Source) error {
 			return err
 		}
 	}
-	if format == JSONL && (r.Fields != nil || r.many) {
+	renames := func(means field) bool { return means != fieldIgnored }
+	if format == JSONL && (slices.ContainsFunc(slices.Collect(maps.Values(r.Fields)), renames) || r.Ops != nil || r.many) {
 		format = JSON
 	}
 	if format == Records {
 		format = JSON // which of the two it is shows line by line
 	}
-	if r.file > 0 && format != r.Format && r.Len()+r.pairs.seen.events+len(r.etcd) > 0 {
+	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {
 		return fmt.Errorf("it has the format %s, but %s has %s: want files of one format", format, r.files[0], r.Format)
 	}
 	r.Format = format
@@ -195,9 +211,7 @@ func (r *reader) read(s Source) error {
 	case JSONL:
 		return r.readJSONL(buf)
 	case EDN, JSON, Records:
-		edn := newEDN(buf)
-		edn.json = format != EDN
-		return r.readMaps(&mapEvents{of: r, edn: edn})
+		return r.stop(newEDN(buf, format != EDN).each(r.take))
 	case Sessions:
 		if head, _ := buf.Peek(1); string(head) == "{" {
 			return r.readSessions(buf)
@@ -208,35 +222,11 @@ func (r *reader) read(s Source) error {
 	}
 }
 
-// readMaps reads events, or whole operations, from maps.
-func (r *reader) readMaps(x *mapEvents) error {
-	for {
-		if x.plain() {
-			if err := r.pairs.add(&x.now); err != nil {
-				return r.stop(&Broken{Line: int(x.now.line), Err: err})
-			}
-			continue
-		}
-		free := x.edn.arena.next
-		v, err := x.value()
-		if err != nil {
-			return r.stop(err)
-		}
-		kept, err := r.take(v, x.edn.start)
-		if err != nil {
-			return r.stop(&Broken{Line: x.edn.start, Err: err})
-		}
-		if !kept {
-			x.edn.reuse(free) // as for transactions, whose operations are no values any more
-		}
-	}
-}
-
 // stop keeps where a file could not be read any further. The error is one of the reader.
 func (r *reader) stop(err error) error {
 	var broken *Broken
 	switch {
-	case errors.Is(err, io.EOF):
+	case err == nil, errors.Is(err, io.EOF):
 		return nil
 	case errors.As(err, &broken):
 		r.Broken = broken
@@ -246,32 +236,11 @@ func (r *reader) stop(err error) error {
 	}
 }
 
-// readLog reads lines. A file without any event of a client is no log.
-func (r *reader) readLog(buf *bufio.Reader) error {
-	head, _ := buf.Peek(headShown)
-	head = slices.Clone(head)
-	before := r.pairs.seen.events
-	events := &logEvents{of: r, r: buf}
-	var err error
-	for err == nil {
-		var e *event
-		if e, err = events.next(); err == nil {
-			if err = r.pairs.add(e); err != nil {
-				err = &Broken{Line: int(e.line), Err: err}
-			}
-		}
-	}
-	if err = r.stop(err); err == nil && r.asked != Log && r.pairs.seen.events == before && (r.Broken == nil || r.Broken.Cut) {
-		r.Broken = nil
-		return unrecognised(head)
-	}
-	return err
-}
-
 func (r *reader) readJSONL(buf io.Reader) error {
 	lines := &lineCounter{from: buf}
 	err := r.packed.ReadJSONL(lines, func(line int, text []byte, name string, field []byte) {
-		r.strange(name, fieldOf(name).field, &value{kind: kindAtom, text: string(field)}, &value{kind: kindAtom, text: string(text)}, line)
+		means := cmp.Or(r.Fields[name], fieldOf(name).field)
+		r.skipField(name, means, &value{kind: kindAtom, text: string(field)}, line, func() string { return string(text) })
 	})
 	r.lines = lines.all()
 	var line *checker.LineError
@@ -284,9 +253,6 @@ func (r *reader) readJSONL(buf io.Reader) error {
 
 // finish puts everything in its order once all is read.
 func (r *reader) finish() error {
-	if len(r.passed) > 0 {
-		r.say("fields that were passed over: " + strings.Join(r.passed, ", "))
-	}
 	if r.Format == JSONL {
 		r.ops = r.packed.Packed()
 		r.rows = r.ops.Len()
@@ -298,22 +264,24 @@ func (r *reader) finish() error {
 	if err := r.addEtcd(); err != nil && r.Broken == nil {
 		r.Broken = err
 	}
-	says, err := r.pairs.settle(r.Order)
-	var broken *Broken
-	switch {
-	case errors.As(err, &broken):
-		r.Broken = broken
-	case err != nil:
+	p := &r.pairs
+	order, err := r.chooseOrder()
+	if err == nil {
+		err = r.stop(p.settle(order))
+	}
+	if err != nil {
 		return err
 	}
-	r.says = append(r.says, says...)
-	r.untimed = r.untimed || r.pairs.onlyEnds
-	r.unsorted, r.whole = r.pairs.seen.unsorted(), r.pairs.seen.records
+	if p.pipelined && p.ambiguous.line != 0 {
+		r.skip(int(p.ambiguous.line), Unchecked{What: "the pairing of completions", Hides: true, Explains: true,
+			Reason: "a client has several operations in flight that look alike; give each its own :process"})
+	}
+	r.untimed, r.whole = r.untimed || p.onlyEnds, p.records
+	r.unsorted = p.records || r.many || p.indexes.unsorted() || p.times.unsorted() || p.ambiguous.line != 0
 	if r.whole && r.Format == JSON {
 		r.Format = Records
 	}
 	r.calls, r.pairs.calls = r.pairs.calls, nil
-	r.expand()
 	numbers, renamed := r.clients.numbers(r.files)
 	for i := range r.calls {
 		r.calls[i].client = numbers[r.calls[i].client]
@@ -321,14 +289,7 @@ func (r *reader) finish() error {
 	if renamed != "" {
 		r.says = append(r.says, "clients: "+renamed)
 	}
-	return nil
-}
-
-// passOver remembers a field of an event that nobody asks for.
-func (r *reader) passOver(name string) {
-	if !slices.Contains(r.passed, name) && len(r.passed) < 20 {
-		r.passed = append(r.passed, name)
-	}
+	return r.refuseOps()
 }
 
 // say adds to what people should know.

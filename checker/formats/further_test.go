@@ -86,12 +86,15 @@ func TestLockNames(t *testing.T) {
 	}
 }
 
-// TestFences: numbers that a lock gives out rise, but for the client's own, and one that never changes.
+// TestFences: numbers that a lock gives out rise, but for the client's own. One that never changes needs a flag.
 func TestFences(t *testing.T) {
 	t.Parallel()
-	for second, want := range map[string]checker.Verdict{"8": checker.OK, "7": checker.OK, "6": checker.FAIL, "{:fence 6}": checker.FAIL, "\"lease 6\"": checker.OK} {
+	for second, want := range map[string]checker.Verdict{"8": checker.OK, "7": checker.UNKNOWN, "6": checker.FAIL, "{:fence 6}": checker.FAIL, "\"lease 6\"": checker.OK} {
 		_, r := judge(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire "+second))
 		require.Equal(t, want, r.Verdict, second)
+		if want == checker.UNKNOWN {
+			require.Contains(t, strings.Join(r.Reasons, "\n"), "ordeal check -fields=ignore=acquire.result")
+		}
 	}
 	_, r := judge(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))
 	require.Equal(t, checker.FAIL, r.Verdict, "a fence that is given out again")

@@ -3,7 +3,6 @@ package formats
 import (
 	"fmt"
 
-	"ordeal/checker"
 	"ordeal/checker/txn"
 )
 
@@ -26,15 +25,10 @@ func CheckTransactions(f *File, opts txn.Options) (txn.Result, error) {
 		return txn.Result{}, err
 	}
 	r := txn.Check(h, opts)
-	if f.tuples = true; r.Verdict == checker.FAIL { // all that they did is in one field
-		if err := f.misread(); err != nil {
-			return txn.Result{}, err
-		}
+	f.skipRest(&r.Result, f.unsorted || f.untimed || f.ops != nil)
+	before := r.Verdict
+	if err = f.conclude(&r.Result, nil); r.Verdict != before {
+		r.Holds = nil
 	}
-	if f.Broken != nil && (f.unsorted || f.untimed || f.ops != nil) && r.Verdict == checker.FAIL {
-		r.Verdict = checker.UNKNOWN
-		r.Reasons = append(r.Reasons, "what is missing may explain what seems wrong")
-	}
-	f.judgedUntil(&r.Result)
-	return r, nil
+	return r, err
 }

@@ -1,7 +1,6 @@
 package formats
 
 import (
-	"bufio"
 	"bytes"
 	"errors"
 	"io"
@@ -44,12 +43,12 @@ type knossosOp struct {
 
 // asKnossos judges a file of one register as Knossos does: what failed did not happen, what is unknown may have.
 func asKnossos(t require.TestingT, text []byte) bool {
-	edn := newEDN(bufio.NewReader(bytes.NewReader(text)))
+	edn := newEDN(bytes.NewReader(text), false)
 	open := map[string]int{}
 	var ops []porcupine.Operation
 	failures := map[int]bool{}
 	for at := int64(0); ; at++ {
-		v, _, _, err := edn.next(topDepth)
+		v, _, err := edn.next()
 		if errors.Is(err, io.EOF) {
 			break
 		}
@@ -58,13 +57,13 @@ func asKnossos(t require.TestingT, text []byte) bool {
 		typ, _ := v.get("type")
 		if typ.text == invoked {
 			open[process.text] = len(ops)
-			ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: &knossosOp{v, false}, Call: at, Return: math.MaxInt64})
+			ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: &knossosOp{v.clone(), false}, Call: at, Return: math.MaxInt64})
 			continue
 		}
 		i := open[process.text]
 		switch typ.text {
 		case wasOk:
-			ops[i].Input, ops[i].Return = &knossosOp{v, true}, at
+			ops[i].Input, ops[i].Return = &knossosOp{v.clone(), true}, at
 		case failed:
 			failures[i] = true
 		}

@@ -2,7 +2,7 @@ package formats
 
 import (
 	"fmt"
-	"strings"
+	"slices"
 
 	"ordeal/checker/txn"
 )
@@ -112,44 +112,27 @@ func (s *txnsSeen) see(v *value, e *event) {
 	first(&s.values, answered && saw != kindList && saw != kindNil, e.mark)
 }
 
-// smallValue is a list of one small operation, as a file may have it.
-func smallValue(o *txn.Op, list bool) *value {
-	text := func(s string) value {
-		if word, is := strings.CutPrefix(s, ":"); is {
-			return value{kind: kindWord, text: word}
-		}
-		return value{kind: kindAtom, text: s}
-	}
-	name := map[txn.OpKind]string{txn.Read: "r", txn.Write: "w", txn.Append: "append"}[o.Kind]
-	arg := value{}
-	switch {
-	case o.Kind != txn.Read:
-		arg = text(o.Value)
-	case list:
-		arg.kind = kindList
-		for _, item := range o.Saw {
-			arg.items = append(arg.items, text(item))
-		}
-	case len(o.Saw) == 1:
-		arg = text(o.Saw[0])
-	}
-	small := value{kind: kindList, items: []value{{kind: kindWord, text: name}, text(o.Key), arg}}
-	return &value{kind: kindList, items: []value{small}}
-}
+// prefixes has the longest list that was read of each key. Most other reads share its memory.
+type prefixes map[string][]string
 
-// expand makes values of transactions of one operation, in a file that has no others: then they are operations on
-// single objects.
-func (f *File) expand() {
-	if f.Transactional() {
-		return
+// list returns the elements of a list that was read of a key.
+func (p prefixes) list(key string, v *value, n *names) []string {
+	longest, same := p[key], 0
+	for same < min(len(longest), len(v.items)) && (v.items[same].kind == kindAtom && v.items[same].text == longest[same] || n.text(&v.items[same]) == longest[same]) {
+		same++
 	}
-	for i := range f.calls {
-		c := &f.calls[i]
-		if c.ops == nil {
-			continue
-		}
-		asked := c.ops[0]
-		asked.Saw = nil
-		c.in, c.out, c.ops = smallValue(&asked, false), smallValue(&c.ops[0], c.list), nil
+	if len(v.items) == 0 {
+		return nil
 	}
+	list := longest
+	if same < len(longest) {
+		list = slices.Clip(longest[:same])
+	}
+	for i := same; i < len(v.items); i++ {
+		list = append(list, n.text(&v.items[i]))
+	}
+	if same == len(longest) {
+		p[key] = list
+	}
+	return slices.Clip(list)
 }

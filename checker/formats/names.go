@@ -40,10 +40,11 @@ func (n *names) text(v *value) string {
 	t, known := n.known[s]
 	if !known {
 		t = text{strings.Clone(s), v.kind}
+		s = t.shown
 		if v.kind == kindWord {
 			t.shown = ":" + t.shown
 		}
-		n.known[strings.Clone(s)] = t
+		n.known[s] = t
 	}
 	if t.kind != v.kind && n.mixed == "" {
 		n.mixed = t.shown

@@ -15,6 +15,11 @@ type convert struct {
 	values Values
 	// locks says that a value by itself is the name of a lock.
 	locks bool
+	// fenced is set if the numbers that acquire returns are fences.
+	fenced bool
+	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
+	// record without one.
+	offsets, unnumbered bool
 }
 
 // at says where an operation stands.
@@ -33,41 +38,59 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	if f.ops != nil {
 		return f.ops, nil
 	}
-	r := convert{f: f, of: m, values: Plain}
-	var err error
-	if m.Name == "stream" {
-		return r.streams()
+	if h := f.converted[m]; h != nil {
+		return h, nil
 	}
-	if m.Name != "bank" {
+	r := convert{f: f, of: m, values: Plain}
+	build := r.operations
+	if m.Name == "stream" {
+		build = r.streams
+	}
+	h, err := build()
+	if err == nil {
+		f.converted = map[*Model]checker.Operations{m: h}
+	}
+	return h, err
+}
+
+// operations makes one operation of each call.
+func (r *convert) operations() (h checker.Operations, err error) {
+	f := r.f
+	if r.of.Name != "bank" {
 		if r.values, err = f.shape(); err != nil {
 			return nil, err
 		}
 	}
-	if r.locks, err = f.lockNames(r.values); err != nil {
-		return nil, err
+	if slices.Contains(r.of.kinds, checker.Acquire) {
+		if r.locks, err = f.lockNames(r.values); err != nil {
+			return nil, err
+		}
+		r.fenced = r.fences()
 	}
-	h := &checker.History{Ops: make([]checker.Op, len(f.calls))}
+	var packer checker.Packer
+	var op checker.Op
 	for i := range f.calls {
-		c, op := &f.calls[i], &h.Ops[i]
-		*op = checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
+		c := &f.calls[i]
+		op = checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
 		if c.outcome != checker.Ok && c.note != nil && c.note.kind != kindNil {
 			op.Err = c.note.String()
 		}
-		if err := r.op(c, op); err != nil {
+		if err := r.op(c, &op); err != nil {
 			return nil, f.at(c, err)
 		}
 		if c.revision != nil && !c.revision.Current() {
 			op.Outcome = checker.Unknown // it does not report the current value of a register
 		}
+		packer.Add(&op)
 	}
-	return h, nil
+	return packer.Packed(), nil
 }
 
 // op reads what was done and what came of it.
 func (r *convert) op(from *call, op *checker.Op) error {
 	as := *from
 	c := &as
-	if c.several {
+	if c.ops != nil {
 		return errSeveral
 	}
 	if c.in.smalls() || c.f == txnCall {
@@ -94,6 +117,7 @@ func (r *convert) op(from *call, op *checker.Op) error {
 	if c.declined(out) {
 		c.outcome, op.Outcome, out = checker.Failed, checker.Failed, nothing
 	}
+	r.leftovers(from, op.Kind, in, out)
 	text, answered := r.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
 	switch op.Kind {
 	case checker.Get:
@@ -119,11 +143,8 @@ func (r *convert) op(from *call, op *checker.Op) error {
 			op.Found, op.Read = true, text(out)
 		}
 	case checker.Acquire:
-		if fence, named := out.get("fence"); named {
-			out = &fence
-		}
-		if _, isFence := out.number(); answered && isFence && out.String() != in.String() {
-			op.Found, op.Read = true, out.text
+		if fence, named := fenceOf(c, in, out); fence != nil && (named || r.fenced) {
+			op.Found, op.Read = true, fence.text
 		}
 	case checker.Delete, checker.Release:
 	default:
@@ -354,26 +375,4 @@ func (r *convert) balances(v *value) ([]checker.KV, error) {
 		all = append(all, checker.KV{Key: r.f.names.text(&v.items[i]), Value: r.f.names.text(&v.items[i+1])})
 	}
 	return all, nil
-}
-
-// lockNames says whether what clients ask for when they acquire is the name of a lock: :a, and not [:a nil]. Where all
-// ask for the same it makes no difference. Where they ask for several things, the values may be names of locks, or say
-// something about the only one, such as who wants it: one history is right and the other is wrong, so a flag decides.
-func (f *File) lockNames(values Values) (bool, error) {
-	var first *call
-	for i := range f.calls {
-		c := &f.calls[i]
-		if c.kind() == checker.Acquire && c.key == nil && c.in.named() {
-			switch {
-			case first == nil:
-				first = c
-			case first.in.String() == c.in.String():
-			case f.Values == "" || f.Values == AnyValues:
-				return false, fmt.Errorf("the :%s of line %d has the value %.60s, that of line %d has %.60s: "+
-					"-values=keyed if they are names of several locks, -values=plain if there is one lock",
-					first.f, first.line(), first.in, c.line(), c.in)
-			}
-		}
-	}
-	return first != nil && values.keyed(), nil
 }

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
 )
 
 // txnLines are events of transactions on lists of up to 32 elements, one client after the other.
@@ -39,14 +41,16 @@ func txnLines(txns int) string {
 	return b.String()
 }
 
-// TestPlainLines: a usual line means the same as one that is not, such as one that begins with a blank.
-func TestPlainLines(t *testing.T) {
+// TestWindowBoundaries verifies that the result does not depend on where the window of the parser ends.
+func TestWindowBoundaries(t *testing.T) {
 	t.Parallel()
+	r := rand.New(rand.NewPCG(2, 2))
 	same := func(text string) {
 		f, err := Read(strings.NewReader(text), EDN)
-		require.NoError(t, err)
-		slow, err := Read(strings.NewReader(" "+strings.ReplaceAll(text, "\n", "\n ")), EDN)
-		require.NoError(t, err)
+		slow, errSlow := Read(strings.NewReader(strings.Repeat(" ", peekBytes-r.IntN(500))+text), EDN)
+		if require.Equal(t, err, errSlow, text); err != nil {
+			return
+		}
 		require.Equal(t, slow.Broken, f.Broken, text)
 		want, errSlow := slow.Transactions()
 		got, err := f.Transactions()
@@ -56,7 +60,6 @@ func TestPlainLines(t *testing.T) {
 	}
 	text := txnLines(2000)
 	same(text)
-	r := rand.New(rand.NewPCG(2, 2))
 	pieces := []string{" ", "[", "]", "nil", ":ok", ":info", ":fail", "[]", "[:r 3 [1 2]]", "[:r 3 2]", "[:w 3 2]", "[:append :x \"a\"]", "1", "-2", "+3", "4N", "5.0", ",", "\n", "}", "{", "#{1}", "x", ":x", "\r"}
 	short := txnLines(6)
 	for range 2_000 {
@@ -76,5 +79,26 @@ func BenchmarkRead(b *testing.B) {
 		h, err := f.Transactions()
 		require.NoError(b, err)
 		require.Len(b, h.Txns, 100_000)
+	}
+}
+
+// BenchmarkCheckRecords reads and checks register operations as porcupine keeps them.
+func BenchmarkCheckRecords(b *testing.B) {
+	const ops, keys = 1_000_000, 1000
+	var text strings.Builder
+	for i := range ops {
+		in, out := fmt.Sprintf(`"put","Value":"v%d"`, i), ""
+		if i/keys%2 == 1 {
+			in, out = `"get"`, fmt.Sprintf(`"Value":"v%d"`, i-keys)
+		}
+		fmt.Fprintf(&text, `{"ClientId":%d,"Input":{"Key":"k%d","Op":%s},"Call":%d,"Output":{%s},"Return":%d}`+"\n",
+			i%10, i%keys, in, 100*i+i%3*150, out, 100*i+500)
+	}
+	for b.Loop() {
+		f, err := Read(strings.NewReader(text.String()), Auto)
+		require.NoError(b, err)
+		r, err := Check(f, ModelFor(f), checker.Options{})
+		require.NoError(b, err)
+		require.Equal(b, checker.OK, r.Verdict)
 	}
 }

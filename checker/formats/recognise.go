@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/klauspost/compress/zstd"
 )
@@ -48,21 +49,10 @@ func open(r io.Reader) (*bufio.Reader, error) {
 	return buf, nil
 }
 
-// begin is what is there of a file, and a line at least that has more than brackets: the rest may take long to come.
-func begin(buf *bufio.Reader) (head []byte, err error) {
-	for err == nil && len(head) < peekBytes {
-		head, err = buf.Peek(min(peekBytes, max(len(head)+1, buf.Buffered())))
-		if end := bytes.LastIndexByte(head, '\n'); len(bytes.Trim(head[:max(end, 0)], " \t\r\n,[({")) > 0 {
-			break
-		}
-	}
-	return head, err
-}
-
 // recognise tells a format by how a file begins. What is text of another kind may be a log, of which only later lines
 // are events.
 func recognise(buf *bufio.Reader) (Format, error) {
-	head, err := begin(buf)
+	head, err := buf.Peek(peekBytes)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return "", fmt.Errorf("read history: %w", err)
 	}
@@ -71,11 +61,12 @@ func recognise(buf *bufio.Reader) (Format, error) {
 		return EDN, nil // an empty history
 	}
 	inner := text
+	firstLine, _, _ := bytes.Cut(text, []byte{'\n'})
 	if text[0] == '[' || text[0] == '(' {
 		inner = bytes.TrimLeft(text[1:], " \t\r\n,")
 	}
 	switch {
-	case callLine.Match(bytes.TrimSpace(firstLine(text))):
+	case callLine.Match(bytes.TrimSpace(firstLine)):
 		return Sessions, nil
 	case len(inner) == 0, len(inner) < len(text) && (inner[0] == ']' || inner[0] == ')'):
 		return EDN, nil
@@ -91,27 +82,18 @@ func recognise(buf *bufio.Reader) (Format, error) {
 
 // ofJSON tells by the names in the first object whether it is a line of ours.
 func ofJSON(head []byte) Format {
-	if end := bytes.IndexByte(head, '\n'); end > 0 && bytes.IndexByte(head[:end], '}') > 0 {
-		head = head[:end]
+	edn := ednOfText(string(head), true)
+	_, _, _ = edn.next() // the map may be longer than head: its first fields remain in edn.open
+	has := func(name string) bool {
+		return slices.ContainsFunc(edn.open, func(v value) bool { return v.text == name })
 	}
-	edn := newEDN(bufio.NewReader(bytes.NewReader(head)))
-	edn.json = true
-	v, _, _, _ := edn.next(topDepth)
-	if _, has := v.get("params"); has {
+	switch {
+	case has("params") && has("data") || has("params") && has("info"):
 		return Sessions
+	case has("kind") && has("invoke_ns"):
+		return JSONL
 	}
-	for _, name := range []string{"kind", "invoke_ns"} {
-		if _, has := v.get(name); !has {
-			return JSON
-		}
-	}
-	return JSONL
-}
-
-// firstLine is the first line, or what is there of it.
-func firstLine(text []byte) []byte {
-	line, _, _ := bytes.Cut(text, []byte{'\n'})
-	return line
+	return JSON
 }
 
 func unrecognised(head []byte) error {

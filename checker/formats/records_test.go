@@ -176,8 +176,7 @@ func TestRecordsThatAreNone(t *testing.T) {
 	const good = `{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Return":2}` + "\n"
 	for _, c := range []struct{ text, want string }{
 		{`{"ClientId":0,"Input":{"Op":"put"},"Return":2}`, "line 2: an operation without the time of its call"},
-		{`{"ClientId":0,"Input":{"Op":0,"Key":"x"},"Call":3,"Return":4}`, "line 2: what it did is 0: want a word such as get, put"},
-		{`{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, "what it did is nil: want a word"},
+		{`{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, "an operation without a name"},
 		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":"soon","Return":4}`, `its call was at "soon": want nanoseconds`},
 		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":3,"Return":1}`, "it returned at 1, before its call at 3"},
 	} {
@@ -185,4 +184,7 @@ func TestRecordsThatAreNone(t *testing.T) {
 		require.ErrorContains(t, f.Broken, c.want, c.text)
 		require.Equal(t, 1, f.Len(), c.text)
 	}
+	_, err := Read(strings.NewReader(good+`{"ClientId":0,"Input":{"Op":0,"Key":"x"},"Call":3,"Return":4}`), Auto)
+	require.ErrorContains(t, err, "the :0 of line 2: unknown operation")
+	require.ErrorContains(t, err, "ordeal check -ops=0=get 'the file'")
 }

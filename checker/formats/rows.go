@@ -1,308 +1,318 @@
 package formats
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
 	"slices"
-	"strings"
 
 	"ordeal/checker"
 )
 
-// row is a map of a file, by what its fields tell. Those that are missing are nil.
+// row is one map of a file, sorted by the meanings of its fields. Its values are valid until the
+// next map is read; see reader.keep.
 type row struct {
+	// of has the value for each meaning, or nil, and as the name under which the file has it.
 	of [fieldCount]*value
-	// unit is that of a time, where the name of its field says it.
-	unit [fieldCount]int64
+	as [fieldCount]*fieldName
+	// extra are the fields that no model checks.
+	extra []extraField
+	// f is the name of the operation, after -ops, and kind its meaning.
+	f    string
+	kind checker.OpKind
+	// all is the map, which begins at mark.
+	all *value
+	mark
 }
 
-// endings are words for how an operation stands. Other words for a bad end have one of badEnds in them.
-var endings = map[string]string{
-	invoked: invoked, "invocation": invoked, "invoked": invoked, "call": invoked,
-	wasOk: wasOk, "response": wasOk, "success": wasOk, "succeeded": wasOk, "successful": wasOk, "done": wasOk, "complete": wasOk, "completed": wasOk,
-	"committed": wasOk, "found": wasOk, "notfound": wasOk, "return": wasOk,
-	failed: failed, "failed": failed, "failure": failed,
-	unsure: unsure, "unknown": unsure, "error": unsure, "timeout": unsure, "indeterminate": unsure,
+type extraField struct {
+	name  string
+	means field
+	*value
 }
 
-// eventWords are those of endings that say what an event is, whatever the name of the field.
-var eventWords = []string{invoked, "invocation", "call", wasOk, "response", "return", failed, unsure}
-
-var badEnds = []string{"err", "fail", "time", "abort", "cancel", "unknown", "unavailable", "refused", "rejected", "lost"}
-
-// marks are what does not tell one word from another.
-var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "")
-
-// plainWord is a word in small letters without marks.
-func plainWord(v *value) string {
-	if v.kind != kindWord && v.kind != kindString {
-		return ""
+// unuse makes a field unknown that has no meaning for this operation.
+func (w *row) unuse(f field) {
+	if v := w.of[f]; v != nil && (v.kind != kindString || v.text != "") {
+		w.extra = append(w.extra, extraField{w.as[f].name, fieldUnknown, v})
 	}
-	return marks.Replace(strings.ToLower(strings.TrimPrefix(v.text, ":")))
+	w.of[f] = nil
 }
 
-// ending is how an operation stands, or "" for what says nothing of that.
-func (v *value) ending() string {
-	word := plainWord(v)
-	if code, isCode := v.number(); isCode && code >= 100 && code < 600 { // as HTTP has them
-		if code < 400 {
-			return wasOk
-		}
-		return unsure
-	}
-	if typ := endings[word]; typ != "" {
-		return typ
-	}
-	if slices.ContainsFunc(badEnds, func(part string) bool { return strings.Contains(word, part) }) {
-		return unsure
-	}
-	return ""
-}
+// is reports whether the row has a field with the given text.
+func (w *row) is(f field, text string) bool { return w.of[f] != nil && w.of[f].text == text }
 
-// row reads a map through the table of fields.
-func (r *reader) row(v *value, line int) *row {
-	w := &row{}
-	r.put(w, v, v, line)
-	w.of[fieldClient] = cmpOr(w.of[fieldClient], w.of[fieldThread])
-	if in := w.of[fieldInput]; in != nil && in.kind == kindMap && !isEtcd(in) {
-		r.put(w, in, v, line)
+func orNothing(v *value) *value { return cmp.Or(v, nothing) }
+
+// readRow reads a map through the table of fields.
+func (r *reader) readRow(v *value, line int) *row {
+	w := &r.row
+	*w = row{all: v, extra: w.extra[:0], mark: mark{time: none, line: int32(line), index: none, file: r.file}}
+	r.put(w, v)
+	w.of[fieldClient] = cmp.Or(w.of[fieldClient], w.of[fieldThread])
+	if in := w.of[fieldInput]; in != nil && isEtcd(in) {
+		return w
+	} else if in != nil && in.kind == kindMap {
+		r.put(w, in)
+	} else if w.of[fieldValue] == nil {
+		w.of[fieldValue], w.as[fieldValue] = in, w.as[fieldInput]
+	} else {
+		w.unuse(fieldInput)
 	}
-	if val := w.of[fieldValue]; val != nil && val.kind == kindMap && w.of[fieldKey] == nil {
-		if _, keyed := val.get("key"); keyed {
-			w.of[fieldValue] = nil
-			r.put(w, val, v, line)
-		}
+	w.f = r.word(w.of[fieldKind])
+	w.kind = verbs[w.f]
+	if val := w.of[fieldValue]; val != nil && val.kind == kindMap && r.nests(w, val) {
+		w.of[fieldValue] = nil
+		r.put(w, val)
 	}
-	r.output(w, v, line)
-	switch kind := verbs[w.kind()]; {
-	case kind == checker.Get && w.of[fieldRead] != nil && w.of[fieldValue] != nil:
-		r.unused(w, v, line, false, fieldExpect, fieldNew)
-		// There is one answer, and the other may be the key or the client.
-		r.unused(w, v, line, w.of[fieldKey] == nil || w.of[fieldClient] == nil, fieldValue)
-	case kind != "" && kind != checker.CAS && kind != checker.Transfer:
-		r.unused(w, v, line, false, fieldExpect, fieldNew)
-		fallthrough
-	case kind == checker.CAS:
-		if w.of[fieldValue] == nil { // who writes has one name for what is written and read
-			w.of[fieldValue], w.of[fieldRead] = w.of[fieldRead], nil
-		}
-		if kind == checker.Put || kind == checker.CAS {
-			r.unused(w, v, line, false, fieldRead)
+	r.output(w)
+	if w.kind == checker.Get && w.of[fieldRead] != nil {
+		w.unuse(fieldValue)
+	}
+	for f := range fieldTable {
+		if only := fieldTable[f].only; w.of[f] != nil && only != nil && !slices.Contains(only, w.kind) {
+			w.unuse(field(f))
 		}
 	}
 	return w
 }
 
-// output reads what an operation returned: a map with more fields, a word for how it ended, or what it found.
-func (r *reader) output(w *row, line *value, n int) {
-	out := w.of[fieldOutput]
+// nests reports whether a map in the value field holds more fields rather than data: it belongs to a
+// lock, which stores no data, or it has a key or an expiry.
+func (r *reader) nests(w *row, val *value) bool {
+	for i := 0; i < len(val.items); i += 2 {
+		if f := r.field(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.of[fieldKey] == nil {
+			return true
+		}
+	}
+	return w.kind == checker.Acquire || w.kind == checker.Release
+}
+
+// output reads the output field: a map of more fields, the outcome, or the result.
+func (r *reader) output(w *row) {
+	out, as := w.of[fieldOutput], fieldRead
 	switch {
-	case out == nil || isEtcd(orNothing(w.of[fieldInput])):
+	case out == nil:
+		return
 	case out.kind == kindMap:
-		value, outcome := w.of[fieldValue], w.of[fieldOk]
+		value, name, ok := w.of[fieldValue], w.as[fieldValue], w.of[fieldOk]
 		w.of[fieldValue], w.of[fieldOk] = nil, nil
-		r.put(w, out, line, n)
+		r.put(w, out)
 		if w.of[fieldRead] == nil {
-			w.of[fieldRead] = w.of[fieldValue]
+			w.of[fieldRead], w.of[fieldValue] = w.of[fieldValue], nil
 		}
-		w.of[fieldValue] = value
-		if verbs[w.kind()] == checker.Get { // ok says whether there is such a key
-			w.of[fieldFound], w.of[fieldOk] = cmpOr(w.of[fieldFound], w.of[fieldOk]), outcome
+		w.unuse(fieldValue)
+		if w.of[fieldValue], w.as[fieldValue] = value, name; w.kind == checker.Get { // ok means found
+			w.of[fieldFound], w.of[fieldOk] = cmp.Or(w.of[fieldFound], w.of[fieldOk]), nil
 		}
-	case out.truth() && verbs[w.kind()] != checker.Get:
-		w.of[fieldOk] = cmpOr(w.of[fieldOk], out)
-	case w.of[fieldOutcome] == nil && endings[plainWord(out)] != "" && (r.endsInOutput || w.of[fieldValue] != nil || verbs[w.kind()] != checker.Get):
-		r.endsInOutput = true
-		w.of[fieldOutcome] = out
-	case w.of[fieldRead] == nil:
-		w.of[fieldRead] = out
+		w.of[fieldOk] = cmp.Or(w.of[fieldOk], ok)
+		return
+	case out.truth() && w.kind != checker.Get:
+		as = fieldOk
+	case w.of[fieldOutcome] == nil && endings[plainWord(out)] != "" && (r.endsInOutput || w.of[fieldValue] != nil || w.kind != checker.Get):
+		r.endsInOutput, as = true, fieldOutcome
 	}
+	w.set(as, w.as[fieldOutput], out)
 }
 
-// put sorts the fields of a map. The first of two that tell the same counts, and the other one is not understood.
-func (r *reader) put(w *row, fields, line *value, n int) {
+// put sorts the fields of a map into the row.
+func (r *reader) put(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
-		name, _ := fields.items[i].name()
-		v := &fields.items[i+1]
-		as, known := r.known[name]
-		if !known {
-			if as = fieldOf(name); r.Fields[name] != 0 {
-				as.field = r.Fields[name]
-			}
-			r.known[name] = as
-		}
-		f := w.means(as.field, v)
+		as, v := r.field(&fields.items[i]), &fields.items[i+1]
+		f := as.field
+		// Some names have two meanings, which their values distinguish.
 		switch {
-		case f == fieldIgnored && r.Fields[name] != 0:
-		case f == fieldExpiry && v.kind == kindNil, w.of[f] != nil && w.of[f].String() == v.String():
-		case f <= fieldExpiry || w.of[f] != nil:
-			if s := r.strange(name, f, v, line, n); f > fieldExpiry { // two tell the same, and differ
-				s.means, s.varies = fieldUnknown, true
-			}
-		case v.kind != kindNil || fieldValue <= f && f <= fieldNew || f == fieldOutput:
-			w.of[f], w.unit[f] = v, as.unit
+		case f == fieldOutcome && v.truth():
+			f = fieldOk
+		case f == fieldOutcome && verbs[r.word(v)] != "":
+			f = fieldKind
+		case f == fieldKind && w.of[fieldOutcome] == nil && slices.Contains(eventWords, r.word(v)):
+			f = fieldOutcome
+		case f == fieldCall && v.truth():
+			f = fieldStart
+		}
+		if v.kind != kindNil || fieldValue <= f && f <= fieldNew || f == fieldOutput {
+			w.set(f, as, v)
 		}
 	}
 }
 
-// means tells fields apart that share their names: a type may be that of an event or of an operation, and so may what
-// was done.
-func (w *row) means(f field, v *value) field {
-	_, isVerb := verbs[verbOf(v)]
+// set stores a field. Of two different values with the same meaning, the second is unknown.
+func (w *row) set(f field, as *fieldName, v *value) {
 	switch {
-	case f == fieldOutcome && v.truth():
-		return fieldOk
-	case f == fieldOutcome && isVerb && endings[plainWord(v)] == "":
-		return fieldKind
-	case f == fieldKind && !isVerb && w.of[fieldOutcome] == nil && slices.Contains(eventWords, plainWord(v)):
-		return fieldOutcome
-	case f == fieldCall && v.truth():
-		return fieldStart
+	case f <= fieldExpiry:
+		w.extra = append(w.extra, extraField{as.name, f, v})
+	case w.of[f] == nil:
+		w.of[f], w.as[f] = v, as
+	case !w.of[f].equal(v):
+		w.extra = append(w.extra, extraField{as.name, fieldUnknown, v})
 	}
-	return f
 }
 
-// unused makes strangers of fields that are known, and tell nothing of this operation. doubtful says that they may matter
-// even if they always say the same.
-func (r *reader) unused(w *row, line *value, n int, doubtful bool, fields ...field) {
-	for i := 0; i+1 < len(line.items); i += 2 {
-		v := &line.items[i+1]
-		if at := slices.IndexFunc(fields, func(f field) bool { return w.of[f] == v }); at >= 0 {
-			name, _ := line.items[i].name()
-			s := r.strange(name, fieldUnknown, v, line, n)
-			s.partial, s.varies = true, s.varies || doubtful
-			w.of[fields[at]] = nil
+// account counts a row and its unchecked fields, and reports whether any of them can matter.
+func (r *reader) account(w *row) (doubtful bool) {
+	r.rows++
+	for _, x := range w.extra {
+		doubtful = r.skipField(x.name, x.means, x.value, int(w.line), func() string { return r.show(w.all) }) || doubtful
+	}
+	return doubtful
+}
+
+// show prints a value in the syntax of the file.
+func (r *reader) show(v *value) string {
+	if r.Format == JSON {
+		return v.JSON()
+	}
+	return v.String()
+}
+
+// lacks returns the error for a row without a required field. If the row has an unknown field whose
+// value fits, the message ends in the command that maps it.
+func (r *reader) lacks(w *row, f field, fits func(*value) bool, problem string) error {
+	err, means := errors.New(problem), fieldTable[f].name
+	for _, x := range w.extra {
+		if x.means == fieldUnknown && fits(x.value) {
+			err = &NotUnderstoodError{fmt.Sprintf("%v\nif field %q is the %s: %s", err, x.name, means, r.command("-fields="+means+"="+x.name))}
 		}
 	}
+	return err
 }
 
-// kind is the word for what was done.
-func (w *row) kind() string { return verbOf(orNothing(w.of[fieldKind])) }
+func isTime(v *value) bool { return new(mark).readTime(v, 1) == nil }
 
-func cmpOr(a, b *value) *value {
-	if a != nil {
-		return a
-	}
-	return b
-}
-
-func orNothing(v *value) *value { return cmpOr(v, nothing) }
-
-// take reads a map: an event, or an operation in one piece, with the times of its call and of its return, as porcupine
-// keeps them. Etcd's robustness tests have etcd's own requests inside (etcd.go). It is false where nothing of the map is
-// needed any more.
-func (r *reader) take(v *value, line int) (kept bool, err error) {
+// take reads one map: an event, or a whole operation with the times of its call and return.
+func (r *reader) take(v *value, line int) error {
 	if v.kind != kindMap {
-		return false, fmt.Errorf("no event: it is no map, but %.60s", v)
+		return fmt.Errorf("no event: it is no map, but %.60s", v)
 	}
-	r.rows++
-	w := r.row(v, line)
-	if w.of[fieldCall] != nil && (w.of[fieldOutcome] == nil || w.of[fieldOutcome].ending() != invoked) {
-		return true, r.operation(v, w, line)
+	w := r.readRow(v, line)
+	typ := endings[r.word(w.of[fieldOutcome])]
+	switch {
+	case w.of[fieldCall] != nil && typ != invoked:
+		return r.operation(w)
+	case w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil:
+		return r.lacks(w, fieldCall, isTime, "an operation without the time of its call: "+r.show(v))
+	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].second().kind == kindWord):
+		return nil // WriteEDN tells other checkers that a register starts empty
 	}
-	if w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil {
-		return false, errors.New("an operation without the time of its call: want such as {\"client\":0, \"op\":\"put\", \"key\":\"x\", \"value\":1, \"call\":10, \"return\":20}")
-	}
-	e, err := r.event(v, w, line)
-	if e == nil || err != nil {
-		return false, err
-	}
-	return e.value != nothing || e.key != nil || e.saw != nil || e.note != nil, r.pairs.add(e)
+	return r.event(w, typ)
 }
 
-// event reads the beginning or the end of an operation; it is nil for what is no client's, such as what the nemesis did.
-func (r *reader) event(v *value, w *row, line int) (*event, error) {
-	e := &event{mark: mark{time: none, line: int32(line), index: none, file: r.file}}
-	if held := orNothing(w.of[fieldValue]); w.of[fieldStart] != nil && (held.absent() || held.pair() && held.items[1].absent()) {
-		return nil, nil // a line for others, who need to be told that there is nothing at the start
+// event reads the invocation or the completion of an operation.
+func (r *reader) event(w *row, typ string) error {
+	if w.of[fieldClient] == nil {
+		return r.lacks(w, fieldClient, (*value).named, fmt.Sprintf("an event without :process: %.200s", r.show(w.all)))
 	}
-	r.unused(w, v, line, true, fieldCall, fieldReturn) // an event is at its time
-	process, typ := w.of[fieldClient], orNothing(w.of[fieldOutcome])
-	if process == nil {
-		return nil, fmt.Errorf("an event without :process: it is %.60s; want {:process 0, :type :invoke, :f :read, :value nil} and the like, one after the other or in a list", v)
+	client, isClient := r.client(w.of[fieldClient], typ, w.f, int(w.line))
+	switch outcome := w.of[fieldOutcome]; {
+	case !isClient:
+		return nil
+	case outcome == nil:
+		return r.lacks(w, fieldOutcome, (*value).named, "an event without :type: want :invoke, :ok, :fail or :info")
+	case typ == "":
+		return r.unknownEnding(outcome, map[bool]string{false: invoked, true: wasOk}[r.pairs.begun])
 	}
-	e.typ = endings[plainWord(typ)]
-	client, isClient, err := r.client(process, e.typ)
-	if err != nil || !isClient {
-		return nil, err
+	w.unuse(fieldCall)
+	w.unuse(fieldReturn)
+	if typ == wasOk && w.is(fieldOk, "false") && w.kind == checker.CAS {
+		typ = failed
+	} else if typ == wasOk && w.is(fieldOk, "false") {
+		w.unuse(fieldOk)
 	}
-	e.client = client
-	if e.typ == "" {
-		return nil, fmt.Errorf("an event's :type is %.60s: want :invoke, :ok, :fail or :info", typ)
+	if typ == wasOk && w.failedWith() {
+		w.unuse(fieldError)
 	}
-	if e.f = w.kind(); e.f == "" {
-		return nil, fmt.Errorf("an event's :f is %.60s: want a keyword such as :read", orNothing(w.of[fieldKind]))
-	}
-	if at := w.of[fieldTime]; at != nil && at.text != "-1" { // jepsen.history has that where there is no time
-		if err := e.readTime(at, w.unit[fieldTime]); err != nil {
-			return nil, fmt.Errorf("an event's :time is %.60s: %w", at, err)
+	e := event{mark: w.mark, client: client, typ: typ}
+	if at := w.of[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
+		if err := e.readTime(at, w.as[fieldTime].unit); err != nil {
+			return fmt.Errorf("an event's :time is %.60s: %w", at, err)
 		}
 	}
 	if n, ok := orNothing(w.of[fieldIndex]).number(); ok && n >= 0 && n <= math.MaxInt32 {
 		e.index = int32(n)
+	} else if !w.is(fieldIndex, "-1") {
+		w.unuse(fieldIndex)
 	}
-	w.body(&e.eventBody, e.typ)
-	return e, r.transaction(e)
+	if err := r.body(w, &e); err != nil {
+		return err
+	}
+	e.doubtful = r.account(w)
+	return r.pairs.add(&e)
 }
 
-// body reads what an operation was about, or what came of it.
-func (w *row) body(e *eventBody, typ string) {
-	e.key, e.saw, e.note = w.of[fieldKey], w.of[fieldSaw], w.of[fieldError]
-	e.value = orNothing(w.of[fieldValue])
-	e.bare = w.of[fieldValue] == nil && w.of[fieldRead] == nil && w.of[fieldFound] == nil
-	if found := w.of[fieldRead]; found != nil && typ != invoked {
-		e.value = found
+// unknownEnding refuses a type of events or an outcome that is not in the table, and proposes a meaning.
+func (r *reader) unknownEnding(v *value, likely string) error {
+	return &NotUnderstoodError{fmt.Sprintf("its :type is %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
+		v, likely, r.command("-ops="+r.word(v)+"="+likely))}
+}
+
+// failedWith reports whether the row has an error.
+func (w *row) failedWith() bool {
+	return w.of[fieldError] != nil && !w.of[fieldError].empty() && !w.is(fieldError, "false")
+}
+
+// body reads the name of the operation, and its argument or result, into an event whose type is set.
+func (r *reader) body(w *row, e *event) error {
+	if e.f = w.f; e.f == "" {
+		return r.lacks(w, fieldKind, (*value).named, fmt.Sprintf("an operation without a name, such as :f :read: %.200s", r.show(w.all)))
 	}
-	if found := w.of[fieldFound]; found != nil && found.text == "false" {
+	e.value = orNothing(w.of[fieldValue])
+	e.bare = w.of[fieldValue] == nil && w.of[fieldFound] == nil
+	if w.of[fieldExpect] != nil || w.of[fieldNew] != nil {
+		from, to := w.of[fieldExpect], cmp.Or(w.of[fieldNew], w.of[fieldValue])
+		e.value, e.bare = pairOf(orNothing(from), orNothing(to)), from == nil || to == nil
+	}
+	if found := w.of[fieldRead]; found != nil && e.typ != invoked {
+		e.value, e.bare = found, false
+	}
+	if w.is(fieldFound, "false") && w.kind != checker.CAS {
 		e.value = nothing
 	}
-	if w.of[fieldExpect] != nil || w.of[fieldNew] != nil {
-		from, to := w.of[fieldExpect], cmpOr(w.of[fieldNew], w.of[fieldValue])
-		e.value = &value{kind: kindList, items: []value{*orNothing(from), *orNothing(to)}}
-		e.bare = from == nil || to == nil
+	if at := w.of[fieldOffset]; at != nil && e.typ != invoked {
+		e.value = pairOf(at, e.value)
 	}
-	if at := w.of[fieldOffset]; at != nil && typ != invoked {
-		e.value = &value{kind: kindList, items: []value{*at, *e.value}}
-	}
-	e.final = w.of[fieldFinal] != nil && w.of[fieldFinal].text == "true"
+	e.final = w.is(fieldFinal, "true")
+	err := r.transaction(e)
+	e.key, e.value, e.note = r.keep(w.of[fieldKey]), r.keep(e.value), r.keep(w.of[fieldError])
+	e.saw = r.keep(cmp.Or(w.of[fieldSaw], w.of[fieldFence]))
+	return err
 }
 
-// operation reads an operation in one piece.
-func (r *reader) operation(v *value, w *row, line int) error {
-	c := call{in: nothing, out: nothing, outcome: checker.Unknown, began: mark{time: none, line: int32(line), index: none, file: r.file}}
-	who := cmpOr(w.of[fieldClient], &value{kind: kindAtom, text: "0"})
-	client, isClient, err := r.client(who, wasOk)
-	if err != nil || !isClient {
-		return errors.Join(err, fmt.Errorf("its client is %.60s: want a number or a name", who))
+func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }
+
+// anonymous is the client of whole operations that name none.
+var anonymous = &value{kind: kindAtom, text: "0"}
+
+// operation reads a whole operation, as porcupine keeps it.
+func (r *reader) operation(w *row) error {
+	c := call{in: nothing, out: nothing, outcome: checker.Unknown, began: w.mark}
+	var isClient bool
+	if c.client, isClient = r.client(cmp.Or(w.of[fieldClient], anonymous), wasOk, w.f, int(w.line)); !isClient {
+		return nil
 	}
-	c.client = client
 	if err := c.times(w); err != nil {
 		return err
 	}
-	if at := w.of[fieldTime]; at != nil && new(mark).readTime(at, 1) != nil { // what is beside both times tells nothing
-		r.unused(w, v, line, false, fieldTime)
+	if at := w.of[fieldTime]; at != nil && !isTime(at) {
+		w.unuse(fieldTime)
 	}
+	c.doubtful = r.account(w)
 	if in := w.of[fieldInput]; in != nil && isEtcd(in) {
-		r.etcd = append(r.etcd, etcdRecord{&c, in, w.of[fieldOutput]})
+		request := c
+		r.etcd = append(r.etcd, etcdRecord{&request, r.keep(in), r.keep(w.of[fieldOutput])})
 		return nil
 	}
-	if c.f = w.kind(); c.f == "" {
-		return fmt.Errorf("what it did is %.60s: want a word such as get, put, delete or cas, as \"op\"", orNothing(w.of[fieldKind]))
+	typ, err := r.ended(w, c.ended.line != 0)
+	began, end := event{mark: c.began, typ: invoked}, event{mark: c.ended, typ: typ}
+	if err == nil {
+		err = cmp.Or(r.body(w, &began), r.body(w, &end))
 	}
-	typ, err := w.ended(c.ended.line != 0)
 	if err != nil {
 		return err
 	}
-	began := event{mark: c.began, typ: invoked, f: c.f}
-	w.body(&began.eventBody, invoked)
-	if verbs[c.f] == checker.Get {
+	if began.saw = nil; w.kind == checker.Get {
 		began.value = nothing
-	}
-	end := event{mark: c.ended, typ: typ, f: c.f}
-	w.body(&end.eventBody, typ)
-	if err := errors.Join(r.transaction(&began), r.transaction(&end)); err != nil {
-		return err
 	}
 	c.begin(&began)
 	c.end(&end)
@@ -310,49 +320,49 @@ func (r *reader) operation(v *value, w *row, line int) error {
 	return nil
 }
 
-// times reads when an operation began and ended.
+// times reads the times of the call and the return.
 func (c *call) times(w *row) error {
-	if err := c.began.readTime(w.of[fieldCall], w.unit[fieldCall]); err != nil {
+	if err := c.began.readTime(w.of[fieldCall], w.as[fieldCall].unit); err != nil {
 		return fmt.Errorf("its call was at %.60s: %w", w.of[fieldCall], err)
 	}
 	ret := w.of[fieldReturn]
 	if ret == nil {
 		return nil
 	}
-	ended := c.began
-	switch err := ended.readTime(ret, w.unit[fieldReturn]); {
+	ended := w.mark
+	switch err := ended.readTime(ret, w.as[fieldReturn].unit); {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("its return was at %.60s: %w", ret, err)
-	case err != nil || ended.time <= 0 && compare(ByTime, ended, c.began) < 0:
-		return nil // tools write the greatest time, or none, for what never returned
-	case compare(ByTime, ended, c.began) < 0:
+	case err != nil || ended.time <= 0 && ended.since(&c.began) < 0:
+		return nil // tools write the greatest time, or none, for an operation that never returned
+	case ended.since(&c.began) < 0:
 		return fmt.Errorf("it returned at %s, before its call at %s", ret, w.of[fieldCall])
 	}
 	c.ended, c.outcome = ended, checker.Ok
 	return nil
 }
 
-// ended is how an operation in one piece ended. What did not end well may have had an effect, but for a compare-and-set
-// that says it did not swap.
-func (w *row) ended(returned bool) (string, error) {
-	why, status, ok := w.of[fieldError], w.of[fieldOutcome], w.of[fieldOk]
-	isCAS := verbs[w.kind()] == checker.CAS
+// ended returns the type of the completion of a whole operation. An operation that did not succeed may
+// have taken effect, except for a compare-and-set that reports that it did not swap.
+func (r *reader) ended(w *row, returned bool) (string, error) {
+	typ, status := wasOk, w.of[fieldOutcome]
+	if status != nil {
+		typ = ending(r.word(status))
+	}
 	switch {
-	case !returned || why != nil && why.text != "" && why.text != "false":
+	case w.failedWith():
 		return unsure, nil
-	case ok != nil && ok.text == "false" && isCAS, isCAS && ok == nil && w.of[fieldFound] != nil:
+	case typ == "":
+		return "", r.unknownEnding(status, unsure)
+	case !returned && typ == wasOk && (status != nil || w.kind == checker.Get && !orNothing(cmp.Or(w.of[fieldRead], w.of[fieldValue])).empty()):
+		r.skip(int(w.line), Unchecked{What: "successful operations without a return time", Reason: "checked as if they had not returned", Hides: true})
+		return unsure, nil
+	case !returned:
+		return unsure, nil
+	case w.kind == checker.CAS && (w.is(fieldOk, "false") || w.of[fieldOk] == nil && w.of[fieldFound] != nil):
 		return failed, nil
-	case ok != nil && ok.text == "false":
+	case typ == failed || w.is(fieldOk, "false"):
 		return unsure, nil
-	case status == nil:
-		return wasOk, nil
 	}
-	switch typ := status.ending(); typ {
-	case "":
-		return "", fmt.Errorf("it ended as %.60s: want ok, or another word for that, or for an error", status)
-	case failed:
-		return unsure, nil
-	default:
-		return typ, nil
-	}
+	return typ, nil
 }

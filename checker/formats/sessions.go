@@ -3,7 +3,6 @@ package formats
 import (
 	"bufio"
 	"bytes"
-	"errors"
 	"fmt"
 	"regexp"
 	"strings"
@@ -24,42 +23,29 @@ type inSession struct{ session, txn string }
 // readCalls reads lines of calls.
 func (r *reader) readCalls(buf *bufio.Reader) error {
 	places := map[inSession]int{}
-	lines := &logEvents{of: r, r: buf}
-	for {
-		line, err := lines.read()
-		if err != nil {
-			return r.stop(err)
-		}
-		if line = bytes.TrimSpace(line); len(line) == 0 {
-			continue
-		}
-		m := callLine.FindSubmatch(line)
+	return r.stop(eachLine(buf, func(line []byte, n int) error {
+		m := callLine.FindSubmatch(bytes.TrimSpace(line))
 		if m == nil {
-			_, err := buf.Peek(1)
-			return r.stop(&Broken{lines.line, err != nil, fmt.Errorf("%.60q is no call: want r(key,value,session,transaction) or w(…)", line)})
+			err := fmt.Errorf("%.60q is no call: want r(key,value,session,transaction) or w(…)", bytes.TrimSpace(line))
+			return &Broken{n, line[len(line)-1] != '\n', err}
 		}
 		at := inSession{string(m[4]), string(m[5])}
 		place, known := places[at]
 		if !known || at.txn == "-1" {
-			if place, err = r.session(at.session, lines.line, at.txn != "-1"); err != nil {
-				return r.stop(&Broken{Line: lines.line, Err: err})
-			}
+			place = r.session(at.session, n, at.txn != "-1")
 			places[at] = place
 		}
 		key, val := value{kind: kindAtom, text: string(m[2])}, value{kind: kindAtom, text: string(m[3])}
 		r.pairs.calls[place].did(string(m[1]) == "w", r.names.text(&key), r.names.text(&val))
-	}
+		return nil
+	}))
 }
 
 // session adds a transaction to a session.
-func (r *reader) session(name string, line int, committed bool) (place int, err error) {
-	who := value{kind: kindAtom, text: name}
-	client, isClient, err := r.client(&who, invoked)
-	if err != nil || !isClient {
-		return 0, errors.Join(err, fmt.Errorf("the session is %s: want a number from 0 on", name))
-	}
+func (r *reader) session(name string, line int, committed bool) (place int) {
+	client, _ := r.client(&value{kind: kindString, text: "c" + name}, invoked, txnCall, line)
 	place = len(r.pairs.calls)
-	c := call{client: client, f: txnCall, in: nothing, out: nothing, several: true, ops: []txn.Op{}, outcome: checker.Ok,
+	c := call{client: client, f: txnCall, in: nothing, out: nothing, ops: []txn.Op{}, outcome: checker.Ok,
 		began: mark{time: none, index: int32(2 * place), line: int32(line), file: r.file}}
 	c.ended = c.began
 	if c.ended.index++; !committed {
@@ -67,7 +53,7 @@ func (r *reader) session(name string, line int, committed bool) (place int, err 
 	}
 	r.untimed = true
 	r.pairs.record(&c)
-	return place, nil
+	return place
 }
 
 // did adds what a transaction did; a read of "" found nothing.
@@ -85,13 +71,12 @@ func (c *call) did(wrote bool, key, val string) {
 // readSessions reads a list of sessions, each of which is a list of transactions with their events: a map with Read or
 // Write, or one that says whether it is a write.
 func (r *reader) readSessions(buf *bufio.Reader) error {
-	edn := newEDN(buf)
-	edn.json = true
-	all, _, _, err := edn.next(topDepth)
+	edn := newEDN(buf, true)
+	all, _, err := edn.next()
 	if err != nil {
 		return r.stop(&Broken{Line: edn.line, Err: err})
 	}
-	sessions, _ := all.get("data")
+	sessions, _ := orNothing(all).get("data")
 	for s := range sessions.items {
 		for t := range sessions.items[s].items {
 			v := &sessions.items[s].items[t]
@@ -100,9 +85,9 @@ func (r *reader) readSessions(buf *bufio.Reader) error {
 				committed, ok = v.get("success")
 			}
 			events, some := v.get("events")
-			place, err := r.session(fmt.Sprint(s), edn.start, committed.text == "true")
-			if err != nil || !ok || !some {
-				return r.stop(&Broken{Line: edn.start, Err: errors.Join(err, fmt.Errorf("%.80s is no transaction: want its events, and whether it committed", v.JSON()))})
+			place := r.session(fmt.Sprint(s), edn.start, committed.text == "true")
+			if !ok || !some {
+				return r.stop(&Broken{Line: edn.start, Err: fmt.Errorf("%.80s is no transaction: want its events, and whether it committed", v.JSON())})
 			}
 			for i := range events.items {
 				if err := r.sessionEvent(&r.pairs.calls[place], &events.items[i]); err != nil {

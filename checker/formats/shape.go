@@ -24,15 +24,9 @@ const (
 	KeyedVersioned Values = "keyed-versioned"
 )
 
-// AllValues lists all of them in the order in which messages name them.
-var AllValues = [...]Values{AnyValues, Plain, Keyed, Versioned, KeyedVersioned}
-
-// ParseValues reads the name of such a shape.
+// ParseValues parses the name of a shape.
 func ParseValues(name string) (Values, error) {
-	if v := Values(name); slices.Contains(AllValues[:], v) {
-		return v, nil
-	}
-	return "", fmt.Errorf("unknown shape of values %q: want one of auto, plain, keyed, versioned, keyed-versioned", name)
+	return oneOf("shape of values", name, AnyValues, Plain, Keyed, Versioned, KeyedVersioned)
 }
 
 func (v Values) keyed() bool     { return v == Keyed || v == KeyedVersioned }
@@ -53,6 +47,9 @@ func (f *File) shape() (Values, error) {
 	if f.Values != "" && f.Values != AnyValues {
 		return f.Values, nil
 	}
+	if f.shaped != "" {
+		return f.shaped, nil
+	}
 	var s evidence
 	objects := f.objects() != ""
 	if without := slices.IndexFunc(f.calls, func(c call) bool { return c.key == nil && c.kind() != checker.Scan }); without >= 0 {
@@ -65,7 +62,6 @@ func (f *File) shape() (Values, error) {
 			s.look(c, objects)
 		}
 	}
-	f.tuples = s.keyed != nil || s.open != nil
 	keyed := s.keyed != nil || s.plain == nil && s.bare == nil && s.open != nil
 	switch without := cmp.Or(s.plain, s.bare); {
 	case s.keyed != nil && s.plain != nil, s.plain != nil && s.open != nil && !objects:
@@ -73,11 +69,12 @@ func (f *File) shape() (Values, error) {
 		return "", fmt.Errorf("some operations have a key and some have none: the :%s of line %d has the value %.60s, the :%s of line %d has %.60s; want [key value] for all or for none; -values= decides",
 			with.f, with.line(), with.in, without.f, without.line(), without.in)
 	case s.keyed == nil && s.bare != nil && s.open != nil:
-		return "", fmt.Errorf("the :%s of line %d has the value %.60s, which can be a key and its value, or a list that the only register holds: -values=keyed or -values=plain decides",
-			s.open.f, s.open.line(), s.open.in)
+		return "", fmt.Errorf("the :%s of line %d has the value %.60s, which can be a key and its value, or a list that the only register holds: -values=keyed or -values=plain decides\nif it has a key: %s",
+			s.open.f, s.open.line(), s.open.in, f.command("-values=keyed"))
 	}
 	versioned := !objects && f.versions(keyed)
-	return map[bool]map[bool]Values{false: {false: Plain, true: Keyed}, true: {false: Versioned, true: KeyedVersioned}}[versioned][keyed], nil
+	f.shaped = map[[2]bool]Values{{}: Plain, {true}: Keyed, {false, true}: Versioned, {true, true}: KeyedVersioned}[[2]bool{keyed, versioned}]
+	return f.shaped, nil
 }
 
 func (s *evidence) look(c *call, objects bool) {

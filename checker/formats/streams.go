@@ -2,6 +2,7 @@ package formats
 
 import (
 	"fmt"
+	"slices"
 
 	"ordeal/checker"
 )
@@ -26,6 +27,10 @@ func (v *value) steps() bool {
 func (r *convert) streams() (checker.Operations, error) {
 	polled, subscribed := map[int]map[string]bool{}, false // by client, the streams
 	h := &checker.History{}
+	r.offsets = slices.ContainsFunc(r.f.calls, func(c call) bool {
+		_, isNumber := c.out.number()
+		return c.in.steps() || c.kind() == checker.Send && !c.out.equal(c.in) && (c.out.pair() || isNumber)
+	})
 	for i := range r.f.calls {
 		c := &r.f.calls[i]
 		base := checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
@@ -33,10 +38,16 @@ func (r *convert) streams() (checker.Operations, error) {
 		if err != nil {
 			return nil, r.f.at(c, err)
 		}
-		if len(ops) == 0 && c.kind() == "" && !c.in.steps() {
+		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
+			return nil, r.f.at(c, r.of.notOf(kind))
+		}
+		if c.incomplete() {
+			r.f.skipPart(c, c.f+".value", missing)
+		}
+		if slices.Contains(controls, c.f) {
 			subscribed = subscribed || c.f == "subscribe"
 			delete(polled, c.client)
-			r.f.say(fmt.Sprintf("what :%s did has no part in the verdict", c.f))
+			r.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "its client may poll from any offset afterwards"})
 		}
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {
@@ -48,6 +59,9 @@ func (r *convert) streams() (checker.Operations, error) {
 			}
 		}
 		h.Ops = append(h.Ops, ops...)
+	}
+	if r.unnumbered {
+		return h, r.number(h)
 	}
 	return h, nil
 }
@@ -98,8 +112,10 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 			op.Found, op.Read = true, fmt.Sprint(n)
 		}
 		return []checker.Op{op}, nil
-	case kind != checker.Poll || op.Outcome != checker.Ok || len(out.items) == 0:
+	case kind != checker.Poll || op.Outcome != checker.Ok || out.empty() || out.saysEmpty():
 		return nil, nil
+	case out.named():
+		out = &value{kind: kindList, items: []value{*out}}
 	case out.kind == kindMap:
 		var all []checker.Op
 		for i := 0; i+1 < len(out.items); i += 2 {
@@ -110,12 +126,16 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 			all = append(all, one...)
 		}
 		return all, nil
-	case out.pair() && out.items[0].kind != kindList:
+	case r.offsets && out.pair() && out.items[0].kind != kindList:
 		out = &value{kind: kindList, items: []value{*out}}
 	}
 	for i := range out.items {
 		record := &out.items[i]
-		if !record.pair() {
+		if record.named() && !r.offsets {
+			r.unnumbered, op.Pairs = true, append(op.Pairs, checker.KV{Value: r.f.names.text(record)})
+			continue
+		}
+		if !record.pair() || r.unnumbered {
 			return nil, fmt.Errorf("it returned the record %.60s: want [offset value]", record)
 		}
 		n, ok := record.items[0].number()

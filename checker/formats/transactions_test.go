@@ -97,7 +97,7 @@ func TestListsShareMemory(t *testing.T) {
 		}
 		require.Equal(t, text, strings.Join(p.list("k", &edn, &n), " "))
 	}
-	require.Equal(t, "1 2 3 4 5 6", strings.Join(p["k"].items, " "))
+	require.Equal(t, "1 2 3 4 5 6", strings.Join(p["k"], " "))
 }
 
 // TestPlainOperationsAsTransactions: whoever asks for a level of isolation may have operations without transactions.
@@ -131,7 +131,8 @@ func TestStartOfTransactions(t *testing.T) {
 	h, err := f.Transactions()
 	require.NoError(t, err)
 	require.Equal(t, []txn.Op{{Kind: txn.Write, Key: ":x", Value: "0"}, {Kind: txn.Write, Key: ":y", Value: "0"}}, h.Txns[0].Ops)
-	require.Contains(t, strings.Join(f.Says(), "\n"), `registers held "0" at the start`)
+	require.Contains(t, f.Unchecked()[0].Reason, `registers held "0" at the start`)
+	require.Equal(t, "-initial=0", f.Unchecked()[0].Flag)
 	f = read(t, text)
 	f.Initial = ParseInitial("nil")
 	h, err = f.Transactions()

@@ -1,6 +1,8 @@
 package formats
 
 import (
+	"hash/maphash"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -36,9 +38,47 @@ func (v *value) truth() bool {
 	return v.kind == kindAtom && (v.text == "true" || v.text == "false")
 }
 
-// saysEmpty says whether what came out of a queue or a stack is a word for nothing.
+// saysEmpty reports whether the result of a queue or a stack is a word for nothing.
 func (v *value) saysEmpty() bool {
 	return v.kind == kindWord && (v.text == "empty" || v.text == "exhausted")
+}
+
+// empty reports whether v is nil, an empty string or an empty collection.
+func (v *value) empty() bool { return v.text == "" && len(v.items) == 0 }
+
+// equal reports whether two values are the same.
+func (v *value) equal(o *value) bool {
+	return v.kind == o.kind && v.text == o.text && slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
+}
+
+// clone returns a copy that shares no memory with the ednReader.
+func (v *value) clone() value {
+	c := value{kind: v.kind, text: strings.Clone(v.text), items: make([]value, len(v.items))}
+	for i := range v.items {
+		c.items[i] = v.items[i].clone()
+	}
+	return c
+}
+
+// recent is a cache of cloned scalars: most keys and results repeat a recent one.
+type recent [1 << 14]*value
+
+var recentSeed = maphash.MakeSeed()
+
+// keep returns a clone of v, which may be nil. Callers must not modify the clone.
+func (c *recent) keep(v *value) *value {
+	if v == nil {
+		return nil
+	}
+	if v.kind == kindNil {
+		return nothing
+	}
+	slot := &c[maphash.String(recentSeed, v.text)%uint64(len(c))]
+	if *slot == nil || !(*slot).equal(v) {
+		kept := v.clone()
+		*slot = &kept
+	}
+	return *slot
 }
 
 // named says whether a value can be a name by itself.
@@ -77,7 +117,7 @@ func (v *value) get(key string) (value, bool) {
 
 // number reads an integer, or the text of one.
 func (v *value) number() (int64, bool) {
-	if v.kind != kindAtom && v.kind != kindString {
+	if v.kind != kindAtom && v.kind != kindString || v.text == "" || v.text[0] > '9' {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(v.text, 10, 64)

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -22,37 +23,64 @@ var verbs = map[string]checker.OpKind{
 	"enqueue": checker.Enqueue, "dequeue": checker.Dequeue, "drain": checker.Drain, "push": checker.Push, "pop": checker.Pop,
 	"transfer":  checker.Transfer,
 	"broadcast": checker.Add, "generate": checker.Generate, "nextid": checker.Generate, "uniqueid": checker.Generate,
-	"send": checker.Send, "produce": checker.Send, "poll": checker.Poll, "consume": checker.Poll,
+	"send": checker.Send, "produce": checker.Send, "publish": checker.Send,
+	"poll": checker.Poll, "consume": checker.Poll, "fetch": checker.Poll,
 }
 
-// verbOf is the word for an operation, as in verbs if it is there.
-func verbOf(v *value) string {
-	if name, _ := v.name(); verbs[name] != "" {
-		return name
-	}
-	if word := plainWord(v); verbs[word] != "" {
-		return word
-	}
-	name, _ := v.name()
-	return name
+// controls are the operations that change which records a consumer of a stream polls.
+var controls = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
+
+// endings maps words for the type of an event or the outcome of an operation to the four types.
+var endings = map[string]string{
+	invoked: invoked, "invocation": invoked, "invoked": invoked, "call": invoked,
+	wasOk: wasOk, "response": wasOk, "success": wasOk, "succeeded": wasOk, "successful": wasOk, "done": wasOk,
+	"complete": wasOk, "completed": wasOk, "committed": wasOk, "found": wasOk, "notfound": wasOk, "return": wasOk,
+	failed: failed, "failed": failed, "failure": failed,
+	unsure: unsure, "unknown": unsure, "error": unsure, "timeout": unsure, "indeterminate": unsure,
+	"timedout": unsure, "aborted": unsure, "canceled": unsure, "cancelled": unsure, "unavailable": unsure,
+	"refused": unsure, "rejected": unsure, "lost": unsure, "err": unsure,
 }
+
+// eventWords are the endings that are the type of an event even in a field for the operation's name.
+var eventWords = []string{invoked, "invocation", "call", wasOk, "response", "return", failed, unsure}
+
+// ending returns the type for the outcome of a whole operation, which may be an HTTP status, or "".
+func ending(word string) string {
+	switch {
+	case len(word) != 3 || word < "100" || word > "599":
+		return endings[word]
+	case word < "400":
+		return wasOk
+	}
+	return unsure
+}
+
+// marks removes the characters that do not distinguish names.
+var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "")
+
+// plainWord returns a keyword or a string in lower case and without marks, or "".
+func plainWord(v *value) string {
+	name, _ := v.name()
+	return marks.Replace(strings.ToLower(name))
+}
+
+// verbOf returns the name of a step of a transaction or a stream, as verbs spells it.
+func verbOf(v *value) string { return plainWord(v) }
 
 func (c *call) kind() checker.OpKind { return verbs[c.f] }
 
-// wanted names operations as files have them.
+// needsArgument reports whether the operation is meaningless without an argument.
+func (c *call) needsArgument() bool { return slices.Contains(withArgument, c.kind()) }
+
+var withArgument = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
+	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
+
+// wanted lists operations by their names in Jepsen's files.
 func wanted(kinds []checker.OpKind) string {
 	var names []string
 	for _, k := range kinds {
-		switch k {
-		case checker.Get:
-			names = append(names, ":read")
-		case checker.Put:
-			names = append(names, ":write")
-		case checker.Increment:
-			names = append(names, ":add")
-		case checker.CAD:
-		default:
-			names = append(names, ":"+string(k))
+		if name := map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}[k]; k != checker.CAD {
+			names = append(names, ":"+cmp.Or(name, string(k)))
 		}
 	}
 	return strings.Join(names, ", ")
@@ -87,8 +115,7 @@ func (f *File) objects() string {
 		}
 		return ""
 	}
-	var done [len(checker.Kinds)]bool
-	did := func(kind checker.OpKind) *bool { return &done[slices.Index(checker.Kinds[:], kind)] }
+	did := map[checker.OpKind]bool{}
 	lists, numbers, small := false, false, false
 	for i := range f.calls {
 		c := &f.calls[i]
@@ -103,25 +130,24 @@ func (f *File) objects() string {
 		if c.in.steps() {
 			return "stream"
 		}
-		if name := ofObject(kind); name != "" {
-			return name
-		}
-		if kind != "" {
-			*did(kind) = true
+		if !did[kind] {
+			if did[kind] = true; ofObject(kind) != "" {
+				return ofObject(kind)
+			}
 		}
 		_, whole := saw.number()
 		lists, numbers = lists || saw.kind == kindList, numbers || whole || saw.kind == kindAtom
 	}
 	switch {
-	case small && *did(checker.Put):
+	case small && did[checker.Put]:
 		return ""
-	case small && (lists || *did(checker.Append)), *did(checker.Append) && lists:
+	case small && (lists || did[checker.Append]), did[checker.Append] && lists:
 		return "append"
-	case *did(checker.Append):
+	case did[checker.Append]:
 		return kv
-	case *did(checker.Increment), *did(checker.Add) && numbers:
+	case did[checker.Increment], did[checker.Add] && numbers:
 		return "counter"
-	case *did(checker.Add), *did(checker.Remove):
+	case did[checker.Add], did[checker.Remove]:
 		return "set"
 	}
 	return ""

@@ -33,23 +33,20 @@ func judgeMutex(k *keyed) finding {
 }
 
 // fences judges the numbers that a lock gives out, if it does: they rise with each holder, so that a resource can refuse
-// who held the lock before. Numbers that are each client's own, or all the same, are none.
+// who held the lock before.
 func (k *keyed) fences() finding {
 	var fenced []*checker.Op
-	own, same := true, true
 	for _, o := range k.ops {
 		if !takes(o) || o.Outcome != checker.Ok || !o.Found {
 			continue
 		}
-		n, err := strconv.ParseInt(o.Read, 10, 64)
-		if err != nil {
+		if _, err := strconv.ParseInt(o.Read, 10, 64); err != nil {
 			return finding{}
 		}
 		fenced = append(fenced, o)
-		own, same = own && n == int64(o.Client), same && n == integer(fenced[0].Read)
 	}
 	highest, o := firstNotRising(fenced)
-	if own || same || o == nil {
+	if o == nil {
 		return finding{}
 	}
 	return finding{Anomaly: "fence that does not rise", Wrong: o, Ops: []*checker.Op{highest, o},

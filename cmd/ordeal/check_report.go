@@ -40,8 +40,8 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 	if filepath.Ext(c.report) != ".html" {
 		return harness.Usagef("-report=%s: want a name that ends in .html", c.report)
 	}
-	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(f.Says(), r.Reasons...),
-		Violations: r.Violations, History: h, Replay: c.again}
+	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(remarks(f), r.Reasons...),
+		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}
 	if r.Verdict == checker.OK && h != nil && as == "register" && c.opts.Reads == "" {
 		d.Order = f.Explanation()
 		d.OrderLost = max(0, len(d.Order)-orderShown)
@@ -57,13 +57,12 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 	return failed(errors.Join(report.Write(file, d), file.Close()))
 }
 
-// again is the command line that judges the same once more.
-func again(fs *flag.FlagSet, files []string) string {
-	words := []string{"ordeal", "check"}
+// givenFlags returns the flags that determine the verdict.
+func givenFlags(fs *flag.FlagSet) (flags []string) {
 	fs.Visit(func(f *flag.Flag) {
 		if f.Name != "report" && f.Name != "out" {
-			words = append(words, "-"+f.Name+"="+f.Value.String())
+			flags = append(flags, "-"+f.Name+"="+f.Value.String())
 		}
 	})
-	return strings.Join(append(words, files...), " ")
+	return flags
 }

@@ -1,0 +1,199 @@
+package formats
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// Unchecked counts operations, fields or lines of one kind that have no part in the check.
+type Unchecked struct {
+	// What names them, such as `field "ttl"`, and Reason is why they are not checked.
+	What   string `json:"what"`
+	Reason string `json:"reason"`
+	Count  int    `json:"count"`
+	// Line is the first line that has one, or 0 if that is not known.
+	Line int `json:"line,omitempty"`
+	// Hides is set if they could hide a violation, and Explains if they could explain one.
+	Hides    bool `json:"could_hide,omitempty"`
+	Explains bool `json:"could_explain,omitempty"`
+	// Flag is the flag of `ordeal check` that settles them, if there is one.
+	Flag string `json:"flag,omitempty"`
+
+	// local is set if they could only explain violations on the keys of the calls marked doubtful.
+	local bool
+	// unknown is the name of a field that is not in the table; sample is its first value, and text
+	// the first line.
+	unknown, sample, text string
+	varies                bool
+}
+
+func (u Unchecked) String() string {
+	where := ""
+	if u.Line > 0 {
+		where = fmt.Sprintf(", first in line %d", u.Line)
+	}
+	return fmt.Sprintf("unchecked: %s (%d%s): %s", u.What, u.Count, where, u.Reason)
+}
+
+// uncheckedMax bounds the kinds that are listed by name, in case names are data.
+const uncheckedMax = 50
+
+// skip counts one more of a kind, in a line, and returns the total.
+func (f *File) skip(line int, u Unchecked) *Unchecked {
+	if len(f.unchecked) >= uncheckedMax && !slices.ContainsFunc(f.unchecked, u.same) {
+		u = Unchecked{What: "others", Reason: "too many to list", Hides: true, Explains: true}
+	}
+	at := slices.IndexFunc(f.unchecked, u.same)
+	if at < 0 {
+		at, u.Line = len(f.unchecked), line
+		f.unchecked = append(f.unchecked, u)
+	}
+	f.unchecked[at].Count++
+	return &f.unchecked[at]
+}
+
+func (u *Unchecked) same(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
+
+// Unchecked lists what had no part in the last check.
+func (f *File) Unchecked() []Unchecked { return f.unchecked }
+
+// skipField counts a field that no model checks, and reports whether the field can matter.
+func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
+	u := Unchecked{What: `field "` + name + `"`, Reason: "irrelevant"}
+	if means != fieldIgnored {
+		u.Reason, u.Hides, u.Explains, u.local = "no model checks it", true, true, true
+		u.Flag = "-fields=ignore=" + name
+	}
+	switch means {
+	case fieldExpiry:
+		u.Reason = "it says that values expire, which no model supports"
+	case fieldUnknown:
+		u.Reason = "its meaning is unknown"
+	}
+	total := f.skip(line, u)
+	if means == fieldUnknown {
+		if total.Count == 1 {
+			total.unknown, total.sample, total.text = strings.Clone(name), v.String(), text()
+		}
+		total.varies = total.varies || v.String() != total.sample
+	}
+	return u.Explains
+}
+
+// conclude applies the rule for unchecked input: OK stands only if none of it could hide a
+// violation, and FAIL only if none of it could explain one. Otherwise the verdict becomes UNKNOWN,
+// or, if the table lacks a field that matters, the file is refused. h is the history that was
+// checked, or nil if its keys are not independent.
+func (f *File) conclude(r *checker.Result, h checker.Operations) error {
+	var flags, causes []string
+	var unknown *Unchecked
+	failed, independent := r.Verdict == checker.FAIL, f.independent(r, h)
+	for i := range f.unchecked {
+		u := &f.unchecked[i]
+		if u.unknown != "" { // one value in every line is neither a key nor a result
+			u.Hides = u.varies || u.Count < f.rows
+		}
+		if failed && u.Explains && !(u.local && independent) || !failed && u.Hides {
+			if causes = append(causes, u.What); u.Flag != "" {
+				flags = append(flags, u.Flag)
+			}
+			if unknown == nil && u.unknown != "" {
+				unknown = u
+			}
+		}
+	}
+	switch {
+	case unknown != nil:
+		return f.refuseField(unknown, flags)
+	case causes == nil:
+		return nil
+	case failed:
+		r.Verdict, r.Violations, r.Reasons = checker.UNKNOWN, nil, nil
+		r.Lower(checker.UNKNOWN, "the history seems to have a violation, but unchecked input could explain it: %s", strings.Join(causes, ", "))
+	default:
+		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s", strings.Join(causes, ", "))
+	}
+	if flags != nil {
+		r.Reasons = append(r.Reasons, "if that is as intended: "+f.command(flags...))
+	}
+	return nil
+}
+
+// independent reports whether there is a violation on a key that no doubtful call touches.
+func (f *File) independent(r *checker.Result, h checker.Operations) bool {
+	if h == nil || f.ops != nil || r.Verdict != checker.FAIL {
+		return false
+	}
+	doubtful := map[string]bool{}
+	var buf checker.OpBuffer
+	for i := range h.Len() {
+		if o := h.At(i, &buf); o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].doubtful {
+			doubtful[o.Key] = true
+		}
+	}
+	return !doubtful[""] && slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
+}
+
+// NotUnderstoodError refuses a field or an operation that is not in the tables. The message has the
+// first line with it, and a command that maps it.
+type NotUnderstoodError struct{ message string }
+
+func (e *NotUnderstoodError) Error() string { return e.message }
+
+// refuseField refuses an unknown field. flags declare all fields irrelevant that matter.
+func (f *File) refuseField(u *Unchecked, flags []string) error {
+	means := fieldKey
+	switch {
+	case slices.ContainsFunc(f.calls, func(c call) bool { return c.kind() == checker.Acquire }) && u.Count < f.rows:
+		means = fieldFence
+	case slices.ContainsFunc(f.calls, func(c call) bool { return c.key != nil || c.incomplete() && u.Count < f.rows }):
+		means = fieldValue
+	}
+	name := fieldTable[means].name
+	mapped := slices.Clone(flags)
+	mapped[slices.Index(flags, u.Flag)] = "-fields=" + name + "=" + u.unknown
+	return &NotUnderstoodError{fmt.Sprintf("field %q is not understood, and could change the verdict. Line %d is the first with it: %.300s\n"+
+		"if it is the %s: %s\nif it does not matter: %s\nthe meanings of -fields are %s",
+		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())}
+}
+
+// command returns the command line that checks the files again with more flags.
+func (f *File) command(flags ...string) string {
+	return Command(slices.Concat(f.Flags, flags), f.files)
+}
+
+// Command returns a call of `ordeal check` that can be pasted into a shell. The lists of repeated
+// -fields and -ops flags are joined.
+func Command(flags, files []string) string {
+	words := []string{"ordeal", "check"}
+	for _, flag := range flags {
+		name, list, _ := strings.Cut(flag, "=")
+		at := slices.IndexFunc(words, func(w string) bool { return strings.HasPrefix(w, name+"=") })
+		if at >= 0 && (name == "-fields" || name == "-ops") {
+			words[at] += "," + list
+		} else {
+			words = append(words, flag)
+		}
+	}
+	words = append(words, files...)
+	for i, w := range words {
+		if w == stdinName {
+			words[i] = "-"
+		} else if strings.ContainsAny(w, " \t\n\"'\\$`!*?[](){}<>|&;#~") {
+			words[i] = "'" + strings.ReplaceAll(w, "'", `'\''`) + "'"
+		}
+	}
+	return strings.Join(words, " ")
+}
+
+// skipRest counts the part of a broken file that was not read. earlier is set if that part may hold
+// operations that precede those that were read.
+func (f *File) skipRest(r *checker.Result, earlier bool) {
+	if b := f.Broken; b != nil {
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%v; the %d operations before it were judged", b, f.Len()))
+		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: b.Error(), Hides: !b.Cut, Explains: earlier})
+	}
+}
