@@ -54,7 +54,7 @@ func FuzzHistory(f *testing.F) {
 }
 
 // FuzzJSONL: a history may come from anywhere. Whatever is in the file, it is refused, or judged without a panic, and
-// then written as what reads the same; and lines that plainLine reads are what encoding/json reads.
+// then written as what reads the same.
 func FuzzJSONL(f *testing.F) {
 	for _, data := range []string{"", "\xff\xff", "a few operations of several clients"} {
 		h, _ := historyFromBytes([]byte(data))
@@ -64,9 +64,6 @@ func FuzzJSONL(f *testing.F) {
 	}
 	f.Add([]byte(`{"id":1,"client":1,"kind":"scan","start":"b64:AA==","invoke_ns":0,"return_ns":9,"outcome":"ok","pairs":[{"key":"k","value":"b64:/w=="}]}`))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		for line := range bytes.Lines(data) {
-			requirePlainAgrees(t, bytes.TrimSpace(line))
-		}
 		h, err := ReadJSONL(bytes.NewReader(data))
 		if err != nil {
 			return

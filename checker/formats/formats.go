@@ -1,10 +1,10 @@
 package formats
 
 import (
-	"cmp"
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -100,8 +100,8 @@ type File struct {
 	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come
 	// before what is there.
 	ops *checker.Packed
-	// lines is how many a JSONL file has.
-	lines int
+	// lines has the line of each operation in ops.
+	lines []int32
 	calls []call
 	// taken is how many calls have become transactions, which are in made, and are no more here.
 	taken    int
@@ -209,9 +209,9 @@ func (r *reader) read(s Source) error {
 	r.Format = format
 	switch format {
 	case JSONL:
-		return r.readJSONL(buf)
+		return r.stop(newEDN(buf, true).each(r.own))
 	case EDN, JSON, Records:
-		return r.stop(newEDN(buf, format != EDN).each(r.take))
+		return r.readMaps(s, newEDN(buf, format != EDN))
 	case Sessions:
 		if head, _ := buf.Peek(1); string(head) == "{" {
 			return r.readSessions(buf)
@@ -236,19 +236,21 @@ func (r *reader) stop(err error) error {
 	}
 }
 
-func (r *reader) readJSONL(buf io.Reader) error {
-	lines := &lineCounter{from: buf}
-	err := r.packed.ReadJSONL(lines, func(line int, text []byte, name string, field []byte) {
-		means := cmp.Or(r.Fields[name], fieldOf(name).field)
-		r.skipField(name, means, &value{kind: kindAtom, text: string(field)}, line, func() string { return string(text) })
-	})
-	r.lines = lines.all()
-	var line *checker.LineError
-	if errors.As(err, &line) {
-		r.Broken = &Broken{line.Line, line.Cut, line.Err}
-		return nil
+// readMaps reads events or whole operations. If the size of the file is known, it estimates the number
+// of calls from the first ones, since a slice that grows to a million calls wastes time and memory.
+func (r *reader) readMaps(s Source, edn *ednReader) error {
+	var size int64
+	if file, ok := s.Reader.(fs.File); ok {
+		if info, err := file.Stat(); err == nil {
+			size = info.Size()
+		}
 	}
-	return err
+	return r.stop(edn.each(func(v *value, line int) error {
+		if calls := &r.pairs.calls; len(*calls) == cap(*calls) && len(*calls) > 10_000 && !r.many {
+			*calls = slices.Grow(*calls, max(len(*calls), int(1.1*float64(len(*calls))*float64(size)/float64(edn.consumed))))
+		}
+		return r.take(v, line)
+	}))
 }
 
 // finish puts everything in its order once all is read.

@@ -297,7 +297,7 @@ func TestCutFilesAreJudged(t *testing.T) {
 	f, r := judge(t, cutIn(history("v2"), 4))
 	require.Equal(t, 3, f.Len())
 	require.Equal(t, checker.OK, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
-	require.Contains(t, r.Reasons[0], "line 4: the line is cut off in the middle; the 3 operations before it were judged")
+	require.Contains(t, r.Reasons[0], "line 4: the file is cut off in the middle of it; the 3 operations before it were judged")
 	_, r = judge(t, cutIn(history("v3"), 5))
 	require.Equal(t, checker.OK, r.Verdict, "what is missing may have written v3")
 	late := strings.Replace(history("v3"), `"invoke_ns":11,"return_ns":12`, `"invoke_ns":13,"return_ns":14`, 1)

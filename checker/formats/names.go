@@ -17,6 +17,8 @@ type names struct {
 	known map[string]text
 	// mixed is the first that occurred in both ways.
 	mixed string
+	// words is set once there was a keyword, whose text differs from that of the string it equals.
+	words bool
 }
 
 type text struct {
@@ -24,27 +26,33 @@ type text struct {
 	kind  kind
 }
 
-func (n *names) text(v *value) string {
-	s := v.text
-	switch v.kind {
-	case kindString:
-		if coded, ok := strings.CutPrefix(s, base64Prefix); ok {
-			if raw, err := base64.StdEncoding.DecodeString(coded); err == nil {
-				s = string(raw)
-			}
+// namesMax bounds the strings and numbers in names.known: a file may have as many as it has operations.
+const namesMax = 1 << 14
+
+// bytes returns the text of a scalar, decoded if it is in base64.
+func (v *value) bytes() string {
+	if coded, ok := strings.CutPrefix(v.text, base64Prefix); ok && v.kind == kindString {
+		if raw, err := base64.StdEncoding.DecodeString(coded); err == nil {
+			return string(raw)
 		}
-	case kindAtom, kindWord:
-	default:
+	}
+	return v.text
+}
+
+func (n *names) text(v *value) string {
+	s := v.bytes()
+	if !v.named() {
 		s = v.String()
 	}
 	t, known := n.known[s]
 	if !known {
-		t = text{strings.Clone(s), v.kind}
-		s = t.shown
-		if v.kind == kindWord {
-			t.shown = ":" + t.shown
+		s = strings.Clone(s)
+		if t = (text{s, v.kind}); v.kind == kindWord {
+			t.shown, n.words = ":"+s, true
 		}
-		n.known[s] = t
+		if len(n.known) < namesMax || n.words {
+			n.known[s] = t
+		}
 	}
 	if t.kind != v.kind && n.mixed == "" {
 		n.mixed = t.shown

@@ -1,0 +1,45 @@
+package formats
+
+import (
+	"bytes"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"pgregory.net/rapid"
+
+	"ordeal/checker"
+)
+
+// TestOwnFormatAgreesWithEncodingJSON verifies that every field is read as checker.ReadJSONL reads it.
+func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		h := drawHistory(t, rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
+		number := func() uint64 { return rapid.Uint64().Draw(t, "position") }
+		for i := range h.Ops {
+			o := &h.Ops[i]
+			o.Region, o.Epoch.ConfVer, o.Epoch.Version, o.Term, o.ApplyIndex, o.Store = number(), number(), number(), number(), number(), number()
+			o.Txn, o.End, o.Err = i%2, rapid.String().Draw(t, "end"), rapid.String().Draw(t, "err")
+			o.Revision = int64(i)
+			o.ReadUnknown = !o.Found && rapid.Bool().Draw(t, "read unknown")
+		}
+		var text bytes.Buffer
+		require.NoError(t, checker.WriteJSONL(&text, h))
+		f, err := Read(bytes.NewReader(text.Bytes()), JSONL)
+		require.NoError(t, err)
+		require.Nil(t, f.Broken)
+		require.Empty(t, f.Unchecked())
+		want, err := checker.ReadJSONL(&text)
+		require.NoError(t, err)
+		require.Equal(t, want, f.ops)
+	})
+}
+
+// TestOwnFormatRejectsWrongTypes verifies that a value of the wrong type ends the reading.
+func TestOwnFormatRejectsWrongTypes(t *testing.T) {
+	t.Parallel()
+	for _, field := range []string{`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`, `"return_ns":1e3`} {
+		f := read(t, `{"kind":"get","invoke_ns":1,"outcome":"unknown",`+field+"}\n")
+		require.ErrorContains(t, f.Broken, "line 1: field", field)
+	}
+}
