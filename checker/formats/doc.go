@@ -1,23 +1,23 @@
-// Package formats reads histories that others recorded, and writes ours for others.
+// Package formats reads histories that other tools recorded, and writes Ordeal's for them.
 //
-// Reading has stages, each of which has files of its own:
+// Reading has these stages:
 //
-//  1. files.go, recognise.go: what people name (files, folders, standard input) is opened, unpacked, and told apart by content.
-//  2. fields.go, rows.go: maps of edn or JSON are read through one table, which says what each field tells. A map is an
-//     event, or a whole operation with the times of its call and return. log.go has lines of a log, etcd.go requests of
-//     etcd, sessions.go transactions without times. Ordeal's own lines are for package checker to read.
-//  3. order.go: events are paired and ordered, by their index, else by time, else by lines. Where nobody kept time, lines stand for it.
-//  4. shape.go, micro.go: what a value is: a key with it, a version, a transaction of small operations.
-//  5. verbs.go, operations.go, streams.go, transactions.go: what operations mean, as a history for who judges it.
+//  1. files.go and recognise.go open and decompress the input, and identify its format. edn.go parses EDN and JSON.
+//  2. Two tables give names their meanings: fields.go those of fields, and verbs.go those of operations and
+//     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is an event or
+//     a whole operation. own.go, log.go, etcd.go and sessions.go read the formats with a fixed layout.
+//  3. order.go pairs the events and orders them by index, else by time, else by line.
+//  4. shape.go and micro.go split values into keys, versions and the steps of transactions.
+//  5. operations.go, streams.go and transactions.go build the history for a Model or for package txn.
 //
-// What an operation means is for a Model to say. A Jepsen operation that failed had no effect; one that ended in :info,
-// or did not end, may have had one at any time since.
+// A Jepsen operation that failed had no effect. One that ended in :info, or did not end, may take
+// effect at any later time.
 //
-// A file that could mean two things is refused with both, and with the option that decides. So is a violation that may
-// come from a field that was not understood, or is missing: no store is blamed for it (misread in fields.go, incomplete
-// in model.go). What was understood in a way that may surprise is in File.Says.
+// Nothing is skipped in silence. Every stage reports the input that it does not pass on to File.skip,
+// with whether it could hide or explain a violation. File.conclude (unchecked.go) then lets OK stand
+// only if nothing could hide a violation, and FAIL only if nothing could explain it. An operation that
+// the tables lack is refused with a NotUnderstoodError, as is a field that could change the verdict.
 //
-// A file that is cut off or malformed is read up to there (Broken). What was over by then is judged: a violation in the
-// beginning of a history is one, whatever followed; but nothing is OK that has not been read, except that the last line
-// of a file may be half a line, which is what a crash of its writer leaves.
+// A malformed file is read up to the error (Broken), and the rest is unchecked. A last line that is
+// cut off, as after a crash of the writer, does not prevent OK.
 package formats

@@ -94,7 +94,8 @@ type File struct {
 	// rows counts the maps that were read, and whole is set if they are whole operations.
 	rows  int
 	whole bool
-	// shaped caches the result of shape, and converted that of history for each model.
+	// model, shaped and converted cache the results of objects, shape and history.
+	model     *string
 	shaped    Values
 	converted map[*Model]checker.Operations
 	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come

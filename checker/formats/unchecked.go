@@ -193,7 +193,11 @@ func Command(flags, files []string) string {
 // operations that precede those that were read.
 func (f *File) skipRest(r *checker.Result, earlier bool) {
 	if b := f.Broken; b != nil {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%v; the %d operations before it were judged", b, f.Len()))
+		text := "%v; only the %d operations before it were judged"
+		if b.Cut {
+			text = "%v; the %d operations before it were judged, those that were not over by then as open"
+		}
+		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
 		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: b.Error(), Hides: !b.Cut, Explains: earlier})
 	}
 }

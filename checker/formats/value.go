@@ -48,12 +48,12 @@ func (v *value) empty() bool { return v.text == "" && len(v.items) == 0 }
 
 // equal reports whether two values are the same.
 func (v *value) equal(o *value) bool {
-	return v.kind == o.kind && v.text == o.text && slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
+	return v == o || v.kind == o.kind && v.text == o.text && slices.EqualFunc(v.items, o.items, func(a, b value) bool { return a.equal(&b) })
 }
 
 // clone returns a copy that shares no memory with the ednReader.
 func (v *value) clone() value {
-	c := value{kind: v.kind, text: strings.Clone(v.text), items: make([]value, len(v.items))}
+	c := value{kind: v.kind, text: strings.Clone(v.text), items: append([]value(nil), v.items...)}
 	for i := range v.items {
 		c.items[i] = v.items[i].clone()
 	}
@@ -61,7 +61,7 @@ func (v *value) clone() value {
 }
 
 // recent is a cache of cloned scalars: most keys and results repeat a recent one.
-type recent [1 << 14]*value
+type recent [1 << 12]*value
 
 var recentSeed = maphash.MakeSeed()
 

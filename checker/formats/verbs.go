@@ -109,6 +109,14 @@ func ofObject(kind checker.OpKind) string {
 // objects names the model of the objects that a file seems to be about; "" is registers. Elements of a list and bytes of
 // a string are both appended, and both elements and amounts are added: reads tell which.
 func (f *File) objects() string {
+	if f.model == nil {
+		name := f.findObjects()
+		f.model = &name
+	}
+	return *f.model
+}
+
+func (f *File) findObjects() string {
 	if f.ops != nil {
 		if o := objects.For(f.ops); o != nil {
 			return o.Name

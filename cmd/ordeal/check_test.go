@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
+	"strings"
 	"testing"
 	"time"
 
@@ -51,4 +53,25 @@ func TestCheckStandardInput(t *testing.T) {
 			require.Equal(t, want, got.String())
 		})
 	}
+}
+
+// TestCheckPrintsACommandThatWorks follows the commands in the messages until there is a verdict.
+func TestCheckPrintsACommandThatWorks(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.json"), []byte(`
+{"client":0,"op":1,"account":"a","value":"x","call":1,"return":2,"rack":1}
+{"client":0,"op":1,"account":"a","value":"y","call":3,"return":4,"rack":2}
+{"client":0,"op":1,"account":"b","value":"z","call":3,"return":4,"rack":2}
+{"client":1,"op":0,"account":"a","value":"x","call":5,"return":6,"rack":3}
+`), 0o644))
+	args := []string{"check", "-json", "-fields=ignore=rack", "h.json"}
+	for range 2 {
+		code, _, stderr := ordeal(t, dir, args...)
+		require.Equal(t, harness.ExitUsage, code, stderr)
+		args = strings.Fields(regexp.MustCompile(`(?m): ordeal (check .*)$`).FindStringSubmatch(stderr)[1])
+	}
+	code, stdout, stderr := ordeal(t, dir, args...)
+	require.Equal(t, harness.ExitFail, code, "%v: %s", args, stderr)
+	require.Regexp(t, `"unchecked":\s*\[\s*{\s*"what":\s*"field \\"rack`, stdout)
 }
