@@ -65,7 +65,7 @@ var swaps = []checker.OpKind{checker.CAS, checker.CAD}
 // fieldTable maps the names of fields to their meanings.
 var fieldTable = [fieldCount]fieldRow{
 	fieldIgnored: {name: "ignore", others: "id opid requestid uuid host node server store region zone dc addr address ip port pid " +
-		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg level " +
+		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg " +
 		"logger source debug comment metadata confver applyindex"},
 	fieldExpiry:  {name: "expiry", others: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
 	fieldClient:  {name: "client", others: "process proc p clientid worker session"},

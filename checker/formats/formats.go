@@ -89,6 +89,8 @@ type File struct {
 	// files are the names of all files.
 	files     []string
 	unchecked []Unchecked
+	// inferred is set if reads determined the initial value, which makes the keys depend on each other.
+	inferred bool
 	// untimed says that only the transactions of each client are in order.
 	untimed bool
 	// rows counts the maps that were read, and whole is set if they are whole operations.

@@ -9,8 +9,10 @@ import (
 // leftovers counts the parts of an operation that its model does not check. in and out are its argument
 // and result, without key and version.
 func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
-	if c.incomplete() {
-		r.f.skipPart(c, c.f+".value", missing)
+	if c.incomplete() && kind != checker.Increment {
+		u := missing
+		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may leave out that it expects nil
+		r.f.skipPart(c, c.f+".value", u)
 	}
 	n, isNumber := in.number()
 	switch {
@@ -24,6 +26,10 @@ func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	case c.outcome != checker.Ok || echo || endings[plainWord(out)] == wasOk:
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.kind == kindMap, c.needsArgument():
 		r.f.skipPart(c, c.f+".result", unused)
+	case kind == checker.Acquire || kind == checker.Release:
+		if _, isNumber := out.number(); !isNumber { // such as :busy
+			r.f.skipPart(c, c.f+".result", Unchecked{Reason: unused.Reason, Explains: true})
+		}
 	}
 }
 

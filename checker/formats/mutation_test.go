@@ -39,7 +39,7 @@ type mutant struct {
 }
 
 var (
-	unknownFields = []string{"account", "object_id", "what", "x", "extra", "who", "mode", "ttl", "epoch", "result", "state", "ts"}
+	unknownFields = []string{"account", "object_id", "what", "x", "extra", "who", "mode", "ttl", "epoch", "result", "state", "ts", "id"}
 	unknownOps    = []any{"touch", "fetch-and-add", "expire", 0, 1, 2}
 	opFields      = []string{"f", "op", "kind"}
 )
@@ -69,7 +69,7 @@ func (m *mutant) mutate(t *rapid.T) {
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
 		m.each(t, []string{name}, func(l *line, at, _ int) { (*l)[at].name = to })
 	case "drop field":
-		if m.ours || name == "key" { // the file would be a well-formed history of another store
+		if m.ours || name == "key" || slices.Contains(unknownFields, name) { // without keys, it is a history of one register
 			return
 		}
 		m.each(t, []string{name}, func(l *line, at, op int) {

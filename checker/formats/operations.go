@@ -102,7 +102,7 @@ func (r *convert) op(from *call, op *checker.Op) error {
 		op.Kind = checker.Increment
 	}
 	if !slices.Contains(r.of.kinds, op.Kind) {
-		return r.of.notOf(op.Kind)
+		return r.notOf(c)
 	}
 	if op.Kind == checker.Scan {
 		return r.scan(c, op)

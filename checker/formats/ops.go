@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -43,7 +44,7 @@ func (r *reader) word(v *value) string {
 	word, known := r.words[v.text]
 	if !known {
 		word = strings.Clone(strings.TrimPrefix(v.text, ":"))
-		if means := r.Ops[word]; means != "" {
+		if means := cmp.Or(r.Ops[word], r.Ops[plainWord(v)]); means != "" {
 			word = means
 		} else if plain := plainWord(v); verbs[plain] != "" || endings[plain] != "" || plain == txnCall {
 			word = strings.Clone(plain)
@@ -86,13 +87,14 @@ func (f *File) refuseOps() error {
 func (f *File) propose(name string) string {
 	written, heads := map[string]bool{}, map[int]string{}
 	var args, results []*value
-	var returns, lists, advances bool
+	var returns, lists, advances, fresh bool
 	for i := range f.calls {
 		switch c := &f.calls[i]; {
 		case !c.in.empty():
-			if written[c.in.text] = true; c.f == name {
-				args = append(args, c.in)
+			if c.f == name {
+				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.named()
 			}
+			written[c.in.text] = true
 		case len(c.out.items) > 0: // reads of a list start alike, while polls of a stream advance
 			head, seen := heads[c.client]
 			advances = advances || seen && head != c.out.items[0].String()
@@ -109,7 +111,7 @@ func (f *File) propose(name string) string {
 	switch {
 	case args == nil && advances:
 		return string(checker.Poll)
-	case args == nil && (returns || results == nil):
+	case args == nil && (returns || results == nil), args != nil && f.whole && !fresh: // the value field may hold the result
 		return string(checker.Get)
 	case args == nil:
 		return string(checker.Delete)

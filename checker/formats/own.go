@@ -15,7 +15,7 @@ func (r *reader) own(v *value, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("no operation: it is no map, but %.60s", v.JSON())
 	}
-	o := checker.Op{Return: checker.Never, ReadUnknown: true}
+	o, timed := checker.Op{Return: checker.Never, ReadUnknown: true}, false
 	for i := 0; i < len(v.items); i += 2 {
 		name, d := &v.items[i], decoder{value: &v.items[i+1]}
 		if d.kind != kindNil && (r.Fields[name.text] == fieldIgnored || !d.field(name.text, &o)) {
@@ -25,6 +25,7 @@ func (r *reader) own(v *value, line int) error {
 			}
 			r.skipField(as.name, as.field, d.value, line, v.JSON)
 		}
+		timed = timed || name.text == "invoke_ns" && d.kind != kindNil
 		if d.want != "" {
 			return fmt.Errorf("field %q is %.60s: want %s", name.text, d.JSON(), d.want)
 		}
@@ -32,6 +33,9 @@ func (r *reader) own(v *value, line int) error {
 	o.ReadUnknown = o.ReadUnknown && slices.Contains(swaps, o.Kind) && o.Outcome == checker.Ok && !o.Swapped
 	if err := o.Validate(); err != nil {
 		return err
+	}
+	if !timed {
+		return fmt.Errorf("an operation without invoke_ns: %.200s", v.JSON())
 	}
 	r.packed.Add(&o)
 	r.lines = append(r.lines, int32(line))

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math"
 	"slices"
+	"strings"
 
 	"ordeal/checker"
 )
@@ -67,7 +68,7 @@ func (r *reader) readRow(v *value, line int) *row {
 		r.put(w, val)
 	}
 	r.output(w)
-	if w.kind == checker.Get && w.of[fieldRead] != nil {
+	if w.kind == checker.Get && w.of[fieldRead] != nil || w.kind == checker.CAS && w.of[fieldNew] != nil {
 		w.unuse(fieldValue)
 	}
 	for f := range fieldTable {
@@ -154,6 +155,9 @@ func (w *row) set(f field, as *fieldName, v *value) {
 func (r *reader) account(w *row) (doubtful bool) {
 	r.rows++
 	for _, x := range w.extra {
+		if w.of[fieldKey] == nil && w.kind != "" && strings.EqualFold(x.name, "id") && r.Fields[x.name] == fieldUnknown {
+			x.means = fieldUnknown // it may name the object rather than the request
+		}
 		doubtful = r.skipField(x.name, x.means, x.value, int(w.line), func() string { return r.show(w.all) }) || doubtful
 	}
 	return doubtful
@@ -215,7 +219,7 @@ func (r *reader) event(w *row, typ string) error {
 	}
 	w.unuse(fieldCall)
 	w.unuse(fieldReturn)
-	if typ == wasOk && w.is(fieldOk, "false") && w.kind == checker.CAS {
+	if typ == wasOk && w.is(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
 		typ = failed
 	} else if typ == wasOk && w.is(fieldOk, "false") {
 		w.unuse(fieldOk)

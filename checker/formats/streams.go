@@ -39,10 +39,13 @@ func (r *convert) streams() (checker.Operations, error) {
 			return nil, r.f.at(c, err)
 		}
 		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
-			return nil, r.f.at(c, r.of.notOf(kind))
+			return nil, r.f.at(c, r.notOf(c))
 		}
 		if c.incomplete() {
 			r.f.skipPart(c, c.f+".value", missing)
+		}
+		if len(ops) == 0 && !slices.Contains(controls, c.f) {
+			r.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "a consumer may lag"})
 		}
 		if slices.Contains(controls, c.f) {
 			subscribed = subscribed || c.f == "subscribe"

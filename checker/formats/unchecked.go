@@ -124,7 +124,7 @@ func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 
 // independent reports whether there is a violation on a key that no doubtful call touches.
 func (f *File) independent(r *checker.Result, h checker.Operations) bool {
-	if h == nil || f.ops != nil || r.Verdict != checker.FAIL {
+	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.inferred {
 		return false
 	}
 	doubtful := map[string]bool{}
@@ -198,6 +198,6 @@ func (f *File) skipRest(r *checker.Result, earlier bool) {
 			text = "%v; the %d operations before it were judged, those that were not over by then as open"
 		}
 		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
-		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: b.Error(), Hides: !b.Cut, Explains: earlier})
+		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", Hides: !b.Cut, Explains: earlier})
 	}
 }

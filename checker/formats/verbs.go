@@ -87,12 +87,13 @@ func wanted(kinds []checker.OpKind) string {
 }
 
 // notOf refuses an operation that a model does not have.
-func (m *Model) notOf(kind checker.OpKind) error {
+func (r *convert) notOf(c *call) error {
 	also := ""
-	if other := ofObject(kind); other != "" {
+	if other := ofObject(c.kind()); other != "" {
 		also = "; model " + other + " has it"
 	}
-	return fmt.Errorf("it is no operation of model %s: want one of %s%s", m.Name, wanted(m.kinds), also)
+	return &NotUnderstoodError{fmt.Sprintf("it is no operation of model %s: want one of %s%s; -model= takes %s\nif it does not matter: %s",
+		r.of.Name, wanted(r.of.kinds), also, ModelNames(), r.f.command("-ops="+c.f+"=ignore"))}
 }
 
 // ofObject is the model that has an operation which is done to nothing else, or "". Words for changes of lists, sets and

@@ -270,7 +270,7 @@ func TestCheckJudgesWhatThereIs(t *testing.T) {
 		lines []string
 	}{
 		good + third + third[:20]: {harness.ExitOK, []string{"verdict: OK (3 operations recorded, 2 judged",
-			"line 4: the line is cut off in the middle; the 3 operations before it were judged, those that were not over by then as open"}},
+			"line 4: the file is cut off in the middle of it; the 3 operations before it were judged, those that were not over by then as open"}},
 		good + third + "{}\n":                              {harness.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were judged"}},
 		history(t, "") + third + third[:20]:                {harness.ExitFail, []string{"verdict: FAIL", "line 4: "}},
 		history(t, "") + third + third[:20] + "\n" + third: {harness.ExitFail, []string{"verdict: FAIL", "line 4: ", "only the 3"}},
