@@ -200,7 +200,7 @@ func (r *reader) read(s Source) error {
 		}
 	}
 	renames := func(means field) bool { return means != fieldIgnored }
-	if format == JSONL && (slices.ContainsFunc(slices.Collect(maps.Values(r.Fields)), renames) || r.Ops != nil || r.many) {
+	if format == JSONL && (slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), renames) || r.Ops != nil || r.many) {
 		format = JSON
 	}
 	if format == Records {

@@ -1,10 +1,11 @@
 package formats
 
 import (
-	"hash/maphash"
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // kind is what a value of an edn file is.
@@ -63,8 +64,6 @@ func (v *value) clone() value {
 // recent is a cache of cloned scalars: most keys and results repeat a recent one.
 type recent [1 << 12]*value
 
-var recentSeed = maphash.MakeSeed()
-
 // keep returns a clone of v, which may be nil. Callers must not modify the clone.
 func (c *recent) keep(v *value) *value {
 	if v == nil {
@@ -73,7 +72,7 @@ func (c *recent) keep(v *value) *value {
 	if v.kind == kindNil {
 		return nothing
 	}
-	slot := &c[maphash.String(recentSeed, v.text)%uint64(len(c))]
+	slot := &c[xxhash.Sum64String(v.text)%uint64(len(c))]
 	if *slot == nil || !(*slot).equal(v) {
 		kept := v.clone()
 		*slot = &kept
