@@ -73,8 +73,9 @@ func (m *mutant) mutate(t *rapid.T) {
 			return
 		}
 		m.each(t, []string{name}, func(l *line, at, op int) {
-			m.removed = m.removed || name == "value" && op >= m.planted
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
+			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(), `"status"`)
+			m.removed = m.removed || (name == "value" || open) && op >= m.planted
 		})
 	case "add field":
 		added, kind := rapid.SampledFrom(unknownFields).Draw(t, "name"), rapid.IntRange(0, 2).Draw(t, "values")
