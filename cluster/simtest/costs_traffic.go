@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster"
 	"ordeal/harness"
 	"ordeal/system/kvclient"
+	"ordeal/system/store"
 	"ordeal/world"
 )
 
@@ -121,7 +122,7 @@ func (r *run) measureSmallOps() {
 				hop := quietNet().LatencyMax + r.knobs.turn
 				calls = append(calls, float64(after-before)/2)
 				puts = append(puts, ratio(written.Sub(began), 4*hop+r.knobs.disk.SyncMax))
-				gets = append(gets, ratio(p.Now().Sub(written), 4*hop))
+				gets = append(gets, ratio(p.Now().Sub(written), 4*hop+r.knobs.stallMax()))
 			}
 		}
 	})
@@ -130,6 +131,15 @@ func (r *run) measureSmallOps() {
 		r.measured(costPut, median(puts), "small puts")
 		r.measured(costGet, median(gets), "small gets")
 	}
+}
+
+// stallMax returns how long a healthy store may stall before a read. With a reduced bound on unsynced
+// turns, a few small writes reach it, and the store then waits for a sync.
+func (k *knobs) stallMax() time.Duration {
+	if k.Store.BarriersMax < store.DefaultConfig().BarriersMax {
+		return k.disk.SyncMax
+	}
+	return 0
 }
 
 // measureTimestamps records what PD writes for timestamps that are some milliseconds apart. The cheaper of two rounds counts.

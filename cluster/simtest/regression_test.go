@@ -204,3 +204,13 @@ func TestFailpointRefusesWrites(t *testing.T) {
 		Defaults: []string{"net", "disk", "hibernate"}, Schedule: "+0.100s for 7.500s error-at errorPropose all\n"}
 	requireOK(t, cfg)
 }
+
+// TestGetsWaitForAStalledStore is a shrunk run in which stores allow two unsynced turns and have
+// slow disks. Their gets wait for syncs, and were reported as too slow.
+func TestGetsWaitForAStalledStore(t *testing.T) {
+	t.Parallel()
+	requireOK(t, simtest.Config{
+		Workload: "register", Seed: 50261245, SecondSeed: 11, Duration: 100 * time.Millisecond, Stores: 5, Replicas: 5, Regions: 4, Clients: 1,
+		Defaults: []string{"drawn", "pd", "hibernate", "front", "sizes"},
+	})
+}
