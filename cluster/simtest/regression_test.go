@@ -8,6 +8,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/cluster/simtest"
+	"ordeal/harness"
 )
 
 // requireOK performs a run that must be OK. The tests below repeat shrunk failures.
@@ -213,4 +214,13 @@ func TestGetsWaitForAStalledStore(t *testing.T) {
 		Workload: "register", Seed: 50261245, SecondSeed: 11, Duration: 100 * time.Millisecond, Stores: 5, Replicas: 5, Regions: 4, Clients: 1,
 		Defaults: []string{"drawn", "pd", "hibernate", "front", "sizes"},
 	})
+}
+
+// TestPDNamesARemovedPeer: PD's leader fails right after a region has moved, and the region
+// hibernates before the next leader hears of it. The client asked only the store that PD named.
+func TestPDNamesARemovedPeer(t *testing.T) {
+	t.Parallel()
+	cfg, err := simtest.Decode(harness.Config{Workload: "batch", Seed: 50261289, Nemesis: "all", Duration: 10 * time.Second, Clients: 8})
+	require.NoError(t, err)
+	requireOK(t, cfg)
 }

@@ -41,7 +41,9 @@ type op struct {
 	attempts, parts int
 	timeouts        int
 	atOnce          int
-	backoff         time.Duration
+	// notFound counts the refusals by stores that have no peer of the region.
+	notFound int
+	backoff  time.Duration
 	// replica is the peer that the attempt goes to instead of the leader, or nil; replicas counts such attempts.
 	replica  *metapb.Peer
 	replicas int
@@ -53,6 +55,11 @@ type op struct {
 // stays busy, and does not learn that another peer leads. All operations count together, since a single one may time
 // out before.
 const busyTriesMax = 8
+
+// notFoundMax is how often an operation asks PD again after a store had no peer of the region. It
+// then tries the other peers: a new PD leader may name a removed peer until the region reports
+// again, which a hibernating region does only once a minute.
+const notFoundMax = 3
 
 func (c *Client) begin(cl class, what string, key []byte) *op {
 	now := c.p.Now()
@@ -94,13 +101,18 @@ func (o *op) run(attempt func() *failure) error {
 		f := attempt()
 		if f == nil {
 			// The next part of the operation, if there is one, goes to another region and starts without a backoff.
-			o.atOnce, o.replicas, o.backoff = 0, 0, o.c.opts.BackoffMin
+			o.atOnce, o.replicas, o.notFound, o.backoff = 0, 0, 0, o.c.opts.BackoffMin
 			return nil
 		}
 		if last = f; f.cause == timedOut {
 			o.timeouts++
 		}
 		act := policy[f.cause][o.class]
+		if f.cause == regionNotFound {
+			if o.notFound++; o.notFound > notFoundMax {
+				act = nextPeer
+			}
+		}
 		if o.replica == nil || act != nextPeer {
 			o.learn(act, f.entry)
 		}
