@@ -75,7 +75,7 @@ type Batches interface {
 	BatchPut(ctx context.Context, pairs []checker.KV) error
 }
 
-// Transactions is what the workload txn needs. A system that guarantees less than strict
+// Transactions is required by the txn workload. A system that guarantees less than strict
 // serializability reports its level through harness.Isolated.
 type Transactions interface {
 	// Transact reads keys and writes what change makes of their values, in one transaction. Without change it only reads. It

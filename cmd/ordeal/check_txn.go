@@ -65,7 +65,7 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 		if err := harness.WriteJSON(os.Stdout, &line); err != nil {
 			return failed(err)
 		}
-		return judged(r.Verdict)
+		return exitWith(r.Verdict)
 	}
 	fmt.Printf("verdict: %s (%d transactions recorded, %d operations judged, on %d keys; %s, judged as %s)\n",
 		harness.Coloured(os.Stdout, r.Verdict), f.Len(), r.OpsChecked, r.KeysChecked, f.Format, level)
@@ -73,5 +73,5 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 		fmt.Println(r.Strongest())
 	}
 	printFindings(os.Stdout, f, &r.Result)
-	return judged(r.Verdict)
+	return exitWith(r.Verdict)
 }

@@ -5,7 +5,7 @@
 // holds a lock and saves its state. An interrupted shard resumes from that state; a finished one
 // begins the next night with the seeds that follow. Each shard also refreshes the page and the
 // JUnit file of all the shards that it can see, and -merge does so once at the end, with one exit
-// code for the whole night. Package results reads and merges the states.
+// code for all shards. Package results reads and merges the states.
 package nightly
 
 import (

@@ -30,7 +30,7 @@ const (
 	Format = 2
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
-	// NightsMax bounds the nights that a shard remembers and that the page shows.
+	// NightsMax bounds the history of nightly runs in a shard's state and on the page.
 	NightsMax = 30
 )
 

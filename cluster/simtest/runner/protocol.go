@@ -57,7 +57,7 @@ func child(execute executeFunc) {
 	}
 	// A terminal signals its whole process group, but the driver stops its workers itself.
 	signal.Ignore(os.Interrupt, syscall.SIGTERM)
-	// What a run prints must not get between the reports.
+	// Redirect standard output, so that a run cannot corrupt the stream of reports.
 	out := os.Stdout
 	os.Stdout = os.Stderr
 	fmt.Fprintln(os.Stderr, serve(os.Stdin, out, execute, func() { os.Exit(harness.ExitOK) }))
