@@ -2,6 +2,7 @@ package invariants
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -26,7 +27,9 @@ const endsMax = 1 << 12
 func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
-		return r.GetStartVersion(), r.GetCommitVersion(), answer.(*kvrpcpb.CommitResponse).GetError() == nil
+		// A delayed request changes nothing, and its response has the timestamp of the actual commit.
+		done := answer.(*kvrpcpb.CommitResponse)
+		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
 		return r.GetStartVersion(), 0, answer.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
 	case *kvrpcpb.ResolveLockRequest:

@@ -44,6 +44,11 @@ func TestTransactions(t *testing.T) {
 				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 3, Call: &kvrpcpb.ResolveLockRequest{StartVersion: 5}})
 		}},
+		{"a delayed commit finds the transaction committed", nil, func(v *Observer) {
+			done := &kvrpcpb.CommitResponse{CommitVersion: 9}
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: done})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(8), Answer: done})
+		}},
 		{"a commit is refused, asked for again, and found by others", nil, func(v *Observer) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: commit(8), Answer: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})

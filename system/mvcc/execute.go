@@ -151,12 +151,17 @@ func (c *command) release(r record, commit uint64) {
 	c.put(timeKey(r.encoded, recordVersion, commit), v.marshal())
 }
 
+// commit commits the transaction's keys, all or none. If all of them are committed already, the
+// response has the timestamp of that commit. It can differ from the request's: a client retries
+// with a later timestamp after CommitTsExpired, and a copy of its first request may still arrive.
 func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	start, at := req.GetStartVersion(), req.GetCommitVersion()
+	var earlier uint64
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
 		if !r.locks(start) {
 			if commit, ok := c.ended(r, start); ok && commit != 0 {
+				earlier = commit
 				continue // the client repeats itself, or somebody else has resolved the lock
 			}
 			return c.failCommit(&kvrpcpb.KeyError{
@@ -170,6 +175,9 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 			}})
 		}
 		c.end(r, start, at)
+	}
+	if len(c.writes) == 0 {
+		at = earlier
 	}
 	return &kvrpcpb.CommitResponse{CommitVersion: at}
 }

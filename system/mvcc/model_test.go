@@ -407,3 +407,20 @@ func TestAllOrNone(t *testing.T) {
 		require.Equal(t, before, data, "%T", call)
 	}
 }
+
+// TestDelayedCommit delivers a commit request after its retry at a later timestamp has succeeded.
+func TestDelayedCommit(t *testing.T) {
+	t.Parallel()
+	data, key := memory{}, []byte("a")
+	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
+		Mutations: []*kvrpcpb.Mutation{{Key: key}}, PrimaryLock: key, StartVersion: 5, MinCommitTs: 9,
+	}).GetErrors())
+	commit := func(at uint64) *kvrpcpb.CommitResponse {
+		return execute[*kvrpcpb.CommitResponse](t, data, &kvrpcpb.CommitRequest{
+			StartVersion: 5, CommitVersion: at, Keys: [][]byte{key},
+		})
+	}
+	require.NotNil(t, commit(8).GetError().GetCommitTsExpired())
+	require.EqualValues(t, 10, commit(10).GetCommitVersion())
+	require.EqualValues(t, 10, commit(8).GetCommitVersion())
+}
