@@ -54,13 +54,19 @@ func (r *replica) newestMembers() *ordealpb.PDMembers {
 	return r.members
 }
 
-// ask asks all other members. One that joins knows no list yet, and may be removed before it gets one: it asks those of
-// its configuration.
-func (r *replica) ask() {
+// contacts returns the members that this member queries. A joining member has no list yet, and may
+// be removed before it gets one, so it uses the members of its configuration.
+func (r *replica) contacts() *ordealpb.PDMembers {
 	list := r.newestMembers()
 	if r.isEmpty() && list.GetVersion() == 0 {
-		list = r.cfg.firstMembers(r.cfg.memberIDs())
+		return r.cfg.firstMembers(r.cfg.memberIDs())
 	}
+	return list
+}
+
+// ask queries all other members.
+func (r *replica) ask() {
+	list := r.contacts()
 	r.quorum.asked++
 	for _, one := range list.GetMembers() {
 		if one.GetId() != r.self {
@@ -80,6 +86,15 @@ func (r *replica) answer(from uint64, p *ordealpb.PDPacket) {
 	a.Answer, a.MembersVersion = p.GetQuestion(), r.quorum.durable
 	if list := r.newestMembers(); list.GetVersion() > p.GetMembersVersion() {
 		a.Members = list
+	}
+}
+
+// redirect sends a removed member's last list to a member that queries it with an older one. The
+// sender may know no current member. The response has no question number, so it counts toward no
+// quorum.
+func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
+	if list := r.newestMembers(); p.GetQuestion() != 0 && list.GetVersion() > p.GetMembersVersion() {
+		r.now.of(from).Members = list
 	}
 }
 

@@ -81,9 +81,10 @@ func (r *run) makePDLeader(n world.NodeID) string {
 	return ""
 }
 
-// checkRetired checks that members that were removed from PD know it by now: they would ask the others for ever.
+// checkRetired checks that removed PD members learn of their removal; otherwise they would query
+// the others forever. A member is exempt only while no running member that it knows can inform it.
 func (r *run) checkRetired() {
-	unaware := func(m *pd.Member) bool { return !m.Removed() }
+	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.Stranded(m) }
 	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderMax) {
 		r.violate(checkPDMembers, "a PD member that was removed does not know it"+harness.AfterHealing)
 	}
