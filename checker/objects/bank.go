@@ -57,7 +57,6 @@ func judgeBank(k *keyed) finding {
 				Message: fmt.Sprintf("%s: all accounts held %d, and %s had found %d; transfers change no total", told(o), sum, first.Who(), total)}
 		}
 	}
-	k.limits.Work /= 20 // each configuration tries every transfer with an unknown outcome
 	f := bankModel(k.ops).search(k.ops, k.limits)
 	if f.Doubt != "" {
 		f.Doubt = fmt.Sprintf("every read has the total %d, but there are %s", total, f.Doubt)

@@ -98,8 +98,7 @@ func queueModel() Model[string] {
 
 // stackModel: push adds a value at the front, and pop removes the first one. Values that no
 // operation of ops pops share one code, because their order cannot be observed.
-func stackModel(ops []*checker.Op) Model[string] {
-	c := codes{}
+func stackModel(ops []*checker.Op, c codes) Model[string] {
 	for _, o := range ops {
 		if o.Found {
 			c.of(o.Read)

@@ -3,8 +3,8 @@
 // Each must be linearizable: some order of its operations, in which each acts between its call and its return, explains
 // all answers.
 //
-// Each object is a sequential model for package frontier, which is exact, but gives up (UNKNOWN) if
-// too many orders remain possible. Some rules need no search, and apply to histories of any size:
+// Each object is a sequential model for one search (search.go), which is exact, but gives up (UNKNOWN)
+// if too many orders remain possible. Some rules need no search, and apply to histories of any size:
 //
 //   - Lists and sets whose elements are written once and never removed are decided in n log n,
 //     because the reads leave only one order to try (chain.go).

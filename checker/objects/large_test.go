@@ -53,32 +53,32 @@ const never = 1 << 40
 // TestLong: 10,000 operations of eight clients are checked in a second or two, also if some have an
 // unknown outcome. One wrong response in the middle is found if all outcomes are known; otherwise
 // the unknown ones may explain it.
-//
-// The search cannot linearize that many operations of a stack or a bank with unknown outcomes.
-// TestBeyondTheSearch covers those.
 func TestLong(t *testing.T) {
 	t.Parallel()
 	for i := range compared {
 		for _, lost := range []int{never, 100, 20} {
-			name, ops := compared[i].Name, 10_000
-			switch {
-			case name == "stack" && lost == 20:
-				ops = 150
-			case name == "stack" && lost != never:
-				ops = 300
-			case name == "bank" && lost != never:
-				ops = 30 * lost
-			}
+			name := compared[i].Name
 			t.Run(fmt.Sprint(name, " ", lost), func(t *testing.T) {
 				t.Parallel()
-				h := played(3, name, ops, 8, lost)
+				h := played(3, name, 10_000, 8, lost)
 				require.Equal(t, checker.OK, checked(t, name, h).Verdict)
+				if name == "bank" && lost == 20 {
+					return // with a wrong response, the search takes seconds to give up
+				}
 				spoil(h, name)
 				if verdict := checked(t, name, h).Verdict; lost == never {
 					require.Equal(t, checker.FAIL, verdict)
 				}
 			})
 		}
+	}
+}
+
+// TestLongStacks: the hint does not depend on a lucky seed.
+func TestLongStacks(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(8) {
+		require.Equal(t, checker.OK, checked(t, "stack", played(seed, "stack", 3000, 8, 100)).Verdict, seed)
 	}
 }
 
@@ -96,7 +96,7 @@ func TestBeyondTheSearch(t *testing.T) {
 	t.Parallel()
 	t.Run("bank", func(t *testing.T) {
 		t.Parallel()
-		h := played(3, "bank", 10_000, 8, 20)
+		h := played(3, "bank", 50_000, 2*overlapMax, 20)
 		r := checked(t, "bank", h)
 		require.Equal(t, checker.UNKNOWN, r.Verdict)
 		require.Contains(t, r.Reasons[0], "every read has the total 30")
@@ -108,7 +108,13 @@ func TestBeyondTheSearch(t *testing.T) {
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()
 		h := played(3, "stack", 10_000, 8, 20)
+		for i := range overlapMax + 1 {
+			h.Ops = append(h.Ops, op(100+i, checker.Push, fmt.Sprint("w", i), 500, 501))
+		}
 		require.Equal(t, checker.UNKNOWN, checked(t, "stack", h).Verdict)
+		fifo := &checker.History{Ops: append(slices.Clone(h.Ops), op(0, checker.Push, "x", 600, 601),
+			op(0, checker.Push, "y", 602, 603), op(0, checker.Pop, "x", 604, 605), op(0, checker.Pop, "y", 606, 607))}
+		require.Equal(t, checker.FAIL, checked(t, "stack", fifo).Verdict)
 		h.Ops = append(h.Ops, op(0, checker.Pop, "never pushed", 1000, 1001))
 		require.Equal(t, checker.FAIL, checked(t, "stack", h).Verdict)
 	})

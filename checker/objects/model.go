@@ -1,15 +1,11 @@
 package objects
 
 import (
-	"cmp"
-	"fmt"
-	"slices"
 	"time"
 
 	"github.com/anishathalye/porcupine"
 
 	"ordeal/checker"
-	"ordeal/checker/internal/frontier"
 )
 
 // Model is an object of one's own: what it is at the start, and what an operation makes of it. S is any type that ==
@@ -27,6 +23,9 @@ type Model[S comparable] struct {
 	anonymous bool
 	// learns, if not nil, reports whether a Get may change the state, by revealing what was unknown.
 	learns func(get *checker.Op) bool
+	// promising, if not nil, reports whether a step may lead to a linearization. Only the depth-first
+	// pass skips other steps, so a wrong hint costs time but never causes a wrong verdict.
+	promising func(now S, o *checker.Op) bool
 }
 
 // Check judges a history: whether each object behaved as the model says, all of its operations atomic. The time that it
@@ -44,93 +43,6 @@ func validateTimes(o *checker.Op) error {
 	as := *o
 	as.Kind = checker.Get
 	return as.Validate()
-}
-
-// statesMax limits the memory of a search's states, in bytes. A state counts as 64 bytes, plus its
-// length if it is a string.
-const statesMax = 256 << 20
-
-// search looks for a linearization of ops, which are sorted by invocation. If there is none, it
-// reports the first response that no order explains.
-func (m Model[S]) search(ops []*checker.Op, limits frontier.Limits) finding {
-	states, ids, size := []S{m.Start}, map[S]uint64{m.Start: 0}, 0
-	search := frontier.New(func(state uint64, op int32) (uint64, bool) {
-		next, ok := m.Step(states[state], ops[op])
-		if !ok || size > statesMax {
-			return state, false
-		}
-		id, known := ids[next]
-		if !known {
-			text, _ := any(next).(string)
-			id, size = uint64(len(states)), size+64+len(text)
-			ids[next], states = id, append(states, next)
-		}
-		return id, true
-	}, 0, limits)
-	byReturn := func(a, b int32) int { return cmp.Or(cmp.Compare(ops[a].Return, ops[b].Return), cmp.Compare(a, b)) }
-	class, modes := m.classify(ops)
-	search.Precedes = func(a, b int32) bool {
-		return class[a] == class[b] && (modes[a] == frontier.Optional && a < b || modes[a] == frontier.Certain && byReturn(a, b) < 0)
-	}
-	var returns []int32
-	for i, o := range ops {
-		if o.Outcome == checker.Ok {
-			returns = append(returns, int32(i))
-		}
-	}
-	slices.SortFunc(returns, byReturn)
-	called := 0
-	for _, i := range returns {
-		o := ops[i]
-		for ; called < len(ops) && ops[called].Invoke <= o.Return; called++ {
-			search.Call(int32(called), modes[called])
-		}
-		switch answer := search.Return(i); {
-		case answer == frontier.TooWide || size > statesMax:
-			return finding{Wide: true, Doubt: fmt.Sprintf("too many ways to order operations that overlap, or are of unknown "+
-				"outcome, at %s; want fewer clients for each object, or a shorter history", checker.Clock(o.Return))}
-		case answer == frontier.Unexplained:
-			return finding{Ops: slices.Clone(ops[:called]), Wrong: o,
-				Message: fmt.Sprintf("%s: no order of the %d operations up to then explains that", told(o), called)}
-		}
-	}
-	return finding{}
-}
-
-// classify returns the class and the search mode of each operation. Operations of one class are
-// interchangeable. The search only counts those of the two largest classes with unknown outcomes.
-func (m Model[S]) classify(ops []*checker.Op) (class []int, modes []frontier.Mode) {
-	class, modes = make([]int, len(ops)), make([]frontier.Mode, len(ops))
-	first, unknown := map[string]int{}, make([]int, len(ops))
-	for i, o := range ops {
-		if class[i] = i; o.Kind == checker.Get && (m.learns == nil || !m.learns(o)) {
-			modes[i] = frontier.Reader
-			continue
-		}
-		if m.anonymous {
-			signature := fmt.Sprintf("%q %q %q %t %q %s", o.Kind, o.Value, o.Read, o.Found, o.Pairs, o.Outcome)
-			first[signature] = cmp.Or(first[signature], i+1)
-			class[i] = first[signature] - 1
-		}
-		if o.Outcome == checker.Unknown {
-			modes[i] = frontier.Optional
-			unknown[class[i]]++
-		}
-	}
-	for _, mode := range []frontier.Mode{frontier.Alike, frontier.AlikeToo} {
-		largest := 0
-		for c, n := range unknown {
-			if n > unknown[largest] {
-				largest = c
-			}
-		}
-		for i := range ops {
-			if class[i] == largest && modes[i] == frontier.Optional {
-				modes[i], unknown[largest] = mode, 0
-			}
-		}
-	}
-	return class, modes
 }
 
 // confirm returns porcupine's result for ops.

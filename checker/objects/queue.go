@@ -37,11 +37,9 @@ func (k *keyed) bag() finding { return k.container(bagModel(), (*content).missed
 // stack applies the rules of a bag, which hold at any size, and then checks the order. If pops
 // have unknown outcomes, that takes a search.
 func (k *keyed) stack() finding {
-	return k.container(stackModel(k.ops), func(c *content) *finding {
-		if f := c.missed(); f != nil {
+	return k.container(stackModel(k.ops, codes{}), func(c *content) *finding {
+		if f := cmp.Or(c.missed(), c.outOfOrder()); f != nil || len(c.loose) == 0 {
 			return f
-		} else if len(c.loose) == 0 {
-			return c.outOfOrder()
 		}
 		// A push and a pop of one value that overlap can act back to back, whatever the stack holds.
 		keep := map[*checker.Op]bool{}
@@ -49,7 +47,10 @@ func (k *keyed) stack() finding {
 			keep[e.put], keep[e.take] = e.certain(), e.certain()
 		}
 		ops := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return (isPut(o) || o.Found) && !keep[o] })
-		return new(k.search(stackModel(ops), ops))
+		codes := codes{}
+		m := stackModel(ops, codes)
+		m.promising = c.hint(codes)
+		return new(m.search(ops, k.limits))
 	})
 }
 

@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+	"strings"
+
+	"ordeal/checker"
+	"ordeal/world"
 )
 
 // notLIFO decides whether unique values with known pushes and pops can form a stack, in any number.
@@ -41,9 +45,49 @@ func notLIFO(elements []*element) []*element {
 	return nil
 }
 
-// outOfOrder returns the violation of a stack without pops of unknown outcome, or nil.
+// hint returns Model.promising for the search of a stack with unique values:
+//   - A pushed value must be able to leave before each value below it has to. It cannot leave
+//     before the values that were certainly pushed onto it.
+//   - A value that no pop returned stays if it can, to save the pops of unknown outcome.
+//   - A pop of unknown outcome does not take a value that another pop returned.
+func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
+	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.certain() })
+	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
+	// gone returns the first time from t on at which no value pushed after since is certainly present.
+	gone := func(values []*element, since, t world.Time) world.Time {
+		for i := 0; i < len(values) && values[i].in.to < t; i++ {
+			if values[i].in.from > since {
+				t = max(t, values[i].out.from)
+			}
+		}
+		return t
+	}
+	earliest, latest, emptied := map[*checker.Op]world.Time{}, map[string]world.Time{wildcard: checker.Never}, checker.Beginning
+	for i, e := range popped {
+		earliest[e.put], latest[codes[e.value]] = gone(popped[i:], e.in.to, e.out.from), e.out.to
+	}
+	for _, o := range c.empties {
+		emptied = max(emptied, o.Invoke)
+	}
+	for _, e := range c.elements {
+		if e.take == nil && gone(popped, checker.Beginning, max(e.in.from, emptied)) <= e.in.to {
+			earliest[e.put] = checker.Never
+		}
+	}
+	return func(now string, o *checker.Op) bool {
+		for t, at := earliest[o], 0; isPut(o) && at < len(now); at += codeSize {
+			if latest[now[at:at+codeSize]] < t {
+				return false
+			}
+		}
+		return o.Outcome == checker.Ok || strings.HasPrefix(now, wildcard)
+	}
+}
+
+// outOfOrder returns a violation of the order of a stack, or nil. It ignores the values that a pop
+// of unknown outcome may have taken.
 func (c *content) outOfOrder() *finding {
-	bad := notLIFO(c.pointers())
+	bad := notLIFO(slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil && len(c.loose) > 0 }))
 	if bad == nil {
 		return nil
 	}

@@ -124,6 +124,10 @@ func TestUnknownIsNotPassed(t *testing.T) {
 	h.Ops = append(h.Ops, op(0, checker.Dequeue, "a", 10, 11))
 	r, err := ByName("queue").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
+	require.Equal(t, checker.OK, r.Verdict, "the first order that the search tries explains it")
+	h.Ops[40].Read = "t"
+	r, err = ByName("queue").Check(&h, "", checker.Options{})
+	require.NoError(t, err)
 	require.Equal(t, checker.UNKNOWN, r.Verdict)
 	require.Contains(t, r.Reasons[0], "too many ways")
 

@@ -31,8 +31,6 @@ const (
 	Alike
 	// Once is Optional, and after it has changed the state it can never again, whatever others do.
 	Once
-	// AlikeToo is a second class of operations like that of Alike.
-	AlikeToo
 )
 
 // Model is the sequential specification: what operation op makes of state, or false if it can't act on it. States and
@@ -70,13 +68,6 @@ const slotsMax = 128
 // Search is the frontier after the events that it was given. Each is given in the order of time; where a call and a
 // return are at the same instant the call is given first, if they may have overlapped.
 type Search struct {
-	// Precedes, if not nil, reports whether operations a and b are interchangeable and a returns
-	// first. It must be a strict order. While both are open, the search lets a act first, which
-	// loses no order, since b can take any later place of a. Set it before the first Call.
-	Precedes func(a, b int32) bool
-	// waits holds, for each slot, the slots that must act before it.
-	waits [slotsMax]config
-
 	model  Model
 	limits Limits
 	answer Answer
@@ -85,9 +76,8 @@ type Search struct {
 	open []int32
 	mode []Mode
 	free []uint8
-	// once holds the open operations of mode Once, and alike those of Alike and AlikeToo.
-	once  []int32
-	alike [2][]int32
+	// once and alike are the open operations of these modes.
+	once, alike []int32
 	// now is the frontier.
 	now []config
 	// next is the frontier that Return is building, and seen holds the configurations that it has
@@ -113,9 +103,7 @@ func (s *Search) Call(op int32, mode Mode) {
 	case mode == Once:
 		s.once = append(s.once, op)
 	case mode == Alike:
-		s.alike[0] = append(s.alike[0], op)
-	case mode == AlikeToo:
-		s.alike[1] = append(s.alike[1], op)
+		s.alike = append(s.alike, op)
 	case len(s.free) > 0:
 		last := len(s.free) - 1
 		s.take(op, mode, s.free[last])
@@ -129,16 +117,7 @@ func (s *Search) Call(op int32, mode Mode) {
 }
 
 func (s *Search) take(op int32, mode Mode, slot uint8) {
-	s.open[slot], s.mode[slot], s.waits[slot] = op, mode, config{}
-	for other := 0; s.Precedes != nil && other < len(s.open); other++ {
-		switch {
-		case s.open[other] == none:
-		case s.Precedes(s.open[other], op):
-			s.waits[slot].mark(uint8(other))
-		case s.Precedes(op, s.open[other]):
-			s.waits[other].mark(slot)
-		}
-	}
+	s.open[slot], s.mode[slot] = op, mode
 }
 
 // Return says that an operation, of mode Certain or Reader, has returned, and what is known then. One that was not
@@ -163,9 +142,6 @@ func (s *Search) Return(op int32) Answer {
 	}
 	s.now = append(s.now[:0], s.next.list...)
 	s.open[slot] = none
-	for other := range s.open {
-		s.waits[other].erase(slot)
-	}
 	s.free = append(s.free, slot)
 	if len(s.now) == 0 {
 		s.answer = Unexplained
@@ -222,7 +198,7 @@ func (s *Search) extend(c config) {
 		}
 	}
 	for slot, op := range s.open {
-		if op != none && s.mode[slot] != Reader && !c.has(uint8(slot)) && c.hasAll(&s.waits[slot]) {
+		if op != none && s.mode[slot] != Reader && !c.has(uint8(slot)) {
 			used := c
 			used.mark(uint8(slot))
 			push(op, s.mode[slot], used)
@@ -231,11 +207,9 @@ func (s *Search) extend(c config) {
 	for _, op := range s.once {
 		push(op, Once, c)
 	}
-	for class, ops := range s.alike {
-		if int(c.used[class]) < len(ops) {
-			used := c
-			used.used[class]++
-			push(ops[0], Alike, used)
-		}
+	if int(c.used) < len(s.alike) {
+		used := c
+		used.used++
+		push(s.alike[0], Alike, used)
 	}
 }

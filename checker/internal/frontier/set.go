@@ -7,22 +7,13 @@ type config struct {
 	state uint64
 	// acted has a bit for each slot.
 	acted [slotsMax / 64]uint64
-	// used counts the operations of modes Alike and AlikeToo that have acted.
-	used [2]uint32
+	// used counts the operations of mode Alike that have acted.
+	used uint32
 }
 
 func (c *config) has(slot uint8) bool { return c.acted[slot/64]&(1<<(slot%64)) != 0 }
 func (c *config) mark(slot uint8)     { c.acted[slot/64] |= 1 << (slot % 64) }
 func (c *config) erase(slot uint8)    { c.acted[slot/64] &^= 1 << (slot % 64) }
-
-func (c *config) hasAll(of *config) bool {
-	return of.acted[0]&^c.acted[0]|of.acted[1]&^c.acted[1] == 0
-}
-
-// dominates reports whether c has used no more operations of either class than other.
-func (c *config) dominates(other *config) bool {
-	return c.used[0] <= other.used[0] && c.used[1] <= other.used[1]
-}
 
 // hash mixes all but used, by multiplications whose halves are folded (as wyhash does).
 func (c *config) hash() uint64 {
@@ -76,16 +67,16 @@ func (s *set) find(c *config) (other *config, at uint32) {
 	return nil, at
 }
 
-// like reports whether two configurations differ in used at most, and one dominates the other.
+// like says whether two configurations differ in used at most.
 func (c *config) like(other *config) bool {
-	return other.state == c.state && other.acted == c.acted && (c.dominates(other) || other.dominates(c))
+	return other.state == c.state && other.acted == c.acted
 }
 
 // add puts c in and says whether that is news: it was not there, or only with more used.
 func (s *set) add(c config) bool {
 	other, at := s.find(&c)
 	if other != nil {
-		if other.dominates(&c) {
+		if other.used <= c.used {
 			return false
 		}
 		other.used = c.used
