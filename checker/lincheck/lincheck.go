@@ -14,7 +14,11 @@
 //	}
 //
 // The model needs no changes. Check uses its Init, Step or StepContext, Partition, Equal, Hash and
-// DescribeOperation.
+// DescribeOperation. Pass a NondeterministicModel as the result of its ToModel. To check a list of
+// events, make one operation of each call and its return, with their indexes as the times.
+//
+// The counterexample keeps the operations that lead to each state that rejected the wrong operation.
+// A model of several keys should therefore have a Partition, or the writes to other keys remain.
 package lincheck
 
 import (
@@ -56,7 +60,7 @@ type Result struct {
 func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Options) *Result {
 	r := &Result{describe: model.DescribeOperation}
 	if r.describe == nil {
-		r.describe = func(input, output any) string { return fmt.Sprintf("%v -> %v", input, output) }
+		r.describe = func(input, output any) string { return fmt.Sprintf("%+v -> %+v", input, output) }
 	}
 	partitions := [][]porcupine.Operation{history}
 	if model.Partition != nil {
@@ -65,11 +69,14 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	r.convert(partitions)
 	var err error
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
-	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, _ frontier.Limits) checker.Finding {
+	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Finding {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
+		if limits != frontier.Usual { // the first of two rounds: one hard partition must not delay the others
+			s.stepsMax = limits.Work / stepCost
+		}
 		core, wrong, answer := s.run(ops)
 		if answer == porcupine.Unknown {
-			return checker.Finding{Doubt: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
+			return checker.Finding{Wide: true, Doubt: fmt.Sprintf("the search timed out after %s (see Options.KeyTimeout)", s.timeout)}
 		} else if answer == porcupine.Ok {
 			return checker.Finding{}
 		}

@@ -109,6 +109,36 @@ func TestCounterexampleKeepsItsCause(t *testing.T) {
 	require.Equal(t, []porcupine.Operation{history[0], history[2], history[3]}, r.Counterexample)
 }
 
+// TestHardPartitionDoesNotDelayViolation: the first partition would outlast the test.
+func TestHardPartitionDoesNotDelayViolation(t *testing.T) {
+	t.Parallel()
+	wrong := porcupine.Operation{Input: request{key: 1}, Output: -1, Call: 5, Return: 6}
+	history := []porcupine.Operation{wrong, {Input: request{}, Output: -1, Call: 5, Return: 6}}
+	for i := range 40 {
+		history = append(history, porcupine.Operation{Input: request{0, i + 1}, Return: 9})
+	}
+	r := Check(registers, history, checker.Options{KeyTimeout: time.Hour})
+	require.Equal(t, []porcupine.Operation{wrong}, r.Counterexample)
+	require.Contains(t, r.String(), checker.SkippedKey)
+}
+
+func TestNondeterministicModel(t *testing.T) {
+	t.Parallel()
+	// A write may be lost, but two reads in a row must agree. Equal is nil.
+	lossy := porcupine.NondeterministicModel{
+		Init: func() []any { return []any{0} },
+		Step: func(state, input, output any) []any {
+			if input != nil {
+				return []any{state, input}
+			}
+			return slices.DeleteFunc([]any{state}, func(s any) bool { return s != output })
+		},
+	}
+	history := []porcupine.Operation{{Input: 1, Call: 1, Return: 2}, {Output: 0, Call: 3, Return: 4}, {Output: 1, Call: 5, Return: 6}}
+	require.Equal(t, checker.OK, Check(lossy.ToModel(), history[:2], checker.Options{}).Verdict)
+	require.Equal(t, history, Check(lossy.ToModel(), history, checker.Options{}).Counterexample)
+}
+
 func TestUncheckedIsNotOK(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, checker.INCONCLUSIVE, Check(registers, nil, checker.Options{}).Verdict)

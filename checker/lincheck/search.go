@@ -5,6 +5,7 @@ import (
 	"context"
 	"slices"
 	"sort"
+	"sync/atomic" //tidy:sync porcupine calls the model from its own goroutine
 	"time"
 
 	"github.com/anishathalye/porcupine"
@@ -18,6 +19,8 @@ const (
 	shrinkBudget = 2_000_000
 	// statesMax is the number of rejecting states that a counterexample must preserve at most.
 	statesMax = 100
+	// stepCost is the work of one step of a model, in units of frontier.Limits.Work.
+	stepCost = 25
 )
 
 // search checks one partition.
@@ -25,6 +28,8 @@ type search struct {
 	model   porcupine.Model
 	ops     []porcupine.Operation
 	timeout time.Duration
+	// stepsMax, unless it is 0, limits the steps of the model in each search.
+	stepsMax int
 }
 
 // run checks ops. If they are not linearizable, it returns the first operation whose response made
@@ -121,6 +126,7 @@ type state struct {
 // may have taken effect, but need not.
 func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) porcupine.CheckResult {
 	var history []porcupine.Operation
+	var steps atomic.Int64 // a search that timed out may still be running
 	required := 0
 	for _, o := range ops {
 		if byReturn(o, last) <= 0 {
@@ -134,7 +140,7 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 		Init: func() any { return state{s.model.Init(), required} },
 		StepContext: func(ctx context.Context, before, input, _ any) (bool, any) {
 			from, o := before.(state), input.(*checker.Op)
-			if from.left == 0 {
+			if from.left == 0 || s.stepsMax > 0 && steps.Add(1) > int64(s.stepsMax) { // end the search
 				return true, before
 			}
 			op := &s.ops[o.ID-1]
@@ -152,5 +158,8 @@ func (s *search) check(ops []*checker.Op, last *checker.Op, observe observer) po
 	if s.model.Hash != nil {
 		model.Hash = func(a any) uint64 { return s.model.Hash(a.(state).model) }
 	}
-	return porcupine.CheckOperationsTimeout(model, history, s.timeout)
+	if answer := porcupine.CheckOperationsTimeout(model, history, s.timeout); steps.Load() <= int64(s.stepsMax) {
+		return answer
+	}
+	return porcupine.Unknown
 }
