@@ -26,5 +26,5 @@ func ExampleCheck() {
 	fmt.Println(result.Violations[0].Message)
 	// Output:
 	// FAIL
-	// c1's get found x absent at [0.020 s, 0.030 s], although c0's put of "new" had been acknowledged at 0.010 s and nobody can have deleted it since
+	// c1's get found x absent at [0.020 s, 0.030 s], although c0's put x = "new" was acknowledged at [0.000 s, 0.010 s]
 }

@@ -77,7 +77,7 @@ const shownMax = 24
 // CheckObjects is the front end of packages objects and lincheck, which most callers should use.
 func CheckObjects(h Operations, opts Options, validate func(*Op) error,
 	check func(ops []*Op, limits frontier.Limits) Finding) (Result, error) {
-	s := split(h, opts.work, validate)
+	s := split(h, validate)
 	if s.malformed != nil {
 		return Result{Verdict: OK}, s.malformed
 	}

@@ -62,35 +62,24 @@ type keyChecker struct {
 	work   []step
 	spans  []frontier.Span
 	ops    []porcupine.Operation
-	boxes  []any
-	model  porcupine.Model
 	// searches counts the keys for which it took a search.
 	searches int
 	// bug is set if an engine contradicts its own certificate.
 	bug error
 }
 
-// box prepares the model for keys of so many values. porcupine keeps states in interfaces: boxed once, they cost no
-// allocation each. The model captures the boxes themselves, since a search that was given up may linger for an instant.
-func (j *keyChecker) box(values int) {
-	if len(j.boxes) >= values {
-		return
-	}
-	boxes := make([]any, 2*values)
-	for i := range boxes {
-		boxes[i] = value(i)
-	}
-	j.boxes = boxes
-	j.model = porcupine.Model{
+// registerModel returns porcupine's model of a register that holds initial. Its inputs are *step.
+func registerModel(initial value) porcupine.Model {
+	return porcupine.Model{
+		Init: func() any { return initial },
 		Step: func(state, input, _ any) (bool, any) {
 			ok, next := input.(*step).Act(state.(value))
-			if !ok {
-				return false, state
+			if next == state.(value) {
+				return ok, state // avoids an allocation
 			}
-			return true, boxes[next]
+			return ok, next
 		},
-		Equal: func(a, b any) bool { return a.(value) == b.(value) },
-		Hash:  func(state any) uint64 { return (uint64(state.(value)) + 1) * 0x9e3779b97f4a7c15 },
+		Hash: func(state any) uint64 { return (uint64(state.(value)) + 1) * 0x9e3779b97f4a7c15 },
 	}
 }
 
@@ -127,20 +116,18 @@ func (j *keyChecker) rewritten(steps []step, values int) judgement {
 	register.Sort(j.work)
 	search := j.frontier
 	if j.engine == Porcupine {
-		j.box(values)
 		search = j.segments
 	}
-	if dup := j.t.x.build(j.work, values); dup != none {
+	if !j.t.index(j.work, values) {
 		if j.repeats && j.engine == Auto {
-			return j.either(values)
+			return j.either()
 		}
 		if answer := search(j.work, false); answer == unexplained || j.repeats || j.brief && answer == tooWide {
 			return answer
 		}
 		return ambiguous
 	}
-	j.t.settle(j.work)
-	if j.t.x.findFlaw(j.work).flaw != noFlaw {
+	if j.t.refutes(j.work) {
 		return unexplained
 	}
 	if anyUntold(j.work) {
@@ -152,12 +139,11 @@ func (j *keyChecker) rewritten(steps []step, values int) judgement {
 // either judges steps of which values repeat. Writes of unknown outcome can't be settled then, and fill the frontier.
 // porcupine, which goes for one order only, is often quick where there is one, so it is asked as soon as the frontier
 // is not narrow.
-func (j *keyChecker) either(values int) judgement {
+func (j *keyChecker) either() judgement {
 	answer := j.within(j.work, false, narrow)
 	if answer != tooWide || j.brief {
 		return answer
 	}
-	j.box(values)
 	work := slices.Clone(j.work) // a search that is given up may still look at them
 	all := j.timeout
 	j.timeout = min(all, glance)
@@ -248,9 +234,7 @@ func (j *keyChecker) segment(state value, steps []step) judgement {
 	for i := range steps {
 		j.ops = append(j.ops, porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)})
 	}
-	model := j.model
-	model.Init = func() any { return j.boxes[state] }
-	switch porcupine.CheckOperationsTimeout(model, j.ops, j.timeout) {
+	switch porcupine.CheckOperationsTimeout(registerModel(state), j.ops, j.timeout) {
 	case porcupine.Ok:
 		return explained
 	case porcupine.Illegal:

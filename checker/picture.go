@@ -32,15 +32,9 @@ func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (por
 		lane := slices.Index(clients, h.At(int(st.Op), nil).Client)
 		ops[i] = porcupine.Operation{ClientId: lane, Input: st, Call: int64(st.Call), Return: int64(st.Ret)}
 	}
-	model := porcupine.Model{
-		Init: func() any { return absent },
-		Step: func(state, input, _ any) (bool, any) {
-			ok, next := input.(*step).Act(state.(value))
-			return ok, next
-		},
-		DescribeOperation: func(input, _ any) string { return k.describe(h, input.(*step)) },
-		DescribeState:     func(state any) string { return seen(state.(value) != absent, k.values[state.(value)]) },
-	}
+	model := registerModel(absent)
+	model.DescribeOperation = func(input, _ any) string { return k.describe(h, input.(*step)) }
+	model.DescribeState = func(state any) string { return seen(state.(value) != absent, k.values[state.(value)]) }
 	answer, info := porcupine.CheckOperationsVerbose(model, ops, timeout)
 	if answer != porcupine.Illegal {
 		return answer, nil

@@ -3,7 +3,6 @@ package checker
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/anishathalye/porcupine"
 
@@ -31,47 +30,38 @@ const (
 	EventualReads Reads = "eventual"
 )
 
-// readsLevels are the levels, the strongest first.
-var readsLevels = [...]struct {
-	name  Reads
-	level reads.Level
-	// promise is what a violation is one of.
+// readsLevel is a level of Reads with the name of the property that its violations carry.
+type readsLevel struct {
+	name    Reads
+	level   reads.Level
 	promise string
-}{{OwnWrites, reads.OwnWrites, "read your writes"}, {MonotonicReads, reads.Monotonic, "monotonic reads"}, {StaleReads, reads.Stale, "reads of what was there"}}
+}
 
-// ParseReads reads the name of a level; "" and linearizable are no less than that.
+// readsLevels holds the levels, the strongest first.
+var readsLevels = []readsLevel{
+	{OwnWrites, reads.OwnWrites, "read your writes"},
+	{MonotonicReads, reads.Monotonic, "monotonic reads"},
+	{StaleReads, reads.Stale, "reads of what was there"},
+}
+
+// ParseReads returns the level with the given name. It returns "" for "" and "linearizable".
 func ParseReads(name string) (Reads, error) {
-	switch name {
-	case "", "linearizable":
+	switch r := Reads(name); r {
+	case "linearizable":
 		return "", nil
-	case string(EventualReads):
-		return EventualReads, nil
-	}
-	for _, l := range readsLevels {
-		if string(l.name) == name {
-			return l.name, nil
-		}
+	case "", OwnWrites, MonotonicReads, StaleReads, EventualReads:
+		return r, nil
 	}
 	return "", fmt.Errorf("unknown promise %q: want linearizable, own-writes, monotonic, stale or eventual", name)
 }
 
-func (r Reads) level() reads.Level {
-	for _, l := range readsLevels {
-		if l.name == r {
-			return l.level
-		}
+// level returns the entry of r in readsLevels. It panics if Check does not support r.
+func (r Reads) level() readsLevel {
+	i := slices.IndexFunc(readsLevels, func(l readsLevel) bool { return l.name == r })
+	if i < 0 {
+		panic(fmt.Sprintf("unsupported level of reads %q", string(r)))
 	}
-	panic(fmt.Sprintf("no level of reads: %q", string(r)))
-}
-
-// promise names what somebody breaks who does not have a level.
-func (r Reads) promise() string {
-	for _, l := range readsLevels {
-		if l.name == r {
-			return l.promise
-		}
-	}
-	return checkLinear
+	return readsLevels[i]
 }
 
 // WeakerReads is the strongest level that a history has on all keys, if it is not linearizable; "" is none of them.
@@ -79,7 +69,7 @@ func (r Reads) promise() string {
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	opts.Engine, opts.Reads = Auto, ""
 	c := checking{h, opts}
-	s := split(h, opts.work, nil)
+	s := split(h, nil)
 	if s.malformed != nil || len(s.scans) > 0 {
 		return "", false
 	}
@@ -114,7 +104,7 @@ func (c *checking) weakly(steps []step, level Reads) judgement {
 	if _, _, overlap := reads.Overlap(all); overlap && level != StaleReads {
 		return entangled
 	}
-	switch reads.Check(all, start, level.level()) {
+	switch reads.Check(all, start, level.level().level) {
 	case reads.Explained:
 		return explained
 	case reads.Unexplained:
@@ -141,47 +131,22 @@ func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 
 // explainWeakly returns the counterexample of a key whose reads violate the requested level.
 func (c *checking) explainWeakly(k *keyHistory) Finding {
-	core := c.shrinkWeakly(k.steps)
-	f := c.counterexample(k, core, c.wrongRead(core))
-	f.Check, f.Message, f.Confirmed = c.promise(core), c.narrateWeakly(k, core), porcupine.Illegal
+	s := shrinker{check: func(steps []step) judgement { return c.weakly(steps, c.opts.Reads) }}
+	core := ddmin.Minimize(s.prefix(k.steps), without, func(steps []step) bool { return s.check(steps) == unexplained })
+	register.Sort(core)
+	f := c.counterexample(k, core, isRead)
+	f.Check, f.Confirmed = c.promise(core), porcupine.Illegal
 	return f
 }
 
 // promise names the weakest level that steps don't have.
 func (c *checking) promise(core []step) string {
-	for _, l := range slices.Backward(readsLevels[:]) {
+	for _, l := range slices.Backward(readsLevels) {
 		if c.weakly(core, l.name) == unexplained {
 			return l.promise
 		}
 	}
 	return checkLinear
-}
-
-// shrinkWeakly finds the first answer that was wrong, and a few steps that no order explains.
-func (c *checking) shrinkWeakly(steps []step) []step {
-	wrong := func(some []step) bool { return c.weakly(some, c.opts.Reads) == unexplained }
-	var ends []int
-	for i := range steps {
-		if steps[i].Sure && steps[i].Kind == register.Read {
-			ends = append(ends, i)
-		}
-	}
-	slices.SortStableFunc(ends, func(a, b int) int { return int(min(1, max(-1, steps[a].Ret-steps[b].Ret))) })
-	// What no order explains stays so, whatever is added.
-	n, _ := slices.BinarySearchFunc(ends, true, func(i int, _ bool) int {
-		if wrong(cutAt(steps, steps[i].Ret)) {
-			return 0
-		}
-		return -1
-	})
-	cur := steps
-	if n < len(ends) {
-		last := steps[ends[n]].Ret
-		cur = slices.DeleteFunc(slices.Clone(steps), func(st step) bool { return st.Call > last || st.Kind == register.Read && st.Ret > last })
-	}
-	cur = ddmin.Minimize(cur, without, wrong)
-	register.Sort(cur)
-	return cur
 }
 
 // without leaves out steps from one place to another, and with a write all who saw its value, whoever wrote that. If an
@@ -205,56 +170,4 @@ func without(steps []step, from, to int) []step {
 		left = append(left, st)
 	}
 	return left
-}
-
-// wrongRead is the last of the reads of which less is demanded.
-func (c *checking) wrongRead(core []step) int {
-	last := none
-	for i := range core {
-		if isRead(c.op(&core[i])) && (last == none || core[i].Ret >= core[last].Ret) {
-			last = i
-		}
-	}
-	return last
-}
-
-// narrateWeakly tells in one sentence what the last read of some steps has to do with the others.
-func (c *checking) narrateWeakly(k *keyHistory, core []step) string {
-	at := c.wrongRead(core)
-	if at == none {
-		return c.describeCore(k, core)
-	}
-	wrong := &core[at]
-	who, told := c.op(wrong).Client, c.describeRead(k, wrong)
-	var writer, own, before *step
-	var others []string
-	for i := range core {
-		st := &core[i]
-		o := c.op(st)
-		switch {
-		case i == at:
-		case st.Kind != register.Read && st.Value == wrong.Saw():
-			writer = st
-		case o.Client != who && isRead(o) && !slices.Contains(others, o.Who()):
-			others = append(others, o.Who())
-		case o.Client == who && isRead(o):
-			before = st
-		case o.Client == who && st.Sure:
-			own = st
-		}
-	}
-	switch {
-	case writer == nil && wrong.Saw() != absent && len(core) == 1:
-		return told + ", " + c.origin(k.key, k.values[wrong.Saw()])
-	case writer != nil && len(core) == 2 && writer.Call > wrong.Ret:
-		return told + ", " + early(c.op(writer))
-	case len(others) > 0:
-		return fmt.Sprintf("%s, which does not fit the order in which %s saw the writes", told, strings.Join(others, " and "))
-	case before != nil:
-		return fmt.Sprintf("%s, which is older than what the same client had read before: %s", told, c.describeRead(k, before))
-	case own != nil:
-		return fmt.Sprintf("%s, which is older than what the same client had written before: %s %s", told, c.describeWrite(k, own), c.op(own).span())
-	default:
-		return fmt.Sprintf("%s, which no order of the writes explains", told)
-	}
 }

@@ -120,6 +120,17 @@ func (s *shrinker) forgetUntold(steps []step) []step {
 	if s.fails(told) {
 		return told
 	}
-	s.untold = true
+	// Any write may be the reason for a refusal and has to stay, unless the tightener refutes the
+	// steps. It then refutes a part of them only for a reason that holds for all of them.
+	var t tightener
+	check := func(steps []step) judgement {
+		if t.index(steps, s.values) && t.refutes(slices.Clone(steps)) {
+			return unexplained
+		}
+		return explained
+	}
+	if s.untold = check(steps) == explained; !s.untold {
+		s.check = check
+	}
 	return steps
 }

@@ -6,7 +6,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/anomaly"
 )
 
 // TestHeadlines: a failure is named as far as it is known what it is.
@@ -29,13 +28,11 @@ func TestHeadlines(t *testing.T) {
 	}{
 		{[]checker.Op{one, two, found("1")}, `Lost write: c2 found x = "1", after a put had been acknowledged`},
 		{[]checker.Op{one, get}, "Lost write: c2 found x absent, after a put had been acknowledged"},
-		{[]checker.Op{one, found("3")}, `Read from nowhere: c2 got "3", which nobody had written to x`},
+		{[]checker.Op{one, found("3")}, `Read from nowhere: c2's get found x = "3", but that value was never written to the key`},
 	} {
 		h := &checker.History{Ops: c.ops}
 		r := checker.Check(h, checker.Options{})
 		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Contains(t, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "Linearizability: c2's get found x")
-		anomaly.Explain(&r.Violations[0], h)
 		require.Equal(t, c.want, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "%q", r.Reasons)
 	}
 	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))

@@ -10,7 +10,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/anomaly"
 	"ordeal/world"
 )
 
@@ -118,7 +117,7 @@ func TestAroundTellsOfOlderStates(t *testing.T) {
 	get := checker.Op{Client: 2, Kind: checker.Get, Key: "x", Invoke: 3, Return: 4, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 8}
 	tell := func() string {
 		v := checker.Violation{Key: "x", Ops: []checker.Op{put, get}}
-		anomaly.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
+		checker.Explain(&v, &checker.History{Ops: []checker.Op{put, get}})
 		d := &Data{Faults: []world.FaultRecord{{Fault: "kill(s1)", AtS: 2e-9, HealS: 3e-9, Evidence: "down"}, {Fault: "nightfall", AtS: 9, HealS: 9}}}
 		return strings.Join(append(around(d, &v), v.Headline), "\n")
 	}

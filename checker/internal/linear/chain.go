@@ -89,7 +89,6 @@ func (c *Checker) chain(head int32) (values int, ok bool) {
 		cl := &c.cells[v]
 		if cl.reads != none {
 			if !all.add(cl.readRet, c.steps[cl.lastRead].Call, cl.lastRead) {
-				c.where = cl.readRet
 				return values, false
 			}
 			c.next[end], end = cl.reads, cl.lastRead
@@ -99,7 +98,6 @@ func (c *Checker) chain(head int32) (values int, ok bool) {
 		}
 		s := &c.steps[cl.consumer]
 		if !all.add(s.Ret, s.Call, cl.consumer) {
-			c.where = s.Ret
 			return values, false
 		}
 		c.next[end], end = cl.consumer, cl.consumer
@@ -146,7 +144,6 @@ func (c *Checker) arrange() bool {
 	c.sort()
 	for i := 1; i < len(c.zones); i++ {
 		if c.zones[i].from < c.zones[i-1].to {
-			c.where = c.zones[i].from
 			return false
 		}
 	}
@@ -164,7 +161,6 @@ func (c *Checker) arrange() bool {
 		}
 		it.to = c.outside(z, it.to, -1)
 		if it.from > it.to {
-			c.where = it.from
 			return false
 		}
 	}
