@@ -50,6 +50,9 @@ func (t *tightener) index(steps []step, values int) (unique bool) {
 	return true
 }
 
+// impossible reports whether st fails in every state: it saw what it expected and did not swap.
+func impossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
+
 // refutes settles steps, and reports whether one of them is impossible in any order. It must
 // follow index.
 func (t *tightener) refutes(steps []step) bool {
@@ -59,7 +62,7 @@ func (t *tightener) refutes(steps []step) bool {
 		st := &steps[i]
 		v := st.Saw()
 		switch w := t.writer[v]; {
-		case st.Kind == register.Read && st.Value == st.Expect:
+		case impossible(*st):
 			return true
 		case !st.Sure || v == absent:
 			continue

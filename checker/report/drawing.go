@@ -19,8 +19,8 @@ const (
 	drawnChar  = 7.3 // the width of a letter
 	drawnSmall = 6.2 // and of a small one
 	drawnPad   = 22
-	// drawnTextMax bounds a line of text in a box, in letters.
-	drawnTextMax = 44
+	// drawnTextMax bounds a line of text in a box, in bytes.
+	drawnTextMax = 43
 )
 
 // drawing is a counter-example as clients over time. Moments are in their order and as far apart as the text needs:
@@ -65,16 +65,15 @@ func newDrawing(v *checker.Violation) *drawing {
 	g := &drawing{Lanes: lanes, Height: drawnLane * len(lanes)}
 	x, right := placeMoments(v)
 	g.Width = right + drawnGap
-	subject := subjectOf(v)
 	for i := range v.Ops {
 		o := &v.Ops[i]
-		b := drawnOp{X: x[o.Invoke], Call: shorten(o.Call()), Answer: "→ " + shorten(o.Answer()), Clock: drawnClock(o), Class: drawnClass(o)}
+		b := drawnOp{X: x[o.Invoke], Call: clipTo(o.Call(), drawnTextMax), Answer: "→ " + clipTo(o.Answer(), drawnTextMax), Clock: drawnClock(o), Class: drawnClass(o)}
 		if b.Open = endless(o); b.Open {
 			b.W = right + drawnGap - b.X
 		} else {
 			b.W = x[o.Return] - b.X
 		}
-		if i == subject {
+		if o.ID != 0 && o.ID == v.Wrong {
 			b.Class += " subject"
 		}
 		top := drawnLane*rows[i] + (drawnLane-drawnBox)/2
@@ -187,7 +186,7 @@ func endless(o *checker.Op) bool { return o.Outcome == checker.Unknown || o.Retu
 
 // roomOf is the width that an operation's text takes.
 func roomOf(o *checker.Op) int {
-	letters := max(utf8.RuneCountInString(shorten(o.Call())), 2+utf8.RuneCountInString(shorten(o.Answer())))
+	letters := max(utf8.RuneCountInString(clipTo(o.Call(), drawnTextMax)), 2+utf8.RuneCountInString(clipTo(o.Answer(), drawnTextMax)))
 	return int(max(float64(letters)*drawnChar, float64(utf8.RuneCountInString(drawnClock(o)))*drawnSmall)) + drawnPad
 }
 
@@ -208,28 +207,4 @@ func drawnClass(o *checker.Op) string {
 	default:
 		return "write"
 	}
-}
-
-// shorten cuts a line of a box.
-func shorten(s string) string {
-	if r := []rune(s); len(r) > drawnTextMax {
-		return string(r[:drawnTextMax-1]) + "…"
-	}
-	return s
-}
-
-// subjectOf is the operation that had the wrong answer, or that the violation's sentence begins with, -1 if it begins with none: sentences name
-// operations by their times.
-func subjectOf(v *checker.Violation) int {
-	if i := slices.IndexFunc(v.Ops, func(o checker.Op) bool { return o.ID != 0 && o.ID == v.Wrong }); i >= 0 && v.Headline != "" {
-		return i
-	}
-	subject, first := -1, len(v.Message)
-	for i := range v.Ops {
-		o := &v.Ops[i]
-		if at := strings.Index(v.Message, "["+checker.Clock(o.Invoke)+", "); at >= 0 && at < first && strings.HasPrefix(v.Message, o.Who()+"'s ") {
-			subject, first = i, at
-		}
-	}
-	return subject
 }

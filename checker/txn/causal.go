@@ -9,7 +9,7 @@ import (
 // Causal consistency and read atomic ask for less than one order for all: who has seen a transaction must see all that it
 // did, and to be causal, all that it had seen and all that its client had done before. Both are decided without a
 // search. What a transaction has to see and did not is newer than what it read, which either can't be, or says in which
-// order two writes came; there is an order of writes for all if these, together, have no circle (Biswas and Enea).
+// order two writes came; there is an order of writes for all if these, together, have no cycle (Biswas and Enea).
 
 // visible says whether a history has one of the two levels.
 func (j *analysis) visible(l Level) (answer, *proof) {

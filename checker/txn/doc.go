@@ -28,7 +28,7 @@
 // They are judged exactly, in time and memory linear in the history. The longest read of a key says in which order
 // elements came, and every other read must be a beginning of it (lists.go). So it is known who wrote each version, who
 // read it and who replaced it, which makes a graph of what must come before what, with edges between neighbouring
-// versions only and time as a line of moments (edges.go). There is an order if and only if the graph has no circle.
+// versions only and time as a line of moments (edges.go). There is an order if and only if the graph has no cycle.
 // With snapshots a transaction has two nodes, its begin and its commit: who replaced what it read comes after the
 // begin, who read what it wrote after the commit. Snapshot isolation also asks in which order two appends came that
 // nobody read; for those, and those alone, a search is needed.
@@ -47,13 +47,13 @@
 //
 // # What is wrong
 //
-// An Anomaly has the name that people know, and that of Elle. Where it takes a circle, a short one is found and told
+// An anomaly has the name that people know, and that of Elle. Where it takes a cycle, a short one is found and told
 // edge by edge; a contradiction between registers is first reduced to the transactions that it needs (core.go).
 //
 // # Sources
 //
 // That lists show the order of their versions, and the names of anomalies, are from Kingsbury and Alvaro, "Elle:
-// Inferring Isolation Anomalies from Experimental Observations" (arXiv 2003.10554); the levels and their circles from
+// Inferring Isolation anomalies from Experimental Observations" (arXiv 2003.10554); the levels and their cycles from
 // Adya's thesis ("Weak Consistency", MIT 1999). What is hard to judge and what is not is shown by Biswas and Enea, "On
 // the Complexity of Checking Transactional Consistency" (arXiv 1908.04509).
 package txn

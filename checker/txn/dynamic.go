@@ -99,7 +99,7 @@ func (d *dynamic) way(to int32) (arcs []arc, added, txns []int32) {
 	return arcs, added, txns
 }
 
-// put adds an edge that closes no circle. What must now come after its beginning moves behind that; rewind is told
+// put adds an edge that closes no cycle. What must now come after its beginning moves behind that; rewind is told
 // first from which place on the order changes.
 func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 	if first, last := d.place[e.to], d.place[e.from]; first < last {

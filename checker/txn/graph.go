@@ -81,8 +81,8 @@ func (g *graph) close() {
 
 func (g *graph) next(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
 
-// order puts every node behind those that have an edge to it. What is in or behind a circle is left out, so that there
-// is a circle if and only if the order is shorter than nodes. Of what could come next, that of the lowest rank comes
+// order puts every node behind those that have an edge to it. What is in or behind a cycle is left out, so that there
+// is a cycle if and only if the order is shorter than nodes. Of what could come next, that of the lowest rank comes
 // first; without ranks, any.
 func (g *graph) order(rank []int32) []int32 {
 	before := make([]int32, g.nodes)

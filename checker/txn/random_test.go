@@ -164,13 +164,13 @@ func disagreement(h *History) (text string, has [levels]bool) {
 			}
 		case found != has[l]:
 			text = fmt.Sprintf("%s: the checker says %v", l, found)
-		case !found && !slices.ContainsFunc(r.Anomalies, func(a Anomaly) bool { return l.Implies(a.Breaks) }):
-			text = fmt.Sprintf("%s: nothing says why not: %+v", l, r.Anomalies)
+		case !found && !slices.ContainsFunc(r.anomalies, func(a anomaly) bool { return l.Implies(a.Breaks) }):
+			text = fmt.Sprintf("%s: nothing says why not: %+v", l, r.anomalies)
 		}
 	}
-	for i := range r.Anomalies {
-		if wrong := mistold(h, &r, &r.Anomalies[i]); wrong != "" {
-			text = fmt.Sprintf("%s: %+v", wrong, r.Anomalies[i])
+	for i := range r.anomalies {
+		if wrong := mistold(h, &r, &r.anomalies[i]); wrong != "" {
+			text = fmt.Sprintf("%s: %+v", wrong, r.anomalies[i])
 		}
 	}
 	return text, has
@@ -197,20 +197,20 @@ func repeatedAmong(h *History, failed bool) bool {
 }
 
 // mistold says what can't be right with an anomaly.
-func mistold(h *History, r *Result, a *Anomaly) string {
+func mistold(h *History, r *Result, a *anomaly) string {
 	for _, l := range r.Holds {
 		if l.Implies(a.Breaks) {
 			return fmt.Sprintf("breaks %s, which holds", a.Breaks)
 		}
 	}
-	for i, e := range a.Circle {
+	for i, e := range a.Cycle {
 		from, to := &h.Txns[e.From], &h.Txns[e.To]
 		switch {
-		case e.To != a.Circle[(i+1)%len(a.Circle)].From:
-			return "no circle"
-		case e.Kind == RealTime && (from.Outcome != checker.Ok || from.Return >= to.Invoke):
+		case e.To != a.Cycle[(i+1)%len(a.Cycle)].From:
+			return "no cycle"
+		case e.Kind == realTime && (from.Outcome != checker.Ok || from.Return >= to.Invoke):
 			return "not in this order in time"
-		case e.Kind != RealTime && !(uses(from, e.Key) && uses(to, e.Key)):
+		case e.Kind != realTime && !(uses(from, e.Key) && uses(to, e.Key)):
 			return "an edge that is about nothing"
 		}
 	}
@@ -285,8 +285,8 @@ func TestRegistersOfLists(t *testing.T) {
 			has := slices.ContainsFunc(got.Holds, func(s Level) bool { return s.Implies(l) })
 			require.True(t, has, "history %d: lists are %s, registers have %v\n%s", i, l, got.Holds, asScript(lists))
 		}
-		for _, a := range got.Anomalies {
-			if len(a.Circle) > 0 && len(a.Txns) <= 6 {
+		for _, a := range got.anomalies {
+			if len(a.Cycle) > 0 && len(a.Txns) <= 6 {
 				told++
 				part := only(registers, a.Txns)
 				require.False(t, referee(part, a.Breaks), "history %d: %s %s is explained\n%s", i, a.Breaks, a.Message, asScript(part))

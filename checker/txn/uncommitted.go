@@ -25,7 +25,7 @@ func (j *analysis) uncommitted() answer {
 		}
 	}
 	sub := analyze(p, h.Lists)
-	found := slices.DeleteFunc(sub.found, func(a Anomaly) bool { return a.Breaks != ReadCommitted })
+	found := slices.DeleteFunc(sub.found, func(a anomaly) bool { return a.Breaks != ReadCommitted })
 	if a, proof := sub.decide(ReadCommitted); a == no && len(found) == 0 {
 		cycle := sub.explain(ReadCommitted, proof)
 		if cycle.Name, cycle.Elle = "dirty write", "G0"; !h.Lists {
@@ -36,7 +36,7 @@ func (j *analysis) uncommitted() answer {
 		found = append(found, cycle)
 	}
 	for _, a := range found {
-		j.found = slices.DeleteFunc(j.found, func(b Anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
+		j.found = slices.DeleteFunc(j.found, func(b anomaly) bool { return b.Name == a.Name && b.Breaks == ReadCommitted })
 		a.Breaks, a.Message = ReadUncommitted, a.Message+note
 		j.found = append(j.found, a)
 	}

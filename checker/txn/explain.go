@@ -3,19 +3,21 @@ package txn
 import (
 	"fmt"
 	"slices"
+
+	"ordeal/checker"
 )
 
 // explain makes an anomaly of the proof that a history does not have a level.
-func (j *analysis) explain(l Level, p *proof) Anomaly {
+func (j *analysis) explain(l Level, p *proof) anomaly {
 	if p.clash != nil {
 		return j.explainClash(l, p)
 	}
 	var way []arc
-	var seen []Edge
+	var seen []edge
 	if p.missed != nil {
 		way = append(p.way(p.missed.to, p.missed.from), *p.missed)
 	} else {
-		nodes := j.circle(p.graph, p.order, l)
+		nodes := j.cycle(p.graph, p.order, l)
 		for i, v := range nodes {
 			a := arc{from: v, to: nodes[(i+1)%len(nodes)], key: none}
 			for _, n := range p.newer {
@@ -29,17 +31,17 @@ func (j *analysis) explain(l Level, p *proof) Anomaly {
 			way = append(way, a)
 		}
 	}
-	a := Anomaly{Circle: j.shorten(j.edges(p.graph, way))}
+	a := anomaly{Cycle: j.shorten(j.edges(p.graph, way))}
 	for _, e := range seen {
 		a.Txns, a.Keys = append(a.Txns, e.From, e.To), append(a.Keys, e.Key)
 	}
-	j.nameCircle(&a)
+	j.nameCycle(&a)
 	t := teller{analysis: j}
 	a.Message = t.tellNamed(&a)
 	if p.missed != nil && !j.h.Lists {
 		t.addOlder(&a, p)
 	}
-	j.addServedAts(&a)
+	j.addWitnesses(&a)
 	return a
 }
 
@@ -51,32 +53,18 @@ func (p *proof) way(from, to int32) []arc {
 	return way
 }
 
-// addOlder says why what a transaction read of a register is older than what it should have seen.
-func (t *teller) addOlder(a *Anomaly, p *proof) {
-	for i := t.usesOf[p.missed.from]; i < t.usesOf[p.missed.from+1]; i++ {
-		if u := &t.uses[i]; u.key == p.missed.key && u.saw > 0 {
-			older := t.edges(p.graph, p.way(u.saw-1, p.missed.to))
-			for _, e := range older {
-				a.Txns, a.Keys = append(a.Txns, e.From), append(a.Keys, e.Key)
-			}
-			key := t.keys[u.key]
-			a.Message += fmt.Sprintf("; and %s is newer than %s, since %s", t.last(int(p.missed.to), key), t.last(int(u.saw-1), key), t.tellWay(older, "; and "))
-		}
-	}
-}
-
 // explainClash tells a contradiction between two orders of writes.
-func (j *analysis) explainClash(l Level, p *proof) Anomaly {
+func (j *analysis) explainClash(l Level, p *proof) anomaly {
 	c := p.clash
-	a := Anomaly{Circle: j.edges(p.graph, append([]arc{c.or}, c.orWay...))}
-	if j.nameCircle(&a); a.Breaks != l {
-		// What followed from the level is in the circle, too.
+	a := anomaly{Cycle: j.edges(p.graph, append([]arc{c.or}, c.orWay...))}
+	if j.nameCycle(&a); a.Breaks != l {
+		// What followed from the level is in the cycle, too.
 		a.Name, a.Elle, a.Breaks = clashNames[l][0], clashNames[l][1], l
 	}
 	for _, txn := range c.txns {
 		a.Txns = append(a.Txns, int(txn))
 	}
-	j.addServedAts(&a)
+	j.addWitnesses(&a)
 	t := teller{analysis: j}
 	if !c.or.rw {
 		for _, e := range j.edges(p.graph, c.eitherWay) {
@@ -102,10 +90,10 @@ var clashNames = [levels][2]string{
 }
 
 // explainCore finds a small part of a history of registers that does not have a level either, and tells that.
-func (j *analysis) explainCore(l Level, txns []int32) Anomaly {
+func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := j.shrink(l, txns)
 	if c == nil {
-		a := Anomaly{Name: clashNames[l][0], Elle: clashNames[l][1], Breaks: l,
+		a := anomaly{Name: clashNames[l][0], Elle: clashNames[l][1], Breaks: l,
 			Message: fmt.Sprintf("no order of %d transactions explains what they read", len(txns))}
 		for _, t := range txns[:min(len(txns), coreShown)] {
 			a.Txns = append(a.Txns, int(t))
@@ -117,17 +105,17 @@ func (j *analysis) explainCore(l Level, txns []int32) Anomaly {
 	for _, t := range c.from { // some may only have seen one of unknown outcome
 		a.Txns = append(a.Txns, int(t))
 	}
-	for i := range a.Circle {
-		e := &a.Circle[i]
+	for i := range a.Cycle {
+		e := &a.Cycle[i]
 		e.From, e.To = int(c.from[e.From]), int(c.from[e.To])
 	}
 	return a
 }
 
-// edges are those between transactions on a way from node to node. Where it is a circle the last one ends where the
+// edges are those between transactions on a way from node to node. Where it is a cycle the last one ends where the
 // first begins.
-func (j *analysis) edges(g *graph, way []arc) []Edge {
-	// A circle begins where a transaction does, so that none is split.
+func (j *analysis) edges(g *graph, way []arc) []edge {
+	// A cycle begins where a transaction does, so that none is split.
 	if way[0].from == way[len(way)-1].to {
 		for range way {
 			if t := g.txnOf(way[0].from); t != none && t != g.txnOf(way[len(way)-1].from) {
@@ -136,7 +124,7 @@ func (j *analysis) edges(g *graph, way []arc) []Edge {
 			way = append(slices.Clone(way[1:]), way[0])
 		}
 	}
-	var all []Edge
+	var all []edge
 	from, moment := way[0].from, false
 	for _, a := range way {
 		t := g.txnOf(a.to)
@@ -148,9 +136,9 @@ func (j *analysis) edges(g *graph, way []arc) []Edge {
 		case a.key == none:
 			all = append(all, j.edge(g, from, a.to, moment))
 		case a.rw:
-			all = append(all, Edge{int(g.txnOf(from)), int(t), ReadWrite, j.keys[a.key], false})
+			all = append(all, edge{int(g.txnOf(from)), int(t), readWrite, j.keys[a.key], false})
 		default:
-			all = append(all, Edge{int(g.txnOf(from)), int(t), WriteWrite, j.keys[a.key], false})
+			all = append(all, edge{int(g.txnOf(from)), int(t), writeWrite, j.keys[a.key], false})
 		}
 		from, moment = a.to, false
 	}
@@ -158,11 +146,11 @@ func (j *analysis) edges(g *graph, way []arc) []Edge {
 }
 
 // edge finds out what an edge between two transactions is about. moment says that it goes through a moment in time.
-func (j *analysis) edge(g *graph, from, to int32, moment bool) Edge {
+func (j *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
 	// With snapshots, only what a reader did not see has an edge from the begin of a transaction.
 	readsOnly := g.two && from == g.begin(a)
-	for _, e := range []Edge{{Kind: WriteRead}, {Kind: WriteWrite}, {Kind: ReadWrite, apart: true}, {Kind: ReadWrite}} {
+	for _, e := range []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, apart: true}, {Kind: readWrite}} {
 		if e.readsOnly() && moment || !e.readsOnly() && readsOnly {
 			continue
 		}
@@ -176,20 +164,20 @@ func (j *analysis) edge(g *graph, from, to int32, moment bool) Edge {
 			}
 		}
 	}
-	return Edge{From: int(a), To: int(b), Kind: RealTime}
+	return edge{From: int(a), To: int(b), Kind: realTime}
 }
 
 // follows says whether two uses of a key have an edge of that kind from the first to the second.
-func (j *analysis) follows(kind EdgeKind, a, b *use) bool {
+func (j *analysis) follows(kind edgeKind, a, b *use) bool {
 	if !j.h.Lists {
-		return kind == WriteRead && b.saw == a.txn+1
+		return kind == writeRead && b.saw == a.txn+1
 	}
 	v := j.lists[a.key].versions
 	n := int32(len(v))
 	switch kind {
-	case WriteRead:
+	case writeRead:
 		return b.saw > 0 && slices.ContainsFunc(v[:b.saw], func(v version) bool { return v.txn == a.txn })
-	case ReadWrite:
+	case readWrite:
 		return a.saw != none && (a.saw < n && v[a.saw].txn == b.txn || a.saw == n && b.wrote)
 	}
 	i := slices.IndexFunc(v, func(v version) bool { return v.txn == a.txn })
@@ -198,23 +186,47 @@ func (j *analysis) follows(kind EdgeKind, a, b *use) bool {
 
 // shorten leaves out who only stands between two others in a list: who read it without the one's append read it without
 // the next one's, too, and who saw the next one's saw both.
-func (j *analysis) shorten(circle []Edge) []Edge {
-	for i := 0; j.h.Lists && len(circle) > 2 && i < len(circle); i++ {
-		next := (i + 1) % len(circle)
-		a, b := &circle[i], circle[next]
-		appends := b.Kind == WriteWrite || b.apart
-		if a.Key != b.Key || !(appends && a.Kind != WriteRead || b.Kind == WriteRead && a.Kind == WriteWrite) {
+func (j *analysis) shorten(cycle []edge) []edge {
+	for i := 0; j.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
+		next := (i + 1) % len(cycle)
+		a, b := &cycle[i], cycle[next]
+		appends := b.Kind == writeWrite || b.apart
+		if a.Key != b.Key || !(appends && a.Kind != writeRead || b.Kind == writeRead && a.Kind == writeWrite) {
 			continue
 		}
-		if a.readsOnly() && circle[(next+1)%len(circle)].readsOnly() {
+		if a.readsOnly() && cycle[(next+1)%len(cycle)].readsOnly() {
 			continue // that the one between had ended before the second read is what snapshot isolation forbids here
 		}
 		a.To = b.To
-		if b.Kind == WriteRead {
-			a.Kind = WriteRead
+		if b.Kind == writeRead {
+			a.Kind = writeRead
 		}
-		circle = slices.Delete(circle, next, next+1)
+		cycle = slices.Delete(cycle, next, next+1)
 		i = -1
 	}
-	return circle
+	return cycle
+}
+
+// witness is who saw that one of unknown outcome took effect, and by which key.
+func (j *analysis) witness(t int) (by int, key int32) {
+	op := j.seenBy[t]
+	after, _ := slices.BinarySearch(j.first, op+1)
+	return after - 1, j.ops[op].key
+}
+
+// addWitnesses adds to a the readers that prove that its transactions of unknown outcome committed.
+func (j *analysis) addWitnesses(a *anomaly) {
+	for _, e := range a.Cycle {
+		a.Txns = append(a.Txns, e.From)
+	}
+	for i := 0; i < len(a.Txns); i++ {
+		if j.h.Txns[a.Txns[i]].Outcome != checker.Unknown {
+			continue
+		}
+		by, key := j.witness(a.Txns[i])
+		a.Keys = append(a.Keys, j.keys[key])
+		if !slices.Contains(a.Txns, by) {
+			a.Txns = append(a.Txns, by)
+		}
+	}
 }

@@ -1,0 +1,140 @@
+package txn
+
+import (
+	"math"
+	"slices"
+)
+
+// cycleSteps bounds the search for a short cycle. The first one that is found is there within it or not.
+const cycleSteps = 20_000_000
+
+// cycle finds a short one in a graph whose order is not complete, as nodes.
+func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
+	left := make([]bool, g.nodes)
+	for v := range left {
+		left[v] = true
+	}
+	for _, v := range order {
+		left[v] = false
+	}
+	if l.inTime() {
+		if c := j.againstTime(g, left); c != nil {
+			return c
+		}
+	}
+	// Every remaining node has a remaining predecessor, so following predecessors leads to a cycle.
+	// The first search starts there and succeeds; the others can only find a shorter cycle.
+	starts, before := []int32{none}, make([]int32, g.nodes)
+	for v := range g.nodes {
+		if left[v] {
+			starts = append(starts, v)
+			for _, w := range g.next(v) {
+				before[w] = v
+			}
+		}
+	}
+	starts[0] = starts[1]
+	for n := 1; n < len(starts) || g.txnOf(starts[0]) == none; n++ {
+		starts[0] = before[starts[0]]
+	}
+	w := walk{graph: g}
+	w.via, w.seen, w.length = make([]int32, g.nodes), make([]int32, g.nodes), make([]int32, g.nodes)
+	var best []int32
+	most := int32(math.MaxInt32)
+	for i, v := range starts {
+		if g.txnOf(v) == none || best != nil && (most <= 2 || w.steps > cycleSteps) {
+			continue
+		}
+		if c, length := w.around(v, int32(i)+1, most); c != nil {
+			if best, most = c, length; i == 0 {
+				most++ // prefer an equally short cycle that starts at an earlier transaction
+			}
+		}
+	}
+	return best
+}
+
+// againstTime finds the first transaction that must come before one that had ended before it began. Any moment stands
+// for those between the two.
+func (j *analysis) againstTime(g *graph, left []bool) []int32 {
+	steps := 0
+	for _, t := range j.begins {
+		for _, v := range []int32{g.begin(t), g.commit(t)} {
+			if !left[v] {
+				continue
+			}
+			for _, w := range g.next(v) {
+				if u := g.txnOf(w); u != none && j.ended(u, t) {
+					return []int32{v, w, g.moments}
+				}
+				if g.txnOf(w) != none || w >= g.moments || steps > cycleSteps {
+					continue
+				}
+				for _, x := range g.next(w) {
+					steps++
+					if j.ended(g.txnOf(x), t) {
+						return []int32{v, w, x, g.moments}
+					}
+				}
+			}
+		}
+	}
+	return nil
+}
+
+// ended says whether a had ended when b began.
+func (j *analysis) ended(a, b int32) bool {
+	return j.endOf(a) < j.h.Txns[b].Invoke
+}
+
+// walk looks for cycles through one node.
+type walk struct {
+	*graph
+	// seen is by whose walk a node was seen last, via from where, and length after how many transactions.
+	seen, via, length []int32
+	steps             int
+}
+
+// around finds the cycle through start with the fewest transactions, if there are less than most.
+func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
+	now, later := []int32{start}, []int32(nil)
+	w.seen[start], w.via[start], w.length[start] = stamp, none, 0
+	for length := int32(1); len(now) > 0 && length < most; length++ {
+		for len(now) > 0 {
+			v := now[len(now)-1]
+			now = now[:len(now)-1]
+			for _, x := range w.next(v) {
+				w.steps++
+				if x == start {
+					return w.back(v), length
+				}
+				// What is no other transaction adds nothing to the length.
+				u, far := w.txnOf(x), length
+				if u == none || u == w.txnOf(v) {
+					far--
+				}
+				if w.seen[x] == stamp && w.length[x] <= far {
+					continue
+				}
+				w.seen[x], w.via[x], w.length[x] = stamp, v, far
+				if far < length {
+					now = append(now, x)
+				} else {
+					later = append(later, x)
+				}
+			}
+		}
+		now, later = later, now
+	}
+	return nil, 0
+}
+
+// back is the way from the start to a node.
+func (w *walk) back(v int32) []int32 {
+	var way []int32
+	for ; v != none; v = w.via[v] {
+		way = append(way, v)
+	}
+	slices.Reverse(way)
+	return way
+}
