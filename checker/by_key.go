@@ -1,7 +1,6 @@
 package checker
 
 import (
-	"fmt"
 	"slices"
 	"strings"
 
@@ -195,22 +194,4 @@ func (s *splitter) scan(o *Op, place int32) {
 		}
 		k.scans = append(k.scans, place)
 	}
-}
-
-// scanForm says what is wrong with the form of a scan's result, or "".
-func scanForm(o *Op) string {
-	if o.Limit > 0 && len(o.Pairs) > o.Limit {
-		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
-	}
-	for i, kv := range o.Pairs {
-		switch {
-		case kv.Key < o.Start || (o.End != "" && kv.Key >= o.End):
-			return fmt.Sprintf("returned %s, which is outside its range", KeyName(kv.Key))
-		case i > 0 && kv.Key == o.Pairs[i-1].Key:
-			return fmt.Sprintf("returned %s twice", KeyName(kv.Key))
-		case i > 0 && kv.Key < o.Pairs[i-1].Key:
-			return fmt.Sprintf("returned %s after %s", KeyName(kv.Key), KeyName(o.Pairs[i-1].Key))
-		}
-	}
-	return ""
 }

@@ -36,6 +36,9 @@ type diagnoser struct {
 	ahead []*Op
 	// object reports that the key is not a register, and placed that responses have log positions.
 	object, placed bool
+	// shrunk reports that shown comes from the shrinker, and so has every write that could explain
+	// one of the responses.
+	shrunk bool
 }
 
 func newDiagnoser(v *Violation, h Operations) *diagnoser {
@@ -328,8 +331,13 @@ func (o *Op) deadline() world.Time {
 // requested. The read is stale if other operations still observe the newer state; otherwise that
 // state is lost.
 func (c *diagnoser) outdated(o *Op) diagnosis {
-	shown := c.newer(o, c.shown)
-	last := cmp.Or(c.newer(o, filter(c.on, (*Op).wrote)), shown)
+	writers := filter(c.writers(c.saw(o)), func(w *Op) bool { return w.Invoke <= o.Return })
+	last := c.newer(o, filter(c.on, (*Op).wrote), writers)
+	if c.shrunk {
+		writers = filter(writers, c.shows)
+	}
+	shown := c.newer(o, c.shown, writers)
+	last = cmp.Or(last, shown)
 	if last == nil {
 		return diagnosis{}
 	}
@@ -346,10 +354,9 @@ func (c *diagnoser) outdated(o *Op) diagnosis {
 }
 
 // newer returns the last of ops that proves that the content which o observed had been replaced
-// before o was invoked, or nil.
-func (c *diagnoser) newer(o *Op, ops []*Op) (last *Op) {
+// before o was invoked, or nil. writers are the possible sources of that content.
+func (c *diagnoser) newer(o *Op, ops, writers []*Op) (last *Op) {
 	v := c.saw(o)
-	writers := filter(c.writers(v), func(w *Op) bool { return w.Invoke <= o.Return })
 	written := Beginning - 1 // the latest time at which v may have been written
 	for _, w := range writers {
 		written = max(written, w.deadline())

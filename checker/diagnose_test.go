@@ -79,6 +79,8 @@ func TestNames(t *testing.T) {
 			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 6, got("2"))}},
 		{"others see the newer value at the same time, and then it is overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 4, got("2")), at(2, 6, put("3"))}},
+		{"an indeterminate delete cannot explain the absence", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
+			[]Op{at(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), at(1, 2, put("1")), at(9, 4, got(""))}},
 		{"nothing but clients is known, and nobody sees it any more", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
 			[]Op{at(1, 0, put("1")), at(9, 4, got("")), at(4, 6, got(""))}},
 	} {

@@ -39,6 +39,7 @@ func Explain(v *Violation, h Operations) {
 // presume linearizable reads, so a weaker level gets only a message.
 func describe(v *Violation, h Operations, level Reads) {
 	c := newDiagnoser(v, h)
+	c.shrunk = true
 	diagnose := c.diagnose
 	if v.Check != checkLinear && v.Check != ScanForm {
 		diagnose = c.diagnoseSession
@@ -80,9 +81,14 @@ func (c *diagnoser) annotate(d diagnosis) {
 	c.SetEvents(events...)
 }
 
+// shows reports whether o is among the operations of the violation.
+func (v *Violation) shows(o *Op) bool {
+	return slices.ContainsFunc(v.Ops, func(shown Op) bool { return shown.ID == o.ID })
+}
+
 // show adds o to the operations of the violation, unless it is there or arrows refer to indexes.
 func (v *Violation) show(o *Op) {
-	if len(v.Arrows) > 0 || slices.ContainsFunc(v.Ops, func(shown Op) bool { return shown.ID == o.ID }) {
+	if len(v.Arrows) > 0 || v.shows(o) {
 		return
 	}
 	at, _ := slices.BinarySearchFunc(v.Ops, *o, byInvocation)
@@ -238,6 +244,24 @@ func (k *keyHistory) note(st *step, o *Op) string {
 		return "its condition does not matter"
 	case st.Open && o.Outcome == Ok:
 		return "still in progress when the violation occurred"
+	}
+	return ""
+}
+
+// scanForm returns how the result of a scan violates ScanForm, or "".
+func scanForm(o *Op) string {
+	if o.Limit > 0 && len(o.Pairs) > o.Limit {
+		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
+	}
+	for i, kv := range o.Pairs {
+		switch {
+		case kv.Key < o.Start || (o.End != "" && kv.Key >= o.End):
+			return fmt.Sprintf("returned %s, which is outside its range", KeyName(kv.Key))
+		case i > 0 && kv.Key == o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s twice", KeyName(kv.Key))
+		case i > 0 && kv.Key < o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s after %s", KeyName(kv.Key), KeyName(o.Pairs[i-1].Key))
+		}
 	}
 	return ""
 }
