@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"ordeal/checker/anomaly"
-	"ordeal/world"
 )
 
 // A counterexample does not show which of its responses is the wrong one. This file decides that
@@ -106,45 +105,6 @@ func servedLater(a, b *Op, sameKey bool) bool {
 	default:
 		return sameKey && b.Kind != Scan && a.Epoch.Version > b.Epoch.Version
 	}
-}
-
-func (o *Op) conditional() bool { return o.Kind == CAS || o.Kind == CAD }
-
-// observes reports whether the response of o depends on the state of a key.
-func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.conditional()) }
-
-// wrote reports whether o certainly changed its key, and mayWrite whether it may have.
-func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.refused() }
-func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
-
-// covers reports whether o is an operation on key, or a scan that got as far as key.
-func (o *Op) covers(key string) bool {
-	if o.Kind != Scan {
-		return o.Key == key
-	}
-	cut := o.Limit > 0 && len(o.Pairs) == o.Limit && o.Pairs[o.Limit-1].Key < key
-	return key >= o.Start && (o.End == "" || key < o.End) && !cut
-}
-
-// content is the state of a register. The zero value is absent.
-type content struct {
-	found bool
-	value string
-}
-
-func (o *Op) expected() content {
-	if o.Expect == nil {
-		return content{}
-	}
-	return content{true, *o.Expect}
-}
-
-// written returns the content that o leaves if it takes effect as a write.
-func (o *Op) written() content {
-	if o.Kind == Delete || o.Kind == CAD {
-		return content{}
-	}
-	return content{true, o.Value}
 }
 
 // saw returns the content that o observed.
@@ -317,14 +277,6 @@ func (c *diagnoser) lost(w, o *Op) diagnosis {
 // between reports whether one of writes may have taken effect after a and before b.
 func between(writes []*Op, a, b *Op) bool {
 	return slices.ContainsFunc(writes, func(w *Op) bool { return w.Invoke <= b.Return && w.deadline() >= a.Invoke })
-}
-
-// deadline returns the latest time at which o may have taken effect.
-func (o *Op) deadline() world.Time {
-	if o.Outcome == Unknown {
-		return Never
-	}
-	return o.Return
 }
 
 // outdated matches a response that is older than an operation that had returned before it was

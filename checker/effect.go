@@ -1,0 +1,51 @@
+package checker
+
+import "ordeal/world"
+
+// conditional reports whether o is a compare-and-swap or a compare-and-delete.
+func (o *Op) conditional() bool { return o.Kind == CAS || o.Kind == CAD }
+
+// observes reports whether the response of o depends on the state of a key.
+func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.conditional()) }
+
+// wrote reports whether o certainly changed its key, and mayWrite whether it may have.
+func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.refused() }
+func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
+
+// covers reports whether o is an operation on key, or a scan that got as far as key.
+func (o *Op) covers(key string) bool {
+	if o.Kind != Scan {
+		return o.Key == key
+	}
+	cut := o.Limit > 0 && len(o.Pairs) == o.Limit && o.Pairs[o.Limit-1].Key < key
+	return key >= o.Start && (o.End == "" || key < o.End) && !cut
+}
+
+// content is the state of a register. The zero value is absent.
+type content struct {
+	found bool
+	value string
+}
+
+func (o *Op) expected() content {
+	if o.Expect == nil {
+		return content{}
+	}
+	return content{true, *o.Expect}
+}
+
+// written returns the content that o leaves if it takes effect as a write.
+func (o *Op) written() content {
+	if o.Kind == Delete || o.Kind == CAD {
+		return content{}
+	}
+	return content{true, o.Value}
+}
+
+// deadline returns the latest time at which o may have taken effect.
+func (o *Op) deadline() world.Time {
+	if o.Outcome == Unknown {
+		return Never
+	}
+	return o.Return
+}
