@@ -63,7 +63,7 @@ func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Findi
 		}
 	})
 	for _, i := range skipped {
-		found[i] = &Finding{Doubt: skippedKey}
+		found[i] = &Finding{Doubt: SkippedKey}
 	}
 	return found
 }

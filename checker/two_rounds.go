@@ -43,5 +43,5 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 	return wide[end.Load():]
 }
 
-// skippedKey is what is said of a key that SearchKeys has skipped.
-const skippedKey = "its operations overlap in many ways, and were not searched to the end, since a violation had been found"
+// SkippedKey is what is said of a key that SearchKeys has skipped.
+const SkippedKey = "its operations overlap in many ways, and were not searched to the end, since a violation had been found"
