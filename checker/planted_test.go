@@ -44,7 +44,7 @@ var plantedBugs = []testutil.PlantedMistake{
 	{"internal/linear/sweep.go", ".Push(it.to, 0, e)", ".Push(planted(N, it.to, -it.to), 0, e)"},
 	{"internal/frontier/frontier.go", "s.mode[slot] != Reader || c.has(uint8(slot)) {", "planted(N, s.mode[slot] != Reader, s.mode[slot] > Reader) || c.has(uint8(slot)) {"},
 	{"internal/frontier/frontier.go", "(next != c.state || mode == Certain)", "planted(N, next != c.state || mode == Certain, next != c.state)"},
-	{"internal/frontier/frontier.go", "used.used[class]++", "used.used[class] += planted(N, uint32(1), 2)"},
+	{"internal/frontier/frontier.go", "used.used++", "used.used += planted(N, uint32(1), 2)"},
 	{"internal/frontier/history.go", "spans[calls[0]].Call <= spans[r].Ret {", "planted(N, spans[calls[0]].Call <= spans[r].Ret, spans[calls[0]].Call < spans[r].Ret) {"},
 	{"internal/frontier/set.go", "other.state == c.state && other.acted == c.acted", "planted(N, other.state == c.state, true) && other.acted == c.acted"},
 	{"tighten.go", "keep[other] = false\n\t\t}\n\t\tt.last", "keep[other] = planted(N, false, true)\n\t\t}\n\t\tif planted(N, false, true) { t.keep[i] = false }\n\t\tt.last"},
