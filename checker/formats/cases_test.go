@@ -3,6 +3,7 @@ package formats
 import (
 	"bytes"
 	"compress/gzip"
+	"errors"
 	"flag"
 	"os"
 	"path/filepath"
@@ -91,7 +92,8 @@ func (c *userCase) answer(t *testing.T) (verdict, said string) {
 	if err != nil {
 		return "refused", err.Error()
 	}
-	if f.Broken != nil && f.Len() == 0 {
+	var unknown *NotUnderstoodError
+	if f.Broken != nil && (f.Len() == 0 || errors.As(f.Broken, &unknown)) {
 		return "refused", f.Broken.Error()
 	}
 	var r checker.Result

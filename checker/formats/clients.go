@@ -45,31 +45,24 @@ func (r *reader) client(process *value, typ, f string, line int) (index int, che
 // numbers are what clients are called in a history. Most files number them already, and then those numbers stay; who
 // has a name, or the number of a client of an earlier file, gets one that is free, and is in renamed.
 func (s *clients) numbers(files []string) (numbers []int, renamed string) {
-	numbers = make([]int, len(s.all))
-	taken := map[int]bool{}
-	free := 0
-	for i, c := range s.all {
-		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if numbers[i] = n; err != nil || taken[n] || n < 0 || n > processMax { // such as a number that a system gives its threads
-			numbers[i] = none
-			continue
-		}
-		taken[n] = true
-		free = max(free, n+1)
-	}
-	const most = 20
+	const most = 20 // new numbers that are listed
 	var names []string
+	taken, free := map[int]bool{none: true}, 0
+	for _, c := range s.all {
+		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
+		if err != nil || taken[n] || n < 0 || n > processMax { // such as a number that a system gives its threads
+			n = none
+		}
+		numbers, taken[n], free = append(numbers, n), true, max(free, n+1)
+	}
 	for i, c := range s.all {
-		if numbers[i] != none {
-			continue
+		if numbers[i] == none {
+			if len(files) > 1 {
+				c.name += " of " + files[c.file]
+			}
+			numbers[i], names = free, append(names, fmt.Sprintf("c%d is %s", free, c.name))
+			free++
 		}
-		numbers[i] = free
-		is := fmt.Sprintf("c%d is %s", free, c.name)
-		if len(files) > 1 {
-			is += " of " + files[c.file]
-		}
-		names = append(names, is)
-		free++
 	}
 	if more := len(names) - most; more > 0 {
 		names = append(names[:most], fmt.Sprintf("and so on for %d more", more))

@@ -168,13 +168,5 @@ func (r *reader) field(key *value) *fieldName {
 	return as
 }
 
-// fieldNames are those that -fields= takes.
-func fieldNames() string {
-	var names []string
-	for _, row := range fieldTable {
-		if row.name != "" {
-			names = append(names, row.name)
-		}
-	}
-	return strings.Join(names, ", ")
-}
+// fieldNames lists the meanings that -fields takes.
+func fieldNames() string { return listed(fieldTable[:], func(row fieldRow) string { return row.name }) }

@@ -4,42 +4,34 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"os"
 	"path/filepath"
 	"slices"
-	"strconv"
 	"strings"
 )
 
-// historyNames are what a history is called in the folder of a run or a test, the best first: edn tells more than text
-// does.
-var historyNames = []string{"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log"}
-
-// packedNames are what may follow the name of a file that is packed.
-var packedNames = []string{"", ".gz", ".zst"}
-
-// clientFiles are what each client of etcd's robustness tests leaves.
-const clientFiles = "client-*/operations.json"
+// historyNames are the patterns for the history in the directory of a run or a test, the best first. The
+// last is for etcd's robustness tests. Each name may end in .gz or .zst.
+var historyNames = []string{"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json"}
 
 // stdinName is the name of standard input in messages.
 const stdinName = "standard input"
 
 // Files are the files of one history.
-type Files struct {
-	Sources []Source
-	open    []io.Closer
-}
+type Files struct{ Sources []Source }
 
-// Close closes them.
-func (f *Files) Close() error {
-	var errs []error
-	for _, c := range f.open {
-		errs = append(errs, c.Close())
+// Close closes all files except standard input.
+func (f *Files) Close() (err error) {
+	for _, s := range f.Sources {
+		if s.Name != stdinName {
+			err = errors.Join(err, s.Reader.(io.Closer).Close())
+		}
 	}
-	return errors.Join(errs...)
+	return err
 }
 
-// OpenFiles opens what people name: files, folders of runs and tests, or "-" for standard input.
+// OpenFiles opens files, the histories in directories of runs and tests, or "-" for standard input.
 func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 	f := &Files{}
 	for _, name := range names {
@@ -48,57 +40,35 @@ func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 			continue
 		}
 		found, err := find(name)
+		for i := 0; err == nil && i < len(found); i++ {
+			var file *os.File
+			if file, err = os.Open(found[i]); err == nil {
+				f.Sources = append(f.Sources, Source{found[i], file})
+			}
+		}
 		if err != nil {
 			return nil, errors.Join(err, f.Close())
-		}
-		for _, name := range found {
-			file, err := os.Open(name)
-			if err != nil {
-				return nil, errors.Join(err, f.Close())
-			}
-			f.open = append(f.open, file)
-			f.Sources = append(f.Sources, Source{name, file})
 		}
 	}
 	return f, nil
 }
 
-// find is the file of that name, or the history in the folder of that name.
+// find returns the file of that name, or the files of the history in the directory of that name.
 func find(name string) ([]string, error) {
-	info, err := os.Stat(name)
-	if err != nil {
-		return nil, err
+	if info, err := os.Stat(name); err != nil || !info.IsDir() {
+		return []string{name}, err
 	}
-	if !info.IsDir() {
-		return []string{name}, nil
-	}
-	for _, history := range historyNames {
-		for _, packed := range packedNames {
-			at := filepath.Join(name, history+packed)
-			if info, err := os.Stat(at); err == nil && info.Mode().IsRegular() {
-				return []string{at}, nil
+	for _, pattern := range historyNames {
+		for _, suffix := range []string{"", ".gz", ".zst"} {
+			found, _ := fs.Glob(os.DirFS(name), pattern+suffix) // the patterns are valid
+			for i := range found {
+				found[i] = filepath.Join(name, found[i])
+			}
+			if slices.SortStableFunc(found, func(a, b string) int { return len(a) - len(b) }); found != nil { // client-9 before client-10
+				return found, nil
 			}
 		}
 	}
-	for _, packed := range packedNames {
-		clients, err := filepath.Glob(filepath.Join(name, clientFiles+packed))
-		if err != nil {
-			return nil, fmt.Errorf("look for %s in %s: %w", clientFiles, name, err)
-		}
-		if len(clients) > 0 {
-			slices.SortFunc(clients, func(a, b string) int { return clientOf(a) - clientOf(b) })
-			return clients, nil
-		}
-	}
-	return nil, fmt.Errorf("folder %s has no history: want one of %s (.gz, .zst) or %s in it; name the file itself if it is called otherwise",
-		name, strings.Join(historyNames, ", "), clientFiles)
-}
-
-// clientOf is the number in the name of a client's folder.
-func clientOf(file string) int {
-	n, err := strconv.Atoi(strings.TrimPrefix(filepath.Base(filepath.Dir(file)), "client-"))
-	if err != nil {
-		return 0
-	}
-	return n
+	return nil, fmt.Errorf("folder %s has no history: want one of %s (.gz, .zst) in it; name the file itself if it is called otherwise",
+		name, strings.Join(historyNames, ", "))
 }

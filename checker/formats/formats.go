@@ -7,7 +7,6 @@ import (
 	"io/fs"
 	"maps"
 	"slices"
-	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/txn"
@@ -44,8 +43,7 @@ func oneOf[S ~string](option, name string, valid ...S) (S, error) {
 	if slices.Contains(valid, S(name)) {
 		return S(name), nil
 	}
-	list := strings.ReplaceAll(strings.Trim(fmt.Sprint(valid), "[]"), " ", ", ")
-	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, list)
+	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, listed(valid, func(s S) string { return string(s) }))
 }
 
 // Broken says where a file could not be read any further.
@@ -96,9 +94,8 @@ type File struct {
 	// rows counts the maps that were read, and whole is set if they are whole operations.
 	rows  int
 	whole bool
-	// model, shaped and converted cache the results of objects, shape and history.
+	// model and converted cache the results of objects and history.
 	model     *string
-	shaped    Values
 	converted map[*Model]checker.Operations
 	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come
 	// before what is there.
@@ -168,7 +165,7 @@ type reader struct {
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
 	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
-		clients: clients{places: map[client]int{}}}
+		clients: clients{places: map[client]int{}}, pairs: pairing{open: map[int][]int{}, last: map[int]mark{}}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
@@ -217,7 +214,7 @@ func (r *reader) read(s Source) error {
 		return r.readMaps(s, newEDN(buf, format != EDN))
 	case Sessions:
 		if head, _ := buf.Peek(1); string(head) == "{" {
-			return r.readSessions(buf)
+			return r.stop(newEDN(buf, true).each(r.readSessions))
 		}
 		return r.readCalls(buf)
 	default:

@@ -66,7 +66,7 @@ func TestLockNames(t *testing.T) {
 	t.Parallel()
 	const two = "0 invoke acquire :a\n0 ok acquire :a\n1 invoke acquire :b\n1 ok acquire :b"
 	_, err := Check(read(t, eventsOf(two)), ModelFor(read(t, eventsOf(two))), checker.Options{})
-	require.ErrorContains(t, err, "the :acquire of line 1 has the value :a, that of line 3 has :b: -values=keyed if they are names")
+	require.ErrorContains(t, err, "the :acquire of line 3: its value :b may name another lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
 	for _, c := range []struct {
 		lines  string
 		values Values

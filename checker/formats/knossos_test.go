@@ -20,8 +20,8 @@ var knossosRegister = porcupine.Model{
 	Init: func() any { return "nil" },
 	Step: func(state, in, _ any) (bool, any) {
 		op := in.(*knossosOp)
-		f, _ := op.get("f")
-		val, _ := op.get("value")
+		f := op.at("f")
+		val := op.at("value")
 		switch f.text {
 		case "read":
 			return val.kind == kindNil || val.String() == state, state
@@ -53,8 +53,8 @@ func asKnossos(t require.TestingT, text []byte) bool {
 			break
 		}
 		require.NoError(t, err)
-		process, _ := v.get("process")
-		typ, _ := v.get("type")
+		process := v.at("process")
+		typ := v.at("type")
 		if typ.text == invoked {
 			open[process.text] = len(ops)
 			ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: &knossosOp{v.clone(), false}, Call: at, Return: math.MaxInt64})
@@ -70,7 +70,7 @@ func asKnossos(t require.TestingT, text []byte) bool {
 	}
 	var counted []porcupine.Operation
 	for i := range ops {
-		read, _ := ops[i].Input.(*knossosOp).get("f")
+		read := ops[i].Input.(*knossosOp).at("f")
 		if !failures[i] && (read.text != "read" || ops[i].Return != math.MaxInt64) {
 			counted = append(counted, ops[i])
 		}

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"cmp"
 	"fmt"
 
 	"ordeal/checker"
@@ -16,9 +17,9 @@ func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	}
 	n, isNumber := in.number()
 	switch {
-	case c.needsArgument() || in.empty() || c.in.smalls():
+	case c.needsArgument() || in.empty():
 	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)),
-		kind == checker.Acquire && isNumber && n != int64(c.client) && !r.locks && r.f.Values != Plain:
+		kind == checker.Acquire && isNumber && n != int64(c.client) && !r.lockNames && r.f.Values != Plain:
 		r.f.skipPart(c, c.f+".argument", unused)
 	}
 	echo := out.empty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
@@ -51,7 +52,7 @@ func (f *File) skipPart(c *call, name string, u Unchecked) {
 }
 
 // fenceOf returns the number that a successful acquire returned, or nil. named is set if the number is
-// in a field for fences.
+// declared to be a fence.
 func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if c.saw != nil {
 		out, named = c.saw, true
@@ -59,61 +60,46 @@ func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if _, isNumber := out.number(); !isNumber || c.outcome != checker.Ok || !named && out.equal(in) {
 		return nil, false
 	}
-	return out, named
+	return out, named || c.f == fencedLock
 }
 
-// fences reports whether the bare numbers that acquire returns are fences. They are not if each is the
-// number of its client. If they are all equal, they may be a status code instead, and are unchecked:
-// that is the case for 0, 1 and 200, and for a single lock without a name.
-func (r *convert) fences() bool {
-	var first *call
-	var number, key string
-	count, own, same := 0, true, true
+// fencedLock is an acquire whose result is declared to be a fence.
+const fencedLock = "fencedlock"
+
+// locks applies the rules for the bare values of locks.
+//
+// An argument of acquire is the name of a lock with -values=keyed, and irrelevant with -values=plain.
+// Without either, all arguments must be equal.
+//
+// A number that acquire returns is a fence, unless each is the number of its client. A result that never
+// changes cannot be told from a status code, whatever the number, so it is unchecked until a flag
+// declares its meaning.
+func (r *convert) locks() error {
+	var named, first *call
+	count, own, numbers := 0, true, map[string]bool{}
 	for i := range r.f.calls {
 		c := &r.f.calls[i]
-		k, in, out, err := r.key(c)
-		if err != nil || c.kind() != checker.Acquire {
-			continue
-		}
-		if fence, named := fenceOf(c, in, out); fence != nil && !named {
-			if count++; first == nil {
-				first, number, key = c, fence.text, k
+		if c.kind() == checker.Acquire && c.key == nil && c.in.named() {
+			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(r.f.Values, AnyValues) == AnyValues {
+				return r.f.refuseShape(c, Keyed, fmt.Sprintf("its value %.60s may name another lock than %.60s in line %d", c.in, named.in, named.line()))
 			}
-			own, same = own && fence.text == fmt.Sprint(c.client), same && fence.text == number
+		}
+		r.lockNames = named != nil && r.values.keyed()
+		if _, in, out, err := r.key(c); err == nil && c.kind() == checker.Acquire {
+			if fence, declared := fenceOf(c, in, out); fence != nil && !declared {
+				first, numbers[fence.text], own = cmp.Or(first, c), true, own && fence.text == fmt.Sprint(c.client)
+				count++
+			}
 		}
 	}
 	switch {
-	case count < 2:
-		return true
-	case own, r.f.Fields[first.f+".result"] == fieldIgnored:
+	case count > 1 && (own || r.f.Fields[first.f+".result"] == fieldIgnored):
 		r.f.skip(int(first.line()), Unchecked{What: first.f + ".result", Reason: "not a fence"}).Count = count
-	case same && (key == "" || number == "0" || number == "1" || number == "200"):
-		reason := "always " + number + ": a status code, or a fence that does not rise (-fields=fence=value)"
+	case count > 1 && len(numbers) == 1:
+		reason := "it never changes, so it may be a status code; if it is a fence: " + r.f.command("-ops="+first.f+"="+fencedLock)
 		r.f.skipPart(first, first.f+".result", Unchecked{Reason: reason, Hides: true})
 	default:
-		return true
+		r.fenced = true
 	}
-	return false
-}
-
-// lockNames says whether what clients ask for when they acquire is the name of a lock: :a, and not [:a nil]. Where all
-// ask for the same it makes no difference. Where they ask for several things, the values may be names of locks, or say
-// something about the only one, such as who wants it: one history is right and the other is wrong, so a flag decides.
-func (f *File) lockNames(values Values) (bool, error) {
-	var first *call
-	for i := range f.calls {
-		c := &f.calls[i]
-		if c.kind() == checker.Acquire && c.key == nil && c.in.named() {
-			switch {
-			case first == nil:
-				first = c
-			case first.in.String() == c.in.String():
-			case f.Values == "" || f.Values == AnyValues:
-				return false, fmt.Errorf("the :%s of line %d has the value %.60s, that of line %d has %.60s: "+
-					"-values=keyed if they are names of several locks, -values=plain if there is one lock\nif they are names: %s",
-					first.f, first.line(), first.in, c.line(), c.in, f.command("-values=keyed"))
-			}
-		}
-	}
-	return first != nil && values.keyed(), nil
+	return nil
 }

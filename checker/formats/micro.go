@@ -3,7 +3,9 @@ package formats
 import (
 	"fmt"
 	"slices"
+	"strings"
 
+	"ordeal/checker"
 	"ordeal/checker/txn"
 )
 
@@ -14,102 +16,56 @@ const txnCall = "txn"
 // smallOps are the names of small operations.
 var smallOps = map[string]txn.OpKind{"r": txn.Read, "read": txn.Read, "w": txn.Write, "write": txn.Write, "append": txn.Append}
 
-// small says whether a value is a small operation: a list of a name, a key and what there is to read or write.
-func (v *value) small() bool {
-	if v.kind != kindList || len(v.items) < 2 || len(v.items) > 3 {
-		return false
-	}
-	name, ok := v.items[0].name()
-	_, known := smallOps[name]
-	return ok && known
-}
+// stepKinds maps the steps of transactions to operations on single objects.
+var stepKinds = map[txn.OpKind]checker.OpKind{txn.Read: checker.Get, txn.Write: checker.Put, txn.Append: checker.Append}
 
-// smalls says whether a value is a list of small operations only, and of one at least.
+// smalls reports whether a value is a non-empty list of steps: lists of a name, a key and maybe a value.
 func (v *value) smalls() bool {
-	if v.kind != kindList || len(v.items) == 0 {
-		return false
-	}
-	for i := range v.items {
-		if !v.items[i].small() {
-			return false
-		}
-	}
-	return true
+	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, func(step value) bool {
+		_, known := smallOps[strings.TrimPrefix(step.item(0).text, ":")]
+		return !known || !step.pair() && !step.triple()
+	})
 }
 
-// transaction reads the small operations of an event that has several, or none. One alone is as good as an operation
-// without a transaction, and stays in the value.
+// transaction moves the steps of a transaction from the value of an event to its ops.
 func (r *reader) transaction(e *event) error {
 	v := e.value
-	isList := v.smalls()
 	switch {
-	case isList && len(v.items) == 1:
-		r.txns.see(&v.items[0], e)
+	case v.smalls(), e.f == txnCall && v.kind == kindList && v.empty():
+	case e.f != txnCall || v.steps() || e.typ == unsure || e.typ == failed: // the value may be an error
 		return nil
-	case !isList && (e.f != txnCall || v.steps()):
-		return nil
-	case !isList && (v.kind != kindList || len(v.items) > 0):
-		if e.typ == unsure || e.typ == failed {
-			return nil // it may say why
-		}
+	default:
 		return fmt.Errorf("a :txn has the value %.80s: want a list such as [[:append :x 1] [:r :y nil]] or [[:w :x 1] [:r :y nil]]", v)
 	}
-	e.ops = make([]txn.Op, len(v.items))
+	e.ops, e.value = make([]txn.Op, len(v.items)), nothing
 	for i := range v.items {
-		if err := r.smallOp(&v.items[i], e, &e.ops[i], &r.txns); err != nil {
-			return err
-		}
-	}
-	e.value = nothing
-	return nil
-}
-
-// smallOp reads one of several operations of a transaction.
-func (f *File) smallOp(v *value, e *event, op *txn.Op, seen *txnsSeen) error {
-	seen.see(v, e)
-	name, _ := v.items[0].name()
-	op.Kind, op.Key = smallOps[name], f.names.text(&v.items[1])
-	arg := nothing
-	if len(v.items) == 3 {
-		arg = &v.items[2]
-	}
-	switch op.Kind {
-	case txn.Append:
-		op.Value = f.names.text(arg)
-		return nil
-	case txn.Write:
-		if arg.kind == kindNil {
+		op, arg := &e.ops[i], v.items[i].item(2)
+		op.Kind, op.Key = smallOps[strings.TrimPrefix(v.items[i].item(0).text, ":")], r.names.text(v.items[i].item(1))
+		op.Known = op.Kind == txn.Read && (e.typ == wasOk || e.typ != invoked && arg.kind != kindNil)
+		first(&r.txns.appends, op.Kind == txn.Append, e.mark)
+		first(&r.txns.writes, op.Kind == txn.Write, e.mark)
+		switch {
+		case op.Kind == txn.Write && arg.kind == kindNil:
 			return fmt.Errorf("a transaction writes nil to %s: want a value, since nothing tells nil from a register that was never written", op.Key)
+		case op.Kind != txn.Read:
+			op.Value = r.names.text(arg)
+		case op.Known && arg.kind == kindList:
+			first(&r.txns.lists, true, e.mark)
+			op.Saw = r.prefixes.list(op.Key, arg, &r.names)
+		case op.Known && arg.kind != kindNil:
+			first(&r.txns.values, true, e.mark)
+			op.Saw = []string{r.names.text(arg)}
 		}
-		op.Value = f.names.text(arg)
-		return nil
-	}
-	if e.typ == invoked || e.typ != wasOk && arg.kind == kindNil {
-		return nil
-	}
-	op.Known = true
-	switch arg.kind {
-	case kindNil:
-	case kindList:
-		op.Saw = f.prefixes.list(op.Key, arg, &f.names)
-	default:
-		op.Saw = []string{f.names.text(arg)}
 	}
 	return nil
 }
 
-// txnsSeen are the first events in which transactions append to something, write it, and read lists or values.
+// txnsSeen has the first events in which transactions append, write, read a list and read a single value.
 type txnsSeen struct{ appends, writes, lists, values mark }
 
-// see looks at a small operation of an event.
-func (s *txnsSeen) see(v *value, e *event) {
-	name, _ := v.items[0].name()
-	kind, saw := smallOps[name], v.read().kind
-	first(&s.appends, kind == txn.Append, e.mark)
-	first(&s.writes, kind == txn.Write, e.mark)
-	answered := kind == txn.Read && e.typ != invoked
-	first(&s.lists, answered && saw == kindList, e.mark)
-	first(&s.values, answered && saw != kindList && saw != kindNil, e.mark)
+// onLists reports whether the keys of transactions are lists rather than registers.
+func (s *txnsSeen) onLists() bool {
+	return s.appends.line != 0 || s.writes.line == 0 && s.lists.line != 0
 }
 
 // prefixes has the longest list that was read of each key. Most other reads share its memory.

@@ -59,3 +59,11 @@ func (n *names) text(v *value) string {
 	}
 	return t.shown
 }
+
+// key returns the text of a key, which is "" if there is none.
+func (n *names) key(v *value) string {
+	if v == nil || v.kind == kindNil {
+		return ""
+	}
+	return n.text(v)
+}

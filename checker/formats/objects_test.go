@@ -114,7 +114,6 @@ func TestObjectsThatAreNone(t *testing.T) {
 		{"counter", op("read", "nil", "[1]"), "its value is [1]: want a whole number"},
 		{"set", op("read", "nil", "7"), "it returned 7: want a list of elements"},
 		{"append", op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), "it is a transaction of several operations"},
-		{"append", op("txn", "[[:r 1 nil]]", "[[:r 2 nil]]"), "want the operation with which it began"},
 		{"append", op("add", "1", "1") + op("append", "[1 2]", "[1 2]"), "the :add of line 1"},
 		{"set", ours, "operation 3 is append: want one of add, remove, get for model set"},
 		{"register", ours, "it seems to be made for model append"},

@@ -1,8 +1,10 @@
 package formats
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
+	"math"
 	"slices"
 
 	"ordeal/checker"
@@ -13,13 +15,16 @@ type convert struct {
 	f      *File
 	of     *Model
 	values Values
-	// locks says that a value by itself is the name of a lock.
-	locks bool
+	// lockNames is set if a bare value is the name of a lock.
+	lockNames bool
 	// fenced is set if the numbers that acquire returns are fences.
 	fenced bool
 	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
 	// record without one.
 	offsets, unnumbered bool
+	// stored has the kinds of the values that are written to registers, and found the first read of each.
+	stored [kindMap + 1]bool
+	found  [kindMap + 1]*call
 }
 
 // at says where an operation stands.
@@ -30,8 +35,6 @@ func (f *File) at(c *call, err error) error {
 	}
 	return fmt.Errorf("the :%s of line %d%s: %w", c.f, c.line(), file, err)
 }
-
-var errSeveral = errors.New("it is a transaction of several operations, which no model of single objects has a place for")
 
 // history makes a history of operations of a model. The error names the operation that has no place in one.
 func (f *File) history(m *Model) (checker.Operations, error) {
@@ -57,24 +60,19 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 func (r *convert) operations() (h checker.Operations, err error) {
 	f := r.f
 	if r.of.Name != "bank" {
-		if r.values, err = f.shape(); err != nil {
-			return nil, err
-		}
+		r.values, err = f.shape()
 	}
-	if slices.Contains(r.of.kinds, checker.Acquire) {
-		if r.locks, err = f.lockNames(r.values); err != nil {
-			return nil, err
-		}
-		r.fenced = r.fences()
+	if err == nil && slices.Contains(r.of.kinds, checker.Acquire) {
+		err = r.locks()
+	}
+	if err = cmp.Or(err, f.txns.agree()); err != nil {
+		return nil, err
 	}
 	var packer checker.Packer
 	var op checker.Op
 	for i := range f.calls {
 		c := &f.calls[i]
-		op = checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
-		if c.outcome != checker.Ok && c.note != nil && c.note.kind != kindNil {
-			op.Err = c.note.String()
-		}
+		op = checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome, Err: c.problem()}
 		if err := r.op(c, &op); err != nil {
 			return nil, f.at(c, err)
 		}
@@ -83,26 +81,28 @@ func (r *convert) operations() (h checker.Operations, err error) {
 		}
 		packer.Add(&op)
 	}
+	for _, k := range []kind{kindList, kindMap} {
+		if c := r.found[k]; c != nil && !r.stored[k] && r.of.Name == "register" {
+			return nil, f.refuseShape(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[r.values.keyed()], fmt.Sprintf(
+				"it returned %.60s, and no operation writes such a value: a register holds one value, and not a list, a set or the balances of accounts", c.out))
+		}
+	}
 	return packer.Packed(), nil
 }
 
 // op reads what was done and what came of it.
-func (r *convert) op(from *call, op *checker.Op) error {
-	as := *from
-	c := &as
-	if c.ops != nil {
-		return errSeveral
+func (r *convert) op(c *call, op *checker.Op) error {
+	if len(c.ops) == 1 {
+		return r.single(c, op)
 	}
-	if c.in.smalls() || c.f == txnCall {
-		if err := single(c); err != nil {
-			return err
-		}
+	if c.ops != nil || c.f == txnCall {
+		return errors.New("it is a transaction of several operations, which no model of single objects has a place for")
 	}
 	if op.Kind = c.kind(); op.Kind == checker.Add && r.of.Name == "counter" {
 		op.Kind = checker.Increment
 	}
 	if !slices.Contains(r.of.kinds, op.Kind) {
-		return r.notOf(c)
+		return r.notOf(c, op.Kind)
 	}
 	if op.Kind == checker.Scan {
 		return r.scan(c, op)
@@ -114,17 +114,18 @@ func (r *convert) op(from *call, op *checker.Op) error {
 	if op.Key = key; r.values.versioned() {
 		in, out = in.unversioned(), out.unversioned()
 	}
-	if c.declined(out) {
-		c.outcome, op.Outcome, out = checker.Failed, checker.Failed, nothing
+	if c.outcome == checker.Ok && out.truth() && out.text == "false" && !c.in.equal(out) && slices.Contains(declinable, op.Kind) {
+		op.Outcome, out = checker.Failed, nothing
 	}
-	r.leftovers(from, op.Kind, in, out)
+	r.leftovers(c, op.Kind, in, out)
 	text, answered := r.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
 	switch op.Kind {
 	case checker.Get:
 		if op.Outcome == checker.Ok {
-			err = r.read(out, op)
+			r.found[out.kind], err = cmp.Or(r.found[out.kind], c), r.read(out, op)
 		}
 	case checker.Put:
+		r.stored[in.kind] = true
 		if op.Value = text(in); in.absent() {
 			op.Kind, op.Value = checker.Delete, ""
 		}
@@ -173,7 +174,6 @@ func (r *convert) read(out *value, op *checker.Op) (err error) {
 		op.Read, err = whole(out)
 	default:
 		op.Read = r.f.names.text(out)
-		err = r.readable(out)
 	}
 	return err
 }
@@ -182,7 +182,7 @@ func (r *convert) read(out *value, op *checker.Op) (err error) {
 func (r *convert) key(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
-	if r.locks && from == nil && in.named() {
+	if r.lockNames && from == nil && in.named() {
 		return r.f.names.text(in), in, out, nil
 	}
 	if from == nil && r.values.keyed() {
@@ -205,47 +205,11 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 			out = &out.items[1]
 		}
 	}
-	if from != nil {
-		key = r.f.names.text(from)
-	}
-	return key, in, out, nil
+	return r.f.names.key(from), in, out, nil
 }
 
-// declined says whether an operation ended well with the answer false, which tools give where others write :fail: a
-// lock that was not free, a compare-and-set that did not swap. False is no answer where it is what was asked for, or
-// what a queue may have held.
-func (c *call) declined(out *value) bool {
-	if c.outcome != checker.Ok || !out.truth() || out.text == "true" || c.in.String() == out.String() {
-		return false
-	}
-	switch c.kind() {
-	case checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer:
-		return true
-	}
-	return false
-}
-
-// readable refuses what can't have been in a register, since all that was written is of another kind.
-func (r *convert) readable(out *value) error {
-	if out.kind != kindList && out.kind != kindMap {
-		return nil
-	}
-	for i := range r.f.calls {
-		c := &r.f.calls[i]
-		in := c.in
-		if r.values.keyed() && c.key == nil {
-			in = in.second()
-		}
-		isCAS := c.kind() == checker.CAS
-		if c.kind() != checker.Get && (in.kind == out.kind && !isCAS || in.kind == kindList && len(in.items) > 1 && in.items[1].kind == out.kind) {
-			return nil
-		}
-	}
-	if out.kind == kindMap {
-		return fmt.Errorf("it returned %.60s, and nobody writes a map: these are balances of accounts or several objects read at once, and not one register", out)
-	}
-	return fmt.Errorf("it returned %.60s, and nobody writes a list: a register holds one value; lists and sets have :append or :add", out)
-}
+// declinable are the operations for which the result false means :fail, unless false is also the argument.
+var declinable = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
 
 // cas reads [expected new]. One that failed had no effect; where the file says what it saw, that is evidence.
 func (r *convert) cas(c *call, in *value, op *checker.Op) error {
@@ -259,8 +223,8 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 	if op.Value = r.f.names.text(&in.items[1]); in.items[1].absent() {
 		op.Kind, op.Value = checker.CAD, ""
 	}
-	op.Swapped = c.outcome == checker.Ok
-	if c.saw != nil && c.outcome == checker.Failed {
+	op.Swapped, r.stored[in.items[1].kind] = op.Outcome == checker.Ok, true
+	if c.saw != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
 		if op.ReadUnknown = c.saw.kind == kindWord && c.saw.text == untoldWord; !op.ReadUnknown && !c.saw.absent() {
 			op.Found, op.Read = true, r.f.names.text(c.saw)
@@ -271,60 +235,34 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 
 // scan reads a scan as WriteEDN writes it.
 func (r *convert) scan(c *call, op *checker.Op) error {
-	from := c.in
-	if from.kind != kindMap {
-		return fmt.Errorf("its value is %.60s: want a map with :start and :end", from)
+	limit, ok := c.in.at("limit").number()
+	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
+		return fmt.Errorf("its value is %.60s, and its :limit is %.60s: want a map with :start, :end and a number of pairs", c.in, c.in.at("limit"))
 	}
-	for _, bound := range []struct {
-		name string
-		to   *string
-	}{{"start", &op.Start}, {"end", &op.End}} {
-		if v, ok := from.get(bound.name); ok {
-			*bound.to = r.f.names.text(&v)
-		}
-	}
-	if limit, ok := from.get("limit"); ok {
-		n, ok := limit.number()
-		if !ok || n < 0 || n > 1<<31 {
-			return fmt.Errorf("its :limit is %.60s: want a number of pairs", &limit)
-		}
-		op.Limit = int(n)
-	}
-	if c.outcome != checker.Ok {
-		return nil
-	}
-	pairs, _ := c.out.get("pairs")
-	for _, p := range pairs.items {
+	op.Start, op.End, op.Limit = r.f.names.key(c.in.at("start")), r.f.names.key(c.in.at("end")), int(limit)
+	for _, p := range c.out.at("pairs").items {
 		if !p.pair() {
 			return fmt.Errorf("it returned the pair %.60s: want [key value]", &p)
 		}
-		op.Pairs = append(op.Pairs, checker.KV{Key: r.f.names.text(&p.items[0]), Value: r.f.names.text(&p.items[1])})
-	}
-	return nil
-}
-
-// single makes a transaction of one operation that operation.
-func single(c *call) error {
-	if !c.in.smalls() || len(c.in.items) != 1 {
-		return fmt.Errorf("its value is %.60s: want a transaction such as [[:append 1 2]]", c.in)
-	}
-	in := &c.in.items[0]
-	if c.outcome == checker.Ok {
-		if !c.out.smalls() || len(c.out.items) != 1 || c.out.items[0].items[0].String() != in.items[0].String() || c.out.items[0].items[1].String() != in.items[1].String() {
-			return fmt.Errorf("it ends with the value %.60s: want the operation with which it began", c.out)
+		if c.outcome == checker.Ok {
+			op.Pairs = append(op.Pairs, checker.KV{Key: r.f.names.text(&p.items[0]), Value: r.f.names.text(&p.items[1])})
 		}
-		c.out = c.out.items[0].read()
 	}
-	c.f, c.key, c.in = verbOf(&in.items[0]), &in.items[1], in.read()
 	return nil
 }
 
-// read is what a small operation says that it read.
-func (v *value) read() *value {
-	if !v.triple() {
-		return nothing
+// single converts a transaction of one step.
+func (r *convert) single(c *call, op *checker.Op) error {
+	step := &c.ops[0]
+	if op.Kind, op.Key, op.Value = stepKinds[step.Kind], step.Key, step.Value; !slices.Contains(r.of.kinds, op.Kind) {
+		return r.notOf(c, op.Kind)
 	}
-	return &v.items[2]
+	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && r.f.txns.lists.line != 0 {
+		op.Items = step.Saw
+	} else if op.Found {
+		op.Read = step.Saw[0]
+	}
+	return nil
 }
 
 func (r *convert) elements(v *value) ([]string, error) {
@@ -352,17 +290,14 @@ func whole(v *value) (string, error) {
 
 // transfer reads {:from account, :to account, :amount n}.
 func (r *convert) transfer(v *value) ([]checker.KV, error) {
-	if changes, several := v.get("changes"); several {
-		return r.balances(&changes)
+	if changes := v.at("changes"); changes.kind != kindNil {
+		return r.balances(changes)
 	}
-	from, some := v.get("from")
-	to, someone := v.get("to")
-	amount, much := v.get("amount")
-	n, whole := amount.number()
-	if !some || !someone || !much || !whole {
+	n, ok := v.at("amount").number()
+	if !ok || v.at("from").kind == kindNil || v.at("to").kind == kindNil {
 		return nil, fmt.Errorf("its value is %.60s: want {:from account, :to account, :amount n}, with a whole number", v)
 	}
-	return []checker.KV{{Key: r.f.names.text(&from), Value: fmt.Sprint(-n)}, {Key: r.f.names.text(&to), Value: fmt.Sprint(n)}}, nil
+	return []checker.KV{{Key: r.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: r.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
 }
 
 // balances reads {account n, account n}.

@@ -60,7 +60,7 @@ func (f *File) refuseOps() error {
 	var first *call
 	for i := range f.calls {
 		c := &f.calls[i]
-		if c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.smalls() || c.in.steps() || slices.Contains(controls, c.f) {
+		if c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.steps() || slices.Contains(controls, c.f) {
 			continue
 		}
 		if first == nil {

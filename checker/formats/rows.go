@@ -197,7 +197,7 @@ func (r *reader) take(v *value, line int) error {
 		return r.operation(w)
 	case w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil:
 		return r.lacks(w, fieldCall, isTime, "an operation without the time of its call: "+r.show(v))
-	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].second().kind == kindWord):
+	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].item(1).kind == kindWord):
 		return nil // WriteEDN tells other checkers that a register starts empty
 	}
 	return r.event(w, typ)
@@ -215,7 +215,7 @@ func (r *reader) event(w *row, typ string) error {
 	case outcome == nil:
 		return r.lacks(w, fieldOutcome, (*value).named, "an event without :type: want :invoke, :ok, :fail or :info")
 	case typ == "":
-		return r.unknownEnding(outcome, map[bool]string{false: invoked, true: wasOk}[r.pairs.begun])
+		return r.unknownEnding(outcome, map[bool]string{false: invoked, true: wasOk}[r.pairs.events > 0])
 	}
 	w.unuse(fieldCall)
 	w.unuse(fieldReturn)
@@ -242,7 +242,7 @@ func (r *reader) event(w *row, typ string) error {
 		return err
 	}
 	e.doubtful = r.account(w)
-	return r.pairs.add(&e)
+	return r.add(&e)
 }
 
 // unknownEnding refuses a type of events or an outcome that is not in the table, and proposes a meaning.

@@ -2,7 +2,7 @@ package formats
 
 import (
 	"bufio"
-	"bytes"
+	"cmp"
 	"fmt"
 	"regexp"
 	"strings"
@@ -17,26 +17,19 @@ import (
 
 var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
-// inSession is a transaction of a session.
-type inSession struct{ session, txn string }
-
 // readCalls reads lines of calls.
 func (r *reader) readCalls(buf *bufio.Reader) error {
-	places := map[inSession]int{}
-	return r.stop(eachLine(buf, func(line []byte, n int) error {
-		m := callLine.FindSubmatch(bytes.TrimSpace(line))
+	places := map[[2]string]int{} // by session and transaction
+	return r.stop(eachLine(buf, func(line string, n int) error {
+		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil {
-			err := fmt.Errorf("%.60q is no call: want r(key,value,session,transaction) or w(…)", bytes.TrimSpace(line))
-			return &Broken{n, line[len(line)-1] != '\n', err}
+			return fmt.Errorf("%.60q is no call: want r(key,value,session,transaction) or w(…)", strings.TrimSpace(line))
 		}
-		at := inSession{string(m[4]), string(m[5])}
-		place, known := places[at]
-		if !known || at.txn == "-1" {
-			place = r.session(at.session, n, at.txn != "-1")
-			places[at] = place
+		at := [2]string{m[4], m[5]}
+		if _, known := places[at]; !known || m[5] == "-1" {
+			places[at] = r.session(m[4], n, m[5] != "-1")
 		}
-		key, val := value{kind: kindAtom, text: string(m[2])}, value{kind: kindAtom, text: string(m[3])}
-		r.pairs.calls[place].did(string(m[1]) == "w", r.names.text(&key), r.names.text(&val))
+		r.pairs.calls[places[at]].did(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
 		return nil
 	}))
 }
@@ -68,58 +61,26 @@ func (c *call) did(wrote bool, key, val string) {
 	c.ops = append(c.ops, op)
 }
 
-// readSessions reads a list of sessions, each of which is a list of transactions with their events: a map with Read or
-// Write, or one that says whether it is a write.
-func (r *reader) readSessions(buf *bufio.Reader) error {
-	edn := newEDN(buf, true)
-	all, _, err := edn.next()
-	if err != nil {
-		return r.stop(&Broken{Line: edn.line, Err: err})
-	}
-	sessions, _ := orNothing(all).get("data")
-	for s := range sessions.items {
-		for t := range sessions.items[s].items {
-			v := &sessions.items[s].items[t]
-			committed, ok := v.get("committed")
-			if !ok {
-				committed, ok = v.get("success")
+// readSessions reads dbcop's list of sessions, each of which is a list of transactions with their events.
+func (r *reader) readSessions(v *value, line int) error {
+	for s, session := range v.at("data").items {
+		for _, t := range session.items {
+			committed := cmp.Or(t.get("committed"), t.at("success"))
+			if !committed.truth() || t.at("events").kind != kindList {
+				return fmt.Errorf("%.80s is no transaction: want its events, and whether it committed", t.JSON())
 			}
-			events, some := v.get("events")
-			place := r.session(fmt.Sprint(s), edn.start, committed.text == "true")
-			if !ok || !some {
-				return r.stop(&Broken{Line: edn.start, Err: fmt.Errorf("%.80s is no transaction: want its events, and whether it committed", v.JSON())})
-			}
-			for i := range events.items {
-				if err := r.sessionEvent(&r.pairs.calls[place], &events.items[i]); err != nil {
-					return r.stop(&Broken{Line: edn.start, Err: err})
+			place := r.session(fmt.Sprint(s), line, committed.text == "true")
+			for _, e := range t.at("events").items {
+				did := cmp.Or(e.get("Read"), e.get("Write"), &e) // older versions have a field "write" instead
+				key, val := did.get("variable"), cmp.Or(did.get("version"), did.get("value"))
+				if key == nil || val == nil {
+					return fmt.Errorf(`%.80s is no event of a transaction: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
+				}
+				if did.at("success").text != "false" {
+					r.pairs.calls[place].did(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
 				}
 			}
 		}
-	}
-	return nil
-}
-
-func (r *reader) sessionEvent(c *call, v *value) error {
-	write, plain := v.get("write")
-	did := *v
-	if !plain && v.kind == kindMap && len(v.items) == 2 {
-		name, _ := v.items[0].name()
-		write, did = value{text: fmt.Sprint(strings.EqualFold(name, "write"))}, v.items[1]
-	}
-	key, some := did.get("variable")
-	val, found := did.get("version")
-	if !found {
-		val, found = did.get("value")
-	}
-	if !some || !found {
-		return fmt.Errorf("%.80s is no event of a transaction: want {\"Read\":{\"variable\":0,\"version\":1}} or the same with \"Write\"", v.JSON())
-	}
-	text := ""
-	if val.kind != kindNil {
-		text = r.names.text(&val)
-	}
-	if ok, told := did.get("success"); !told || ok.text == "true" {
-		c.did(write.text == "true", r.names.text(&key), text)
 	}
 	return nil
 }

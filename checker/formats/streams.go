@@ -7,19 +7,11 @@ import (
 	"ordeal/checker"
 )
 
-// steps says whether a value is a list of what was done to several streams, as Jepsen's test of Kafka has it:
+// steps reports whether a value is a list of operations on streams, as in Jepsen's test of Kafka:
 // [[:send key value] [:poll]], which ends as [[:send key [offset value]] [:poll {key [[offset value] ...]}]].
 func (v *value) steps() bool {
-	if v.kind != kindList || len(v.items) == 0 {
-		return false
-	}
-	for i := range v.items {
-		step := &v.items[i]
-		if step.kind != kindList || len(step.items) == 0 || ofObject(verbs[verbOf(&step.items[0])]) != "stream" {
-			return false
-		}
-	}
-	return true
+	other := func(step value) bool { return ofObject(verbs[plainWord(step.item(0))]) != "stream" }
+	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
 
 // streams makes an operation for each stream that was written or read. Other operations have no say, but for those that
@@ -39,7 +31,7 @@ func (r *convert) streams() (checker.Operations, error) {
 			return nil, r.f.at(c, err)
 		}
 		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
-			return nil, r.f.at(c, r.notOf(c))
+			return nil, r.f.at(c, r.notOf(c, kind))
 		}
 		if c.incomplete() {
 			r.f.skipPart(c, c.f+".value", missing)
@@ -83,14 +75,12 @@ func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 		if c.outcome == checker.Ok && len(c.out.items) == len(c.in.items) {
 			out = &c.out.items[i]
 		}
-		key, arg, found := nothing, nothing, nothing
-		kind := verbs[verbOf(&in.items[0])]
-		if kind == checker.Send && in.triple() {
-			key, arg, found = &in.items[1], &in.items[2], out.read()
-		} else if out.pair() {
-			found = &out.items[1]
+		key, found := nothing, out.item(1)
+		kind := verbs[plainWord(in.item(0))]
+		if kind == checker.Send {
+			key, found = in.item(1), out.item(2)
 		}
-		more, err := r.records(kind, key, arg, found, base)
+		more, err := r.records(kind, key, in.item(2), found, base)
 		if err != nil {
 			return nil, err
 		}
@@ -101,10 +91,7 @@ func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 
 // records reads what was done to one stream, or polled from several.
 func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
-	op.Kind = kind
-	if key.kind != kindNil {
-		op.Key = r.f.names.text(key)
-	}
+	op.Kind, op.Key = kind, r.f.names.key(key)
 	switch {
 	case kind == checker.Send:
 		op.Value = r.f.names.text(in)

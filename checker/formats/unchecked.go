@@ -128,9 +128,8 @@ func (f *File) independent(r *checker.Result, h checker.Operations) bool {
 		return false
 	}
 	doubtful := map[string]bool{}
-	var buf checker.OpBuffer
-	for i := range h.Len() {
-		if o := h.At(i, &buf); o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].doubtful {
+	for o := range all(h) {
+		if o.ID > 0 && o.ID <= len(f.calls) && f.calls[o.ID-1].doubtful {
 			doubtful[o.Key] = true
 		}
 	}

@@ -95,23 +95,17 @@ func (v *value) unversioned() *value {
 
 // name returns what a keyword is called, or a string that stands for one, as in JSON.
 func (v *value) name() (string, bool) {
-	if v.kind != kindWord && v.kind != kindString {
-		return "", false
-	}
-	return strings.TrimPrefix(v.text, ":"), true
+	return strings.TrimPrefix(v.text, ":"), v.kind == kindWord || v.kind == kindString
 }
 
-// get returns what a map has under a name.
-func (v *value) get(key string) (value, bool) {
-	if v.kind != kindMap {
-		return value{}, false
-	}
-	for i := 0; i+1 < len(v.items); i += 2 {
-		if name, ok := v.items[i].name(); ok && name == key {
-			return v.items[i+1], true
+// get returns the value of a field of a map, or nil.
+func (v *value) get(key string) *value {
+	for i := 0; v.kind == kindMap && i+1 < len(v.items); i += 2 {
+		if v.items[i].text == key {
+			return &v.items[i+1]
 		}
 	}
-	return value{}, false
+	return nil
 }
 
 // number reads an integer, or the text of one.
@@ -129,59 +123,29 @@ func (v *value) String() string { return v.as("nil", " ", " ") }
 // JSON prints the value as a JSON file has it.
 func (v *value) JSON() string { return v.as("null", ",", ":") }
 
-// as prints a value with what its format has for nothing, between items, and between keys and values.
-func (v *value) as(nothing, between, colon string) string {
-	var b strings.Builder
-	v.print(&b, nothing, between, colon)
-	return b.String()
-}
-
-func (v *value) print(b *strings.Builder, nothing, between, colon string) {
+// as prints a value with the given text for nil, between items, and between keys and values.
+func (v *value) as(null, between, colon string) string {
+	var items []string
+	for i := range v.items {
+		if item := v.items[i].as(null, between, colon); v.kind == kindMap && i%2 == 1 {
+			items[i/2] += colon + item
+		} else {
+			items = append(items, item)
+		}
+	}
 	switch v.kind {
 	case kindNil:
-		b.WriteString(nothing)
-	case kindAtom:
-		b.WriteString(v.text)
+		return null
 	case kindWord:
-		b.WriteString(":" + v.text)
+		return ":" + v.text
 	case kindString:
-		printString(b, v.text)
-	case kindList, kindMap:
-		brackets := "[]"
-		if v.kind == kindMap {
-			brackets = "{}"
-		}
-		b.WriteByte(brackets[0])
-		for i := range v.items {
-			switch {
-			case i == 0:
-			case v.kind == kindMap && i%2 == 1:
-				b.WriteString(colon)
-			default:
-				b.WriteString(between)
-			}
-			v.items[i].print(b, nothing, between, colon)
-		}
-		b.WriteByte(brackets[1])
+		return `"` + escaper.Replace(v.text) + `"`
+	case kindList:
+		return "[" + strings.Join(items, between) + "]"
+	case kindMap:
+		return "{" + strings.Join(items, between) + "}"
 	}
+	return v.text
 }
 
-func printString(b *strings.Builder, s string) {
-	b.WriteByte('"')
-	for i := range len(s) {
-		switch c := s[i]; c {
-		case '"', '\\':
-			b.WriteByte('\\')
-			b.WriteByte(c)
-		case '\n':
-			b.WriteString(`\n`)
-		case '\r':
-			b.WriteString(`\r`)
-		case '\t':
-			b.WriteString(`\t`)
-		default:
-			b.WriteByte(c)
-		}
-	}
-	b.WriteByte('"')
-}
+var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)

@@ -19,7 +19,7 @@ var verbs = map[string]checker.OpKind{
 	"cas": checker.CAS, "compareandswap": checker.CAS, "compareandset": checker.CAS,
 	"scan": checker.Scan, "append": checker.Append, "add": checker.Add, "remove": checker.Remove,
 	"increment": checker.Increment, "inc": checker.Increment, "incr": checker.Increment,
-	"acquire": checker.Acquire, "lock": checker.Acquire, "release": checker.Release, "unlock": checker.Release,
+	"acquire": checker.Acquire, "lock": checker.Acquire, fencedLock: checker.Acquire, "release": checker.Release, "unlock": checker.Release,
 	"enqueue": checker.Enqueue, "dequeue": checker.Dequeue, "drain": checker.Drain, "push": checker.Push, "pop": checker.Pop,
 	"transfer":  checker.Transfer,
 	"broadcast": checker.Add, "generate": checker.Generate, "nextid": checker.Generate, "uniqueid": checker.Generate,
@@ -56,16 +56,10 @@ func ending(word string) string {
 }
 
 // marks removes the characters that do not distinguish names.
-var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "")
+var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "", ":", "")
 
-// plainWord returns a keyword or a string in lower case and without marks, or "".
-func plainWord(v *value) string {
-	name, _ := v.name()
-	return marks.Replace(strings.ToLower(name))
-}
-
-// verbOf returns the name of a step of a transaction or a stream, as verbs spells it.
-func verbOf(v *value) string { return plainWord(v) }
+// plainWord returns the text of a scalar in lower case and without marks.
+func plainWord(v *value) string { return marks.Replace(strings.ToLower(v.text)) }
 
 func (c *call) kind() checker.OpKind { return verbs[c.f] }
 
@@ -75,21 +69,23 @@ func (c *call) needsArgument() bool { return slices.Contains(withArgument, c.kin
 var withArgument = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
 	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
 
+// jepsenNames has the names in Jepsen's files that differ from the kinds of operations.
+var jepsenNames = map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}
+
 // wanted lists operations by their names in Jepsen's files.
 func wanted(kinds []checker.OpKind) string {
-	var names []string
-	for _, k := range kinds {
-		if name := map[checker.OpKind]string{checker.Get: "read", checker.Put: "write", checker.Increment: "add"}[k]; k != checker.CAD {
-			names = append(names, ":"+cmp.Or(name, string(k)))
-		}
-	}
-	return strings.Join(names, ", ")
+	return strings.Replace(listed(kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) }), ", :cad", "", 1)
+}
+
+// listed joins the names of items by commas.
+func listed[T any](items []T, name func(T) string) string {
+	return strings.Join(strings.Fields(joined("", items, "", name)), ", ")
 }
 
 // notOf refuses an operation that a model does not have.
-func (r *convert) notOf(c *call) error {
+func (r *convert) notOf(c *call, kind checker.OpKind) error {
 	also := ""
-	if other := ofObject(c.kind()); other != "" {
+	if other := ofObject(kind); other != "" {
 		also = "; model " + other + " has it"
 	}
 	return &NotUnderstoodError{fmt.Sprintf("it is no operation of model %s: want one of %s%s; -model= takes %s\nif it does not matter: %s",
@@ -107,50 +103,42 @@ func ofObject(kind checker.OpKind) string {
 	return ""
 }
 
-// objects names the model of the objects that a file seems to be about; "" is registers. Elements of a list and bytes of
-// a string are both appended, and both elements and amounts are added: reads tell which.
+// objects returns the name of the model for the file, or "" for registers.
 func (f *File) objects() string {
 	if f.model == nil {
-		name := f.findObjects()
-		f.model = &name
+		f.model = new(string)
+		*f.model = f.findObjects()
 	}
 	return *f.model
 }
 
+// findObjects chooses the model by the names of the operations. Two names belong to two models each, and
+// the type of what reads return selects one: append is for lists or else strings, and add is for numbers
+// or else sets.
 func (f *File) findObjects() string {
 	if f.ops != nil {
-		if o := objects.For(f.ops); o != nil {
-			return o.Name
-		}
-		return ""
+		return cmp.Or(objects.For(f.ops), &objects.Object{}).Name
 	}
 	did := map[checker.OpKind]bool{}
-	lists, numbers, small := false, false, false
+	lists, numbers := false, false
 	for i := range f.calls {
 		c := &f.calls[i]
-		kind, saw := c.kind(), c.found()
-		if c.in.smalls() {
-			small = true
-			f, _ := c.in.items[0].items[0].name()
-			if kind = verbs[f]; c.outcome == checker.Ok && c.out.smalls() {
-				saw = c.out.items[0].read()
-			}
-		}
 		if c.in.steps() {
 			return "stream"
 		}
-		if !did[kind] {
-			if did[kind] = true; ofObject(kind) != "" {
-				return ofObject(kind)
-			}
+		kind, saw := c.kind(), c.out
+		if !did[kind] && ofObject(kind) != "" {
+			return ofObject(kind)
 		}
-		_, whole := saw.number()
-		lists, numbers = lists || saw.kind == kindList, numbers || whole || saw.kind == kindAtom
+		if did[kind] = true; c.key == nil && c.in.pair() {
+			saw = saw.item(1)
+		}
+		if kind == checker.Get && c.outcome == checker.Ok {
+			lists, numbers = lists || saw.kind == kindList, numbers || saw.named()
+		}
 	}
 	switch {
-	case small && did[checker.Put]:
-		return ""
-	case small && (lists || did[checker.Append]), did[checker.Append] && lists:
+	case f.txns.onLists(), did[checker.Append] && lists:
 		return "append"
 	case did[checker.Append]:
 		return kv
@@ -160,15 +148,4 @@ func (f *File) findObjects() string {
 		return "set"
 	}
 	return ""
-}
-
-// found is what a read returned, without its key; nothing if it did not.
-func (c *call) found() *value {
-	switch {
-	case c.kind() != checker.Get || c.outcome != checker.Ok:
-		return nothing
-	case c.key == nil && c.in.pair() && c.out.pair():
-		return &c.out.items[1]
-	}
-	return c.out
 }
