@@ -67,5 +67,8 @@ func (s *clients) numbers(files []string) (numbers []int, renamed string) {
 	if more := len(names) - most; more > 0 {
 		names = append(names[:most], fmt.Sprintf("and so on for %d more", more))
 	}
-	return numbers, strings.Join(names, ", ")
+	if names != nil {
+		renamed = "clients: " + strings.Join(names, ", ")
+	}
+	return numbers, renamed
 }

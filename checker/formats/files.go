@@ -1,14 +1,20 @@
 package formats
 
 import (
+	"bufio"
+	"bytes"
+	"compress/gzip"
 	"errors"
 	"fmt"
 	"io"
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/klauspost/compress/zstd"
 )
 
 // historyNames are the patterns for the history in the directory of a run or a test, the best first. The
@@ -71,4 +77,65 @@ func find(name string) ([]string, error) {
 	}
 	return nil, fmt.Errorf("folder %s has no history: want one of %s (.gz, .zst) in it; name the file itself if it is called otherwise",
 		name, strings.Join(historyNames, ", "))
+}
+
+// byteOrderMark begins files that some editors write.
+const byteOrderMark = "\ufeff"
+
+const (
+	// peekBytes is how much of a file is looked at to recognise it.
+	peekBytes = 1 << 16
+	// headShown is how much of it a message shows.
+	headShown = 40
+)
+
+// open decompresses the input if it is compressed, skips a byte order mark, and resolves the format
+// Auto by the signatures.
+func open(r io.Reader, format Format) (*bufio.Reader, Format, error) {
+	buf := bufio.NewReaderSize(r, peekBytes)
+	head, err := buf.Peek(4)
+	switch r = buf; {
+	case bytes.HasPrefix(head, []byte{0x1f, 0x8b}):
+		r, err = gzip.NewReader(buf)
+	case bytes.HasPrefix(head, []byte{0x28, 0xb5, 0x2f, 0xfd}):
+		r, err = zstd.NewReader(buf, zstd.WithDecoderConcurrency(1))
+	case errors.Is(err, io.EOF):
+		err = nil
+	}
+	if err != nil {
+		return nil, format, err
+	}
+	buf = bufio.NewReaderSize(r, peekBytes)
+	if head, _ := buf.Peek(len(byteOrderMark)); string(head) == byteOrderMark {
+		_, _ = buf.Discard(len(byteOrderMark)) // they are there
+	}
+	if format != Auto && format != "" {
+		return buf, format, nil
+	}
+	if head, err = buf.Peek(peekBytes); errors.Is(err, io.EOF) {
+		err = nil
+	}
+	at := slices.IndexFunc(signatures, func(s signature) bool { return s.begins.Match(bytes.TrimLeft(head, " \t\r\n,")) })
+	return buf, signatures[at].format, err
+}
+
+// signature identifies a format by the beginning of a file, after blanks.
+type signature struct {
+	begins *regexp.Regexp
+	format Format
+}
+
+// signatures are tried in order.
+var signatures = []signature{
+	{regexp.MustCompile(`^[rw]\((-?\d+,){3}-?\d+\)`), Sessions},
+	{regexp.MustCompile(`^\{\s*"(params|info)"\s*:(?s:.*)"data"\s*:\s*\[|^\{\s*"data"\s*:\s*\[\s*\[(?s:.*)"events"`), Sessions},
+	{regexp.MustCompile(`^\[?\s*\{[^}]*("kind"\s*:[^}]*"invoke_ns"|"invoke_ns"\s*:[^}]*"kind")\s*:`), JSONL},
+	{regexp.MustCompile(`^[\[(]?[\s,]*\{[\s,]*"`), JSON},
+	{regexp.MustCompile(`^(;|[\[(]?[\s,]*($|[\]){]|#\S))`), EDN},
+	{regexp.MustCompile(``), Log},
+}
+
+func unrecognised(head []byte) error {
+	return fmt.Errorf("its format can't be told: it begins with %q; want JSON lines of Ordeal, events as edn or JSON, operations with Call and Return, or lines with :invoke or :ok as in a Jepsen log; -format= names it",
+		head[:min(len(head), headShown)])
 }

@@ -156,8 +156,10 @@ type reader struct {
 	recent
 	// etcd are requests of all files, since one client may depend on what another one wrote.
 	etcd []etcdRecord
-	// packed are the operations of a JSONL file.
-	packed checker.Packer
+	// packed are the operations of a JSONL file, op is the current one, and opFields has its fields.
+	packed   checker.Packer
+	op       checker.Op
+	opFields map[string]any
 }
 
 // ReadAll reads files that are one history, as far as they can be read. The error is about a reader, or about a file
@@ -169,16 +171,11 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
-	for i, s := range sources {
-		r.file = int32(i)
-		if err := r.read(s); err != nil {
-			if len(sources) > 1 {
-				err = fmt.Errorf("%s: %w", s.Name, err)
-			}
+	for ; int(r.file) < len(sources) && f.Broken == nil; r.file++ {
+		if err := r.read(sources[r.file]); err != nil && r.many {
+			return nil, fmt.Errorf("%s: %w", f.files[r.file], err)
+		} else if err != nil {
 			return nil, err
-		}
-		if f.Broken != nil {
-			break
 		}
 	}
 	return f, r.finish()
@@ -186,22 +183,13 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 
 // read reads one file.
 func (r *reader) read(s Source) error {
-	buf, err := open(s.Reader)
+	buf, format, err := open(s.Reader, r.asked)
 	if err != nil {
-		return err
+		return fmt.Errorf("read history: %w", err)
 	}
-	format := r.asked
-	if format == Auto || format == "" {
-		if format, err = recognise(buf); err != nil {
-			return err
-		}
-	}
-	renames := func(means field) bool { return means != fieldIgnored }
-	if format == JSONL && (slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), renames) || r.Ops != nil || r.many) {
-		format = JSON
-	}
-	if format == Records {
-		format = JSON // which of the two it is shows line by line
+	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), func(means field) bool { return means != fieldIgnored })
+	if format == Records || format == JSONL && (renames || r.Ops != nil || r.many) {
+		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {
 		return fmt.Errorf("it has the format %s, but %s has %s: want files of one format", format, r.files[0], r.Format)
@@ -209,8 +197,9 @@ func (r *reader) read(s Source) error {
 	r.Format = format
 	switch format {
 	case JSONL:
+		r.opFields = ownFields(&r.op)
 		return r.stop(newEDN(buf, true).each(r.own))
-	case EDN, JSON, Records:
+	case EDN, JSON:
 		return r.readMaps(s, newEDN(buf, format != EDN))
 	case Sessions:
 		if head, _ := buf.Peek(1); string(head) == "{" {
@@ -222,18 +211,12 @@ func (r *reader) read(s Source) error {
 	}
 }
 
-// stop keeps where a file could not be read any further. The error is one of the reader.
+// stop records where a file could not be read any further. It returns only errors of the input stream.
 func (r *reader) stop(err error) error {
-	var broken *Broken
-	switch {
-	case err == nil, errors.Is(err, io.EOF):
+	if err == nil || errors.As(err, &r.Broken) || errors.Is(err, io.EOF) {
 		return nil
-	case errors.As(err, &broken):
-		r.Broken = broken
-		return nil
-	default:
-		return fmt.Errorf("read history: %w", err)
 	}
+	return fmt.Errorf("read history: %w", err)
 }
 
 // readMaps reads events or whole operations. If the size of the file is known, it estimates the number
@@ -260,9 +243,6 @@ func (r *reader) finish() error {
 		r.rows = r.ops.Len()
 		return nil
 	}
-	if r.Format == Auto || r.Format == "" {
-		r.Format = EDN
-	}
 	if err := r.addEtcd(); err != nil && r.Broken == nil {
 		r.Broken = err
 	}
@@ -288,9 +268,7 @@ func (r *reader) finish() error {
 	for i := range r.calls {
 		r.calls[i].client = numbers[r.calls[i].client]
 	}
-	if renamed != "" {
-		r.says = append(r.says, "clients: "+renamed)
-	}
+	r.say(renamed)
 	return r.refuseOps()
 }
 

@@ -17,7 +17,7 @@ func (v *value) steps() bool {
 // streams makes an operation for each stream that was written or read. Other operations have no say, but for those that
 // choose what a client polls: it may begin anywhere then. Where clients subscribe, others may take over at any time.
 func (r *convert) streams() (checker.Operations, error) {
-	polled, subscribed := map[int]map[string]bool{}, false // by client, the streams
+	polled, subscribed := map[int][]string{}, false // by client, the streams
 	h := &checker.History{}
 	r.offsets = slices.ContainsFunc(r.f.calls, func(c call) bool {
 		_, isNumber := c.out.number()
@@ -27,30 +27,26 @@ func (r *convert) streams() (checker.Operations, error) {
 		c := &r.f.calls[i]
 		base := checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
 		ops, err := r.step(c, base)
+		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
+			err = r.notOf(c, kind)
+		}
 		if err != nil {
 			return nil, r.f.at(c, err)
-		}
-		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
-			return nil, r.f.at(c, r.notOf(c, kind))
 		}
 		if c.incomplete() {
 			r.f.skipPart(c, c.f+".value", missing)
 		}
-		if len(ops) == 0 && !slices.Contains(controls, c.f) {
-			r.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "a consumer may lag"})
-		}
 		if slices.Contains(controls, c.f) {
-			subscribed = subscribed || c.f == "subscribe"
-			delete(polled, c.client)
+			subscribed, polled[c.client] = subscribed || c.f == "subscribe", nil
 			r.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "its client may poll from any offset afterwards"})
+		} else if len(ops) == 0 {
+			r.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "a consumer may lag"})
 		}
 		for n := range ops {
 			if o := &ops[n]; o.Kind == checker.Poll {
-				o.Found = polled[o.Client][o.Key] && !subscribed
-				if polled[o.Client] == nil {
-					polled[o.Client] = map[string]bool{}
+				if o.Found = !subscribed && slices.Contains(polled[o.Client], o.Key); !o.Found && !subscribed {
+					polled[o.Client] = append(polled[o.Client], o.Key)
 				}
-				polled[o.Client][o.Key] = true
 			}
 		}
 		h.Ops = append(h.Ops, ops...)
@@ -104,8 +100,6 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 		return []checker.Op{op}, nil
 	case kind != checker.Poll || op.Outcome != checker.Ok || out.empty() || out.saysEmpty():
 		return nil, nil
-	case out.named():
-		out = &value{kind: kindList, items: []value{*out}}
 	case out.kind == kindMap:
 		var all []checker.Op
 		for i := 0; i+1 < len(out.items); i += 2 {
@@ -116,7 +110,7 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 			all = append(all, one...)
 		}
 		return all, nil
-	case r.offsets && out.pair() && out.items[0].kind != kindList:
+	case out.named(), r.offsets && out.pair() && out.items[0].kind != kindList:
 		out = &value{kind: kindList, items: []value{*out}}
 	}
 	for i := range out.items {
@@ -125,12 +119,9 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 			r.unnumbered, op.Pairs = true, append(op.Pairs, checker.KV{Value: r.f.names.text(record)})
 			continue
 		}
-		if !record.pair() || r.unnumbered {
-			return nil, fmt.Errorf("it returned the record %.60s: want [offset value]", record)
-		}
-		n, ok := record.items[0].number()
-		if !ok {
-			return nil, fmt.Errorf("the offset of the record %.60s is no whole number", record)
+		n, ok := record.item(0).number()
+		if !ok || !record.pair() || r.unnumbered {
+			return nil, fmt.Errorf("it returned the record %.60s: want [offset value], with a whole number", record)
 		}
 		op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(n), Value: r.f.names.text(&record.items[1])})
 	}

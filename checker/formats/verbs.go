@@ -3,6 +3,7 @@ package formats
 import (
 	"cmp"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 
@@ -148,4 +149,107 @@ func (f *File) findObjects() string {
 		return "set"
 	}
 	return ""
+}
+
+// ignored is the meaning of an operation that the user declares irrelevant.
+const ignored = "ignore"
+
+// Ops maps the names of operations in a file to names in the table, or to "ignore". It also maps
+// words for the type of an event to invoke, ok, fail or info.
+type Ops map[string]string
+
+// ParseOps parses a list such as publish=append,0=get.
+func ParseOps(text string) (Ops, error) {
+	if text == "" {
+		return nil, nil
+	}
+	ops := Ops{}
+	for pair := range strings.SplitSeq(text, ",") {
+		name, means, _ := strings.Cut(pair, "=")
+		if name == "" || verbs[means] == "" && endings[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
+			return nil, fmt.Errorf("%q: want a name in the file and its meaning, such as publish=append; the meanings are %s", pair, opNames())
+		}
+		ops[strings.TrimPrefix(name, ":")] = means
+	}
+	return ops, nil
+}
+
+func opNames() string { return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(verbs)), ", ") }
+
+// word returns the name in the tables of an operation or of a type of events, after -ops. A name that
+// is in no table is returned as the file spells it, and the result is "" if v is no name.
+func (r *reader) word(v *value) string {
+	if v == nil || !v.named() {
+		return ""
+	}
+	word, known := r.words[v.text]
+	if !known {
+		word = strings.Clone(strings.TrimPrefix(v.text, ":"))
+		if means := cmp.Or(r.Ops[word], r.Ops[plainWord(v)]); means != "" {
+			word = means
+		} else if plain := plainWord(v); verbs[plain] != "" || endings[plain] != "" || plain == txnCall {
+			word = strings.Clone(plain)
+		}
+		r.words[strings.Clone(v.text)] = word
+	}
+	return word
+}
+
+// refuseOps refuses a file with operations that are not in the table, or returns nil.
+func (f *File) refuseOps() error {
+	var first *call
+	var mapped, dropped []string
+	for i := range f.calls {
+		c := &f.calls[i]
+		known := c.kind() != "" || c.f == txnCall || c.ops != nil || c.in.steps() || slices.Contains(controls, c.f)
+		if !known && len(dropped) < uncheckedMax && !slices.Contains(dropped, "-ops="+c.f+"=ignore") {
+			first, mapped, dropped = cmp.Or(first, c), append(mapped, "-ops="+c.f+"="+string(f.propose(c.f))), append(dropped, "-ops="+c.f+"=ignore")
+		}
+	}
+	if first == nil {
+		return nil
+	}
+	slices.Sort(mapped)
+	return f.at(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
+		"if these meanings are right: %s\nif the operations do not matter: %s\nthe meanings of -ops are %s",
+		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
+}
+
+// propose returns a likely meaning of an operation, from its arguments and results. The proposal
+// only appears in a message: the user has to confirm it.
+func (f *File) propose(name string) checker.OpKind {
+	const sample = 100 // arguments that are compared with each result
+	written, heads := map[string]bool{}, map[int]string{}
+	var args []*value
+	var returns, others, appends, advances, fresh bool
+	for i := range f.calls {
+		c := &f.calls[i]
+		switch {
+		case !c.in.empty():
+			if c.f == name && len(args) < sample {
+				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.named()
+			}
+			written[c.in.text] = true
+		case len(c.out.items) > 0: // reads of a list start alike, while polls of a stream advance
+			head := c.out.items[0].String()
+			advances = advances || cmp.Or(heads[c.client], head) != head
+			heads[c.client], appends, returns = head, true, returns || c.f == name
+		case !c.out.empty():
+			extends := func(arg *value) bool { return arg.kind == kindString && strings.HasSuffix(c.out.text, arg.text) }
+			others, returns, appends = true, returns || c.f == name, appends || !written[c.out.text] && slices.ContainsFunc(args, extends)
+		}
+	}
+	switch {
+	case advances:
+		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[args == nil]
+	case args == nil && (returns || !others), args != nil && f.whole && !fresh: // the value field may hold the result
+		return checker.Get
+	case args == nil:
+		return checker.Delete
+	case args[0].pair():
+		return checker.CAS
+	case appends:
+		return checker.Append
+	}
+	return checker.Put
 }
