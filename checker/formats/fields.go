@@ -141,11 +141,8 @@ type Fields map[string]field
 
 // ParseFields reads what a user says: key=account,value=result.
 func ParseFields(text string) (Fields, error) {
-	if text == "" {
-		return nil, nil
-	}
 	fields := Fields{}
-	for _, pair := range strings.Split(text, ",") {
+	for _, pair := range strings.FieldsFunc(text, isComma) {
 		means, name, ok := strings.Cut(pair, "=")
 		at := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
 		if !ok || name == "" || at < 0 {

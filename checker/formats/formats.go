@@ -94,8 +94,9 @@ type File struct {
 	// rows counts the maps that were read, and whole is set if they are whole operations.
 	rows  int
 	whole bool
-	// model and converted cache the results of objects and history.
-	model     *string
+	// model is the result of findObjects. shaped and converted cache those of shape and history.
+	model     string
+	shaped    Values
 	converted map[*Model]checker.Operations
 	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come
 	// before what is there.
@@ -178,7 +179,9 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 			return nil, err
 		}
 	}
-	return f, r.finish()
+	err := r.finish()
+	f.model = f.findObjects()
+	return f, err
 }
 
 // read reads one file.
@@ -188,7 +191,7 @@ func (r *reader) read(s Source) error {
 		return fmt.Errorf("read history: %w", err)
 	}
 	renames := slices.ContainsFunc(slices.Sorted(maps.Values(r.Fields)), func(means field) bool { return means != fieldIgnored })
-	if format == Records || format == JSONL && (renames || r.Ops != nil || r.many) {
+	if format == Records || format == JSONL && (renames || len(r.Ops) > 0 || r.many) {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {

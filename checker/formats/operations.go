@@ -29,11 +29,10 @@ type convert struct {
 
 // at says where an operation stands.
 func (f *File) at(c *call, err error) error {
-	file := ""
 	if len(f.files) > 1 {
-		file = " of " + f.files[c.began.file]
+		return fmt.Errorf("the :%s of line %d of %s: %w", c.f, c.line(), f.files[c.began.file], err)
 	}
-	return fmt.Errorf("the :%s of line %d%s: %w", c.f, c.line(), file, err)
+	return fmt.Errorf("the :%s of line %d: %w", c.f, c.line(), err)
 }
 
 // history makes a history of operations of a model. The error names the operation that has no place in one.
@@ -265,27 +264,22 @@ func (r *convert) single(c *call, op *checker.Op) error {
 	return nil
 }
 
-func (r *convert) elements(v *value) ([]string, error) {
+func (r *convert) elements(v *value) (texts []string, err error) {
 	if v.kind != kindList {
-		return nil, fmt.Errorf("it returned %.60s: want a list of elements", v)
+		err = fmt.Errorf("it returned %.60s: want a list of elements", v)
 	}
-	var all []string
 	for i := range v.items {
-		all = append(all, r.f.names.text(&v.items[i]))
+		texts = append(texts, r.f.names.text(&v.items[i]))
 	}
-	return all, nil
+	return texts, err
 }
 
 // whole reads a whole number. An increment without one is by 1.
 func whole(v *value) (string, error) {
-	n, ok := v.number()
-	if v.kind == kindNil {
-		n, ok = 1, true
+	if n, ok := v.number(); ok || v.kind == kindNil {
+		return fmt.Sprint(map[bool]int64{true: n, false: 1}[ok]), nil
 	}
-	if !ok {
-		return "", fmt.Errorf("its value is %.60s: want a whole number", v)
-	}
-	return fmt.Sprint(n), nil
+	return "", fmt.Errorf("its value is %.60s: want a whole number", v)
 }
 
 // transfer reads {:from account, :to account, :amount n}.

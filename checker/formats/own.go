@@ -55,7 +55,7 @@ func (r *reader) own(v *value, line int) error {
 func decode(v *value, to any) (ok bool) {
 	switch to := to.(type) {
 	case *string:
-		*to, ok = v.bytes(), v.named()
+		*to, ok = strings.Clone(v.bytes()), v.named()
 	case **string:
 		*to = new(string)
 		return decode(v, *to)

@@ -309,15 +309,13 @@ func (r *reader) operation(w *row) error {
 	}
 	typ, err := r.ended(w, c.ended.line != 0)
 	began, end := event{mark: c.began, typ: invoked}, event{mark: c.ended, typ: typ}
-	if err == nil {
-		err = cmp.Or(r.body(w, &began), r.body(w, &end))
+	if began.value = nothing; err == nil && w.kind != checker.Get {
+		err = r.body(w, &began)
 	}
-	if err != nil {
+	if err = cmp.Or(err, r.body(w, &end)); err != nil {
 		return err
 	}
-	if began.saw = nil; w.kind == checker.Get {
-		began.value = nothing
-	}
+	began.f, began.saw = end.f, nil
 	c.begin(&began)
 	c.end(&end)
 	r.pairs.record(&c)

@@ -60,8 +60,8 @@ func shapeOf(c *call) Values {
 // shape returns the shape of -values, or else the one that all invocations have. Results have no
 // part in the decision. The elements of an object may be anything if its reads are plain.
 func (f *File) shape() (Values, error) {
-	if f.Values != "" && f.Values != AnyValues {
-		return f.Values, nil
+	if known := cmp.Or(f.shaped, f.Values, AnyValues); known != AnyValues {
+		return known, nil
 	}
 	var first *call
 	for _, writes := range []bool{false, true} {
@@ -75,13 +75,14 @@ func (f *File) shape() (Values, error) {
 			if (c.key == nil) != (first.key == nil) {
 				return "", f.at(c, fmt.Errorf("either it or the :%s of line %d has no key; want one for all or for none", first.f, first.line()))
 			}
-			if got != want && (want != Plain || !writes || f.objects() == "") {
+			if got != want && (want != Plain || !writes || f.model == "") {
 				return "", f.refuseShape(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
 					fmt.Sprintf("its value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 			}
 		}
 	}
-	return shapeOf(cmp.Or(first, &call{in: nothing})), nil
+	f.shaped = shapeOf(cmp.Or(first, &call{in: nothing}))
+	return f.shaped, nil
 }
 
 // refuseShape refuses a call whose value does not have the shape of the file, and offers another shape.

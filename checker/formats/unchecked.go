@@ -76,7 +76,7 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 	total := f.skip(line, u)
 	if means == fieldUnknown {
 		if total.Count == 1 {
-			total.unknown, total.sample, total.text = strings.Clone(name), v.String(), text()
+			total.unknown, total.sample, total.text = strings.Clone(name), strings.Clone(v.String()), text()
 		}
 		total.varies = total.varies || v.String() != total.sample
 	}

@@ -104,16 +104,8 @@ func ofObject(kind checker.OpKind) string {
 	return ""
 }
 
-// objects returns the name of the model for the file, or "" for registers.
-func (f *File) objects() string {
-	if f.model == nil {
-		f.model = new(string)
-		*f.model = f.findObjects()
-	}
-	return *f.model
-}
-
-// findObjects chooses the model by the names of the operations. Two names belong to two models each, and
+// findObjects returns the name of the model for the names of the operations, or "" for registers.
+// Two names belong to two models each, and
 // the type of what reads return selects one: append is for lists or else strings, and add is for numbers
 // or else sets.
 func (f *File) findObjects() string {
@@ -160,11 +152,8 @@ type Ops map[string]string
 
 // ParseOps parses a list such as publish=append,0=get.
 func ParseOps(text string) (Ops, error) {
-	if text == "" {
-		return nil, nil
-	}
 	ops := Ops{}
-	for pair := range strings.SplitSeq(text, ",") {
+	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
 		if name == "" || verbs[means] == "" && endings[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
 			return nil, fmt.Errorf("%q: want a name in the file and its meaning, such as publish=append; the meanings are %s", pair, opNames())
@@ -173,6 +162,8 @@ func ParseOps(text string) (Ops, error) {
 	}
 	return ops, nil
 }
+
+func isComma(r rune) bool { return r == ',' }
 
 func opNames() string { return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(verbs)), ", ") }
 
