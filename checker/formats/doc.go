@@ -2,12 +2,12 @@
 //
 // Reading has these stages:
 //
-//  1. files.go and recognise.go open and decompress the input, and identify its format. edn.go parses EDN and JSON.
+//  1. files.go opens and decompresses the input, and identifies its format by signature. edn.go parses EDN and JSON.
 //  2. Two tables give names their meanings: fields.go those of fields, and verbs.go those of operations and
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is an event or
 //     a whole operation. own.go, log.go, etcd.go and sessions.go read the formats with a fixed layout.
 //  3. order.go pairs the events and orders them by index, else by time, else by line.
-//  4. shape.go and micro.go split values into keys, versions and the steps of transactions.
+//  4. shape.go splits values into keys and versions, by the form of the invocations.
 //  5. operations.go, streams.go and transactions.go build the history for a Model or for package txn.
 //
 // A Jepsen operation that failed had no effect. One that ended in :info, or did not end, may take

@@ -108,22 +108,13 @@ type fieldName struct {
 	name string
 }
 
-// fieldsByName is the table, by names.
-var fieldsByName = func() map[string]field {
-	all := map[string]field{}
-	for f, row := range fieldTable {
-		for _, name := range append(strings.Fields(row.others), row.name) {
-			all[name] = field(f)
-		}
-	}
-	delete(all, "")
-	return all
-}()
-
+// fieldOf looks a name up in the table. reader.field caches the results.
 func fieldOf(name string) fieldName {
 	name = marks.Replace(strings.ToLower(name))
-	if f, known := fieldsByName[name]; known {
-		return fieldName{field: f}
+	for f, row := range fieldTable {
+		if name == row.name || slices.Contains(strings.Fields(row.others), name) {
+			return fieldName{field: field(f)}
+		}
 	}
 	for _, u := range units {
 		if short, has := strings.CutSuffix(name, u.end); has && short != "" {

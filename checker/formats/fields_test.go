@@ -3,10 +3,10 @@ package formats
 import (
 	"bytes"
 	"encoding/json"
-	"errors"
 	"flag"
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -143,7 +143,9 @@ const addedNames = 10
 
 // spoilFields renames or drops a field, and then may add another one. Our own lines leave out what is nothing, so that
 // nobody can know what was dropped there; and without any key, all registers are one.
-func spoilFields(r *rand.Rand, all []line, ours bool) (what string) {
+//
+// truths are the entries of -fields that describe the changes correctly.
+func spoilFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
 	l := all[r.IntN(len(all))]
 	name, other := l[r.IntN(len(l))].name, strangeNames[r.IntN(len(strangeNames))]
 	one, act := r.IntN(len(all)), []string{"rename", "drop", "drop one", "rename"}[r.IntN(4)]
@@ -168,7 +170,37 @@ func spoilFields(r *rand.Rand, all []line, ours bool) (what string) {
 			l.add(added, []any{i, i / 2 % 2, "ok", fmt.Sprint("v", i)}[one/2%4])
 		}
 	}
-	return fmt.Sprintf("%s %s (%s, line %d)\n", act, name, other, one+1)
+	if added != other {
+		truths = append(truths, "ignore="+added)
+	}
+	if act == "rename" {
+		truths = append(truths, fieldTable[fieldOf(name).field].name+"="+other)
+	}
+	return fmt.Sprintf("%s %s (%s, line %d)\n", act, name, other, one+1), truths
+}
+
+var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
+
+// checkFollowing checks a history like a user who knows what its fields mean: it runs each printed
+// command whose flags are among the truths. It returns "" if the history remains refused.
+func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, said string) {
+	t.Helper()
+	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}
+	if fields != "" {
+		c.args = "-fields=" + fields
+	}
+	verdict, said := c.answer(t)
+	if strings.Contains(said, "is not understood") {
+		require.Contains(t, said, "if it does not matter: ordeal check -fields=")
+	}
+	for _, m := range printedFields.FindAllStringSubmatch(said, -1) {
+		entries := strings.Split(m[1], ",")
+		isFalse := func(entry string) bool { return !slices.Contains(truths, entry) }
+		if len(m[1]) > len(fields) && len(entries) <= len(truths) && !slices.ContainsFunc(entries, isFalse) {
+			return checkFollowing(t, text, m[1], truths)
+		}
+	}
+	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), said
 }
 
 // TestSoundStoresAreNeverBlamed: a field that has another name, is missing or means something else is passed over,
@@ -177,32 +209,20 @@ func spoilFields(r *rand.Rand, all []line, ours bool) (what string) {
 func TestSoundStoresAreNeverBlamed(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(9, 9))
-	verdicts, asked := map[checker.Verdict]int{}, 0
+	verdicts := map[checker.Verdict]int{}
 	for range *misread {
 		h := soundHistory(r)
 		shape := r.IntN(len(shapes))
 		lines := shapes[shape](h)
-		what, text := spoilFields(r, lines, shape == 2), ""
+		what, truths := spoilFields(r, lines, shape == 2)
+		text := ""
 		for _, l := range lines {
 			text += l.String()
 		}
-		f, err := Read(strings.NewReader(text), Auto)
-		if err != nil {
-			continue
-		}
-		result, err := Check(f, ModelFor(f), checker.Options{})
-		var unknown *NotUnderstoodError
-		if errors.As(err, &unknown) {
-			require.ErrorContains(t, err, "if it does not matter: ordeal check -fields=ignore=")
-			asked++
-		}
-		if err != nil {
-			continue
-		}
-		require.NotEqual(t, checker.FAIL, result.Verdict, "%s%s%v", what, text, result.Reasons)
-		verdicts[result.Verdict]++
+		verdict, said := checkFollowing(t, text, "", truths)
+		require.NotEqual(t, checker.FAIL, verdict, "%s%s%s", what, text, said)
+		verdicts[verdict]++
 	}
 	t.Log(verdicts)
-	require.Greater(t, verdicts[checker.OK], *misread/20)
-	require.Greater(t, verdicts[checker.OK]+asked, *misread/5)
+	require.Greater(t, verdicts[checker.OK], *misread/5)
 }

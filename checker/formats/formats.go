@@ -233,7 +233,7 @@ func (r *reader) readMaps(s Source, edn *ednReader) error {
 	}
 	return r.stop(edn.each(func(v *value, line int) error {
 		if calls := &r.pairs.calls; len(*calls) == cap(*calls) && len(*calls) > 10_000 && !r.many {
-			*calls = slices.Grow(*calls, max(len(*calls), int(1.1*float64(len(*calls))*float64(size)/float64(edn.consumed))))
+			*calls = slices.Grow(*calls, max(len(*calls), int(1.05*float64(len(*calls))*float64(size)/float64(edn.consumed))))
 		}
 		return r.take(v, line)
 	}))
@@ -269,7 +269,10 @@ func (r *reader) finish() error {
 	r.calls, r.pairs.calls = r.pairs.calls, nil
 	numbers, renamed := r.clients.numbers(r.files)
 	for i := range r.calls {
-		r.calls[i].client = numbers[r.calls[i].client]
+		c := &r.calls[i]
+		if c.client = numbers[c.client]; c.outcome == checker.Ok && slices.ContainsFunc(c.ops, unanswered) {
+			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", Hides: true})
+		}
 	}
 	r.say(renamed)
 	return r.refuseOps()

@@ -3,6 +3,7 @@ package formats
 import (
 	"cmp"
 	"fmt"
+	"slices"
 
 	"ordeal/checker"
 )
@@ -10,14 +11,14 @@ import (
 // leftovers counts the parts of an operation that its model does not check. in and out are its argument
 // and result, without key and version.
 func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
-	if c.incomplete() && kind != checker.Increment {
+	if c.incomplete() {
 		u := missing
 		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may leave out that it expects nil
 		r.f.skipPart(c, c.f+".value", u)
 	}
 	n, isNumber := in.number()
 	switch {
-	case c.needsArgument() || in.empty():
+	case in.empty() || slices.Contains(withArgument, kind):
 	case in.kind == kindMap && !(kind == checker.Get && in.equal(out)),
 		kind == checker.Acquire && isNumber && n != int64(c.client) && !r.lockNames && r.f.Values != Plain:
 		r.f.skipPart(c, c.f+".argument", unused)

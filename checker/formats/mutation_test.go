@@ -3,6 +3,7 @@ package formats
 import (
 	"fmt"
 	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -26,6 +27,154 @@ func plantStaleRead(h *checker.History) (before int) {
 		h.Ops = append(h.Ops, o)
 	}
 	return before
+}
+
+// step is an operation with its argument and result.
+type step struct {
+	f       string
+	in, out any
+}
+
+// workload generates a sequential history. next returns the i-th operation, given the elements that the
+// object holds; violation is a wrong continuation of any history.
+type workload struct {
+	next      func(write bool, i int, held *[]int) step
+	violation func(held []int) []step
+}
+
+// collection is a workload that adds elements with one operation and observes them with another.
+func collection(add, observe string, result func(held *[]int) any) workload {
+	return workload{
+		func(write bool, i int, held *[]int) step {
+			if write || i == 0 {
+				*held = append(*held, i+2)
+				return step{add, i + 2, i + 2}
+			}
+			return step{observe, nil, result(held)}
+		},
+		func(held []int) []step { // the new element is lost
+			steps := []step{{add, 100, 100}}
+			for range len(held) + 1 {
+				steps = append(steps, step{observe, nil, result(&held)})
+			}
+			return steps
+		},
+	}
+}
+
+func elementsOf(held *[]int) any { return append([]int{}, *held...) }
+
+// taking returns a function that removes the first or the last element.
+func taking(last bool) func(held *[]int) any {
+	return func(held *[]int) any {
+		if len(*held) == 0 {
+			return nil
+		}
+		at := map[bool]int{true: len(*held) - 1}[last]
+		element := (*held)[at]
+		*held = slices.Delete(*held, at, at+1)
+		return element
+	}
+}
+
+// transactions is a workload whose transactions write or read both of two keys.
+func transactions(write string, result func(held *[]int) any) workload {
+	both := func(f string, v any) any { return [][]any{{f, "x", v}, {f, "y", v}} }
+	single := collection(write, "r", result)
+	wrap := func(s step) step { return step{txnCall, both(s.f, s.in), both(s.f, s.out)} }
+	return workload{
+		func(write bool, i int, held *[]int) step { return wrap(single.next(write, i, held)) },
+		func(held []int) []step {
+			old := single.next(true, 90, &held)
+			steps := single.violation(held)
+			return []step{wrap(old), wrap(steps[0]), wrap(steps[1])}
+		},
+	}
+}
+
+var workloads = map[string]workload{
+	"set":   collection("add", "read", elementsOf),
+	"list":  collection("append", "read", elementsOf),
+	"queue": collection("enqueue", "dequeue", taking(false)),
+	"stack": collection("push", "pop", taking(true)),
+	"counter": collection("add", "read", func(held *[]int) any {
+		sum := 0
+		for _, n := range *held {
+			sum += n
+		}
+		return sum
+	}),
+	"mutex": {
+		func(_ bool, i int, _ *[]int) step {
+			return []step{{"acquire", nil, 10 + i}, {"release", nil, nil}}[i%2]
+		},
+		func([]int) []step { return []step{{"acquire", nil, 100}, {"acquire", nil, 101}} },
+	},
+	"list transactions":     transactions("append", elementsOf),
+	"register transactions": transactions("w", func(held *[]int) any { return (*held)[len(*held)-1] }),
+}
+
+// draw returns a history of the workload as events, or as whole operations.
+func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
+	var steps []step
+	var held []int
+	for i := range 2 * rapid.IntRange(1, 5).Draw(t, "pairs") {
+		steps = append(steps, w.next(rapid.Bool().Draw(t, "write"), i, &held))
+	}
+	if m.planted = len(steps); !valid {
+		steps = append(steps, w.violation(held)...)
+	}
+	whole := rapid.Bool().Draw(t, "whole")
+	for i, s := range steps {
+		client := i / 2 % 2
+		if i >= m.planted { // one session, except for two holders of a lock
+			client = map[bool]int{true: i, false: 20}[s.f == "acquire"]
+		}
+		var start line
+		start.add("process", client)
+		if start.add("f", s.f); s.f != txnCall {
+			start.add("key", "a")
+		}
+		lines := []line{slices.Clone(start), start}
+		for n, v := range []any{s.in, s.out} {
+			lines[n].add("type", []string{invoked, wasOk}[n])
+			lines[n].add("value", v)
+			lines[n].add("time", 100*i+50*n)
+		}
+		if whole {
+			l := slices.Clone(start)
+			l.add(map[bool]string{true: "result", false: "value"}[s.f == "acquire"], s.out)
+			l.add("call", 100*i)
+			l.add("return", 100*i+50)
+			l.add("status", "ok")
+			lines = []line{l}
+		}
+		m.ops = append(m.ops, lines)
+	}
+	return m
+}
+
+// drawRegisters returns a history of registers in one of the shapes.
+func drawRegisters(t *rapid.T, valid bool) mutant {
+	h := soundHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
+	shape := rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")
+	m := mutant{planted: len(h.Ops), ours: shape == 2}
+	if !valid {
+		m.planted = plantStaleRead(h)
+	}
+	all := shapes[shape](h)
+	m.ops = slices.Collect(slices.Chunk(all, len(all)/len(h.Ops)))
+	return m
+}
+
+// verdict checks the history as the command does. It returns "refused" for one that is refused.
+func (m *mutant) verdict(t *testing.T) (verdict checker.Verdict, details string) {
+	text := ""
+	for _, l := range slices.Concat(m.ops...) {
+		text += l.String()
+	}
+	got, said := (&userCase{files: []string{"h"}, texts: map[string]string{"h": text}}).answer(t)
+	return checker.Verdict(got), "\n" + text + said
 }
 
 // mutant is a history as lines for each operation. The operations from planted on are a violation.
@@ -60,6 +209,12 @@ func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op in
 	}
 }
 
+// takes reports whether an operation removes an element or frees a lock. While one is open, it explains
+// a lost element or a second holder.
+func takes(l line) bool { return takers.MatchString(l.String()) }
+
+var takers = regexp.MustCompile(`"(pop|dequeue|release)"`)
+
 func (m *mutant) mutate(t *rapid.T) {
 	op := rapid.IntRange(0, len(m.ops)-1).Draw(t, "op")
 	sample := m.ops[op][0]
@@ -75,7 +230,7 @@ func (m *mutant) mutate(t *rapid.T) {
 		m.each(t, []string{name}, func(l *line, at, op int) {
 			*l = slices.Delete(slices.Clone(*l), at, at+1)
 			open := len(m.ops[op]) == 1 && !strings.Contains(l.String(), `"return"`) && !strings.Contains(l.String(), `"status"`)
-			m.removed = m.removed || (name == "value" || open) && op >= m.planted
+			m.removed = m.removed || (name == "value" || open) && op >= m.planted || open && takes(*l)
 		})
 	case "add field":
 		added, kind := rapid.SampledFrom(unknownFields).Draw(t, "name"), rapid.IntRange(0, 2).Draw(t, "values")
@@ -96,7 +251,7 @@ func (m *mutant) mutate(t *rapid.T) {
 		default:
 			return
 		}
-		m.removed = m.removed || op >= m.planted
+		m.removed = m.removed || op >= m.planted || takes(sample)
 	case "add op":
 		to := rapid.SampledFrom(unknownOps).Draw(t, "name")
 		var twin []line
@@ -105,11 +260,15 @@ func (m *mutant) mutate(t *rapid.T) {
 			for at := range l {
 				if slices.Contains(opFields, l[at].name) {
 					l[at].v = to
+				} else if _, isSteps := l[at].v.([][]any); isSteps { // steps make a transaction under any name
+					l[at].v = 1
 				}
 			}
 			twin = append(twin, l)
 		}
-		m.ops = append(m.ops, twin)
+		if twin[0].String() != sample.String() { // a mere copy would be a second effect
+			m.ops = append(m.ops, twin)
+		}
 	}
 }
 
@@ -117,37 +276,28 @@ func (m *mutant) mutate(t *rapid.T) {
 // become FAIL, and no invalid one OK unless the violation itself was removed.
 func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 	t.Parallel()
-	verdicts := map[checker.Verdict]int{}
-	rapid.Check(t, func(t *rapid.T) {
-		h := soundHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
-		valid, shape := rapid.Bool().Draw(t, "valid"), rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")
-		m := mutant{planted: len(h.Ops), ours: shape == 2}
-		if !valid {
-			m.planted = plantStaleRead(h)
-		}
-		all := shapes[shape](h)
-		m.ops = slices.Collect(slices.Chunk(all, len(all)/len(h.Ops)))
-		for range rapid.IntRange(1, 2).Draw(t, "mutations") {
-			m.mutate(t)
-		}
-		text := ""
-		for _, l := range slices.Concat(m.ops...) {
-			text += l.String()
-		}
-		f, err := Read(strings.NewReader(text), Auto)
-		if err != nil {
-			return
-		}
-		r, err := Check(f, ModelFor(f), checker.Options{})
-		if err != nil {
-			return
-		}
-		if verdicts[r.Verdict]++; valid {
-			require.NotEqual(t, checker.FAIL, r.Verdict, "\n%s%v", text, r.Reasons)
-		} else if !m.removed {
-			require.NotEqual(t, checker.OK, r.Verdict, "\n%s%v", text, f.Unchecked())
-		}
-	})
-	require.Positive(t, verdicts[checker.OK])
-	require.Positive(t, verdicts[checker.FAIL])
+	draws := map[string]func(*rapid.T, bool) mutant{"registers": drawRegisters}
+	for name, w := range workloads {
+		draws[name] = w.draw
+	}
+	for name, draw := range draws {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			rapid.Check(t, func(rt *rapid.T) {
+				valid := rapid.Bool().Draw(rt, "valid")
+				m := draw(rt, valid)
+				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid { // it may have no read
+					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict, details)
+				}
+				for range rapid.IntRange(1, 2).Draw(rt, "mutations") {
+					m.mutate(rt)
+				}
+				if verdict, details := m.verdict(t); valid {
+					require.NotEqual(rt, checker.FAIL, verdict, details)
+				} else if !m.removed {
+					require.NotEqual(rt, checker.OK, verdict, details)
+				}
+			})
+		})
+	}
 }

@@ -110,8 +110,11 @@ func (r *convert) op(c *call, op *checker.Op) error {
 	if err != nil {
 		return err
 	}
-	if op.Key = key; r.values.versioned() {
-		in, out = in.unversioned(), out.unversioned()
+	if op.Key = key; r.values.versioned() && in.pair() {
+		in = in.item(1)
+	}
+	if r.values.versioned() && out.pair() {
+		out = out.item(1)
 	}
 	if c.outcome == checker.Ok && out.truth() && out.text == "false" && !c.in.equal(out) && slices.Contains(declinable, op.Kind) {
 		op.Outcome, out = checker.Failed, nothing
@@ -182,7 +185,7 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
 	if r.lockNames && from == nil && in.named() {
-		return r.f.names.text(in), in, out, nil
+		from = in
 	}
 	if from == nil && r.values.keyed() {
 		tuple := in
@@ -255,6 +258,9 @@ func (r *convert) single(c *call, op *checker.Op) error {
 	step := &c.ops[0]
 	if op.Kind, op.Key, op.Value = stepKinds[step.Kind], step.Key, step.Value; !slices.Contains(r.of.kinds, op.Kind) {
 		return r.notOf(c, op.Kind)
+	}
+	if unanswered(*step) && c.outcome == checker.Ok {
+		return errors.New("it ends without its result: want the operation with which it began")
 	}
 	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && r.f.txns.lists.line != 0 {
 		op.Items = step.Saw

@@ -68,7 +68,9 @@ func (r *reader) readRow(v *value, line int) *row {
 		r.put(w, val)
 	}
 	r.output(w)
-	if w.kind == checker.Get && w.of[fieldRead] != nil || w.kind == checker.CAS && w.of[fieldNew] != nil {
+	_, isNumber := orNothing(w.of[fieldValue]).number() // the value of an acquire may be its fence
+	if w.of[fieldRead] != nil && (slices.Contains(observers, w.kind) || w.kind == checker.Acquire && isNumber) ||
+		w.kind == checker.CAS && w.of[fieldNew] != nil {
 		w.unuse(fieldValue)
 	}
 	for f := range fieldTable {
@@ -253,7 +255,7 @@ func (r *reader) unknownEnding(v *value, likely string) error {
 
 // failedWith reports whether the row has an error.
 func (w *row) failedWith() bool {
-	return w.of[fieldError] != nil && !w.of[fieldError].empty() && !w.is(fieldError, "false")
+	return !orNothing(w.of[fieldError]).empty() && !w.is(fieldError, "false")
 }
 
 // body reads the name of the operation, and its argument or result, into an event whose type is set.
@@ -298,7 +300,7 @@ func (r *reader) operation(w *row) error {
 	if err := c.times(w); err != nil {
 		return err
 	}
-	if at := w.of[fieldTime]; at != nil && !isTime(at) {
+	if at := w.of[fieldTime]; at != nil && (!isTime(at) || w.of[fieldReturn] == nil) { // it may be the return
 		w.unuse(fieldTime)
 	}
 	c.doubtful = r.account(w)

@@ -52,10 +52,9 @@ func (r *reader) session(name string, line int, committed bool) (place int) {
 // did adds what a transaction did; a read of "" found nothing.
 func (c *call) did(wrote bool, key, val string) {
 	op := txn.Op{Kind: txn.Read, Key: key, Known: c.outcome == checker.Ok}
-	switch {
-	case wrote:
+	if wrote {
 		op = txn.Op{Kind: txn.Write, Key: key, Value: val}
-	case val != "":
+	} else if val != "" {
 		op.Saw = []string{val}
 	}
 	c.ops = append(c.ops, op)

@@ -49,7 +49,7 @@ func shapeOf(c *call) Values {
 	switch {
 	case versioned(c.in):
 		return Versioned
-	case c.key != nil || !wraps(c.in) && !(c.in.triple() && c.kind() == checker.CAS):
+	case c.key != nil || !wraps(c.in) && (!c.in.triple() || c.kind() != checker.CAS):
 		return Plain
 	case versioned(&c.in.items[1]):
 		return KeyedVersioned
@@ -64,18 +64,18 @@ func (f *File) shape() (Values, error) {
 		return known, nil
 	}
 	var first *call
-	for _, writes := range []bool{false, true} {
-		for i := range f.calls {
-			c := &f.calls[i]
-			if c.ops != nil || c.in.kind == kindMap && c.kind() == checker.Scan || c.needsArgument() != writes {
-				continue
-			}
-			first = cmp.Or(first, c)
+	for i := 0; i < len(f.calls) && (first == nil || first.needsArgument()); i++ { // the first read, if any
+		if c := &f.calls[i]; c.hasShape() && (first == nil || !c.needsArgument()) {
+			first = c
+		}
+	}
+	for i := range f.calls {
+		if c := &f.calls[i]; c.hasShape() {
 			want, got := shapeOf(first), shapeOf(c)
 			if (c.key == nil) != (first.key == nil) {
 				return "", f.at(c, fmt.Errorf("either it or the :%s of line %d has no key; want one for all or for none", first.f, first.line()))
 			}
-			if got != want && (want != Plain || !writes || f.model == "") {
+			if got != want && (want != Plain || !c.needsArgument() || f.model == "") {
 				return "", f.refuseShape(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
 					fmt.Sprintf("its value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 			}
@@ -84,6 +84,8 @@ func (f *File) shape() (Values, error) {
 	f.shaped = shapeOf(cmp.Or(first, &call{in: nothing}))
 	return f.shaped, nil
 }
+
+func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 
 // refuseShape refuses a call whose value does not have the shape of the file, and offers another shape.
 func (f *File) refuseShape(c *call, other Values, problem string) error {

@@ -31,11 +31,10 @@ type Unchecked struct {
 }
 
 func (u Unchecked) String() string {
-	where := ""
 	if u.Line > 0 {
-		where = fmt.Sprintf(", first in line %d", u.Line)
+		return fmt.Sprintf("unchecked: %s (%d, first in line %d): %s", u.What, u.Count, u.Line, u.Reason)
 	}
-	return fmt.Sprintf("unchecked: %s (%d%s): %s", u.What, u.Count, where, u.Reason)
+	return fmt.Sprintf("unchecked: %s (%d): %s", u.What, u.Count, u.Reason)
 }
 
 // uncheckedMax bounds the kinds that are listed by name, in case names are data.
@@ -60,18 +59,15 @@ func (u *Unchecked) same(o Unchecked) bool { return u.What == o.What && u.Reason
 // Unchecked lists what had no part in the last check.
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
 
+// fieldReasons has the reason for each kind of field that is not checked.
+var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgnored: "irrelevant",
+	fieldExpiry: "it says that values expire, which no model supports"}
+
 // skipField counts a field that no model checks, and reports whether the field can matter.
 func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
-	u := Unchecked{What: `field "` + name + `"`, Reason: "irrelevant"}
+	u := Unchecked{What: `field "` + name + `"`, Reason: fieldReasons[means]}
 	if means != fieldIgnored {
-		u.Reason, u.Hides, u.Explains, u.local = "no model checks it", true, true, true
-		u.Flag = "-fields=ignore=" + name
-	}
-	switch means {
-	case fieldExpiry:
-		u.Reason = "it says that values expire, which no model supports"
-	case fieldUnknown:
-		u.Reason = "its meaning is unknown"
+		u.Hides, u.Explains, u.local, u.Flag = true, true, true, "-fields=ignore="+name
 	}
 	total := f.skip(line, u)
 	if means == fieldUnknown {

@@ -1,6 +1,7 @@
 package formats
 
 import (
+	"encoding/base64"
 	"slices"
 	"strconv"
 	"strings"
@@ -62,7 +63,7 @@ func (v *value) clone() value {
 }
 
 // recent is a cache of cloned scalars: most keys and results repeat a recent one.
-type recent [1 << 12]*value
+type recent [1 << 14]*value
 
 // keep returns a clone of v, which may be nil. Callers must not modify the clone.
 func (c *recent) keep(v *value) *value {
@@ -83,14 +84,6 @@ func (c *recent) keep(v *value) *value {
 // named says whether a value can be a name by itself.
 func (v *value) named() bool {
 	return v.kind == kindAtom || v.kind == kindWord || v.kind == kindString
-}
-
-// unversioned is a value without its version.
-func (v *value) unversioned() *value {
-	if v.pair() {
-		return &v.items[1]
-	}
-	return v
 }
 
 // name returns what a keyword is called, or a string that stands for one, as in JSON.
@@ -149,3 +142,66 @@ func (v *value) as(null, between, colon string) string {
 }
 
 var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)
+
+// base64Prefix begins strings that hold bytes which a string of edn can't. As in checker's own files, a string that
+// begins like this itself is encoded as well.
+const base64Prefix = "b64:"
+
+// names makes the strings of a history from values. Equal ones share their memory.
+//
+// Many stores keep text only, and return "3" for 3 and "a" for :a. So a string and another value that look the same are
+// the same.
+type names struct {
+	known map[string]text
+	// mixed is the first that occurred in both ways.
+	mixed string
+	// words is set once there was a keyword, whose text differs from that of the string it equals.
+	words bool
+}
+
+type text struct {
+	shown string
+	kind  kind
+}
+
+// namesMax bounds the strings and numbers in names.known: a file may have as many as it has operations.
+const namesMax = 1 << 14
+
+// bytes returns the text of a scalar, decoded if it is in base64.
+func (v *value) bytes() string {
+	if coded, ok := strings.CutPrefix(v.text, base64Prefix); ok && v.kind == kindString {
+		if raw, err := base64.StdEncoding.DecodeString(coded); err == nil {
+			return string(raw)
+		}
+	}
+	return v.text
+}
+
+func (n *names) text(v *value) string {
+	s := v.bytes()
+	if !v.named() {
+		s = v.String()
+	}
+	t, known := n.known[s]
+	if !known {
+		s = strings.Clone(s)
+		if t = (text{s, v.kind}); v.kind == kindWord {
+			t.shown, n.words = ":"+s, true
+		}
+		if len(n.known) < namesMax || n.words {
+			n.known[s] = t
+		}
+	}
+	if t.kind != v.kind && n.mixed == "" {
+		n.mixed = t.shown
+	}
+	return t.shown
+}
+
+// key returns the text of a key, which is "" if there is none.
+func (n *names) key(v *value) string {
+	if v == nil || v.kind == kindNil {
+		return ""
+	}
+	return n.text(v)
+}

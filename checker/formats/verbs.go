@@ -67,6 +67,9 @@ func (c *call) kind() checker.OpKind { return verbs[c.f] }
 // needsArgument reports whether the operation is meaningless without an argument.
 func (c *call) needsArgument() bool { return slices.Contains(withArgument, c.kind()) }
 
+// observers are the operations that have a result and no argument.
+var observers = []checker.OpKind{checker.Get, checker.Dequeue, checker.Pop, checker.Drain}
+
 var withArgument = []checker.OpKind{checker.Put, checker.CAS, checker.Append, checker.Add, checker.Remove,
 	checker.Increment, checker.Enqueue, checker.Push, checker.Transfer, checker.Send}
 
@@ -129,6 +132,7 @@ func (f *File) findObjects() string {
 		if kind == checker.Get && c.outcome == checker.Ok {
 			lists, numbers = lists || saw.kind == kindList, numbers || saw.named()
 		}
+		lists = lists || kind == checker.Append && c.in.kind == kindAtom // only a list can hold a number
 	}
 	switch {
 	case f.txns.onLists(), did[checker.Append] && lists:
