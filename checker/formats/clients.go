@@ -8,7 +8,7 @@ import (
 
 // clients are those of all files, in the order in which they turned up.
 type clients struct {
-	places map[client]int
+	places map[client]int32
 	all    []client
 }
 
@@ -20,7 +20,7 @@ type client struct {
 
 // client returns the index of the client of an operation named f. It returns false, and counts the
 // line as unchecked, if the line is not a client's or -ops declares the operation irrelevant.
-func (r *reader) client(process *value, typ, f string, line int) (index int, checked bool) {
+func (r *reader) client(process *value, typ, f string, line int) (index int32, checked bool) {
 	c := client{r.file, process.text}
 	index, known := r.clients.places[c]
 	_, isNumber := process.number()
@@ -35,9 +35,8 @@ func (r *reader) client(process *value, typ, f string, line int) (index int, che
 		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, Hides: matters, Explains: matters})
 	default:
 		c.name = strings.Clone(c.name)
-		r.clients.places[c] = len(r.clients.all)
-		r.clients.all = append(r.clients.all, c)
-		return len(r.clients.all) - 1, true
+		r.clients.places[c], r.clients.all = int32(len(r.clients.all)), append(r.clients.all, c)
+		return r.clients.places[c], true
 	}
 	return 0, false
 }
@@ -50,7 +49,7 @@ func (s *clients) numbers(files []string) (numbers []int, renamed string) {
 	taken, free := map[int]bool{none: true}, 0
 	for _, c := range s.all {
 		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if err != nil || taken[n] || n < 0 || n > processMax { // such as a number that a system gives its threads
+		if err != nil || taken[n] || n < 0 || n > processMax-len(s.all) { // such as a number that a system gives its threads
 			n = none
 		}
 		numbers, taken[n], free = append(numbers, n), true, max(free, n+1)

@@ -201,7 +201,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 			from := int64(rapid.IntRange(0, 9).Draw(t, "from"))*100 + int64(2*i)
 			to := from + int64(rapid.IntRange(0, 6).Draw(t, "takes"))*100 + 1
 			sure := f == "get" || rapid.IntRange(0, 3).Draw(t, "sure") > 0
-			c := call{f: f, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, invoke: world.Time(from), finish: world.Time(to)}
+			c := call{f: f, key: &value{kind: kindString, text: "k"}, outcome: checker.Ok, began: mark{time: from}, ended: mark{time: to}}
 			c.in = &value{kind: kindString, text: text}
 			c.out = c.in
 			if !sure {

@@ -168,7 +168,7 @@ type reader struct {
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
 	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
-		clients: clients{places: map[client]int{}}, pairs: pairing{open: map[int][]int{}, last: map[int]mark{}}}
+		clients: clients{places: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]mark{}}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
@@ -270,7 +270,7 @@ func (r *reader) finish() error {
 	numbers, renamed := r.clients.numbers(r.files)
 	for i := range r.calls {
 		c := &r.calls[i]
-		if c.client = numbers[c.client]; c.outcome == checker.Ok && slices.ContainsFunc(c.ops, unanswered) {
+		if c.client = int32(numbers[c.client]); c.outcome == checker.Ok && slices.ContainsFunc(c.ops, unanswered) {
 			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", Hides: true})
 		}
 	}

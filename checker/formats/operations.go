@@ -71,7 +71,7 @@ func (r *convert) operations() (h checker.Operations, err error) {
 	var op checker.Op
 	for i := range f.calls {
 		c := &f.calls[i]
-		op = checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome, Err: c.problem()}
+		op = checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invoke(), Return: c.finish(), Outcome: c.outcome, Err: c.problem()}
 		if err := r.op(c, &op); err != nil {
 			return nil, f.at(c, err)
 		}

@@ -30,7 +30,7 @@ func (r *convert) streams() (checker.Operations, error) {
 	})
 	for i := range r.f.calls {
 		c := &r.f.calls[i]
-		base := checker.Op{ID: i + 1, Client: c.client, Invoke: c.invoke, Return: c.finish, Outcome: c.outcome}
+		base := checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invoke(), Return: c.finish(), Outcome: c.outcome}
 		ops, err := r.step(c, base)
 		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
 			err = r.notOf(c, kind)
@@ -42,7 +42,7 @@ func (r *convert) streams() (checker.Operations, error) {
 			r.f.skipPart(c, c.f+".value", missing)
 		}
 		if slices.Contains(controls, c.f) {
-			subscribed, polled[c.client] = subscribed || c.f == "subscribe", nil
+			subscribed, polled[base.Client] = subscribed || c.f == "subscribe", nil
 			r.f.skip(int(c.line()), Unchecked{What: ":" + c.f, Reason: "its client may poll from any offset afterwards"})
 		} else if len(ops) == 0 {
 			r.f.skip(int(c.line()), Unchecked{What: "polls without records", Reason: "a consumer may lag"})

@@ -63,7 +63,7 @@ func (v *value) clone() value {
 }
 
 // recent is a cache of cloned scalars: most keys and results repeat a recent one.
-type recent [1 << 14]*value
+type recent [1 << 12]*value
 
 // keep returns a clone of v, which may be nil. Callers must not modify the clone.
 func (c *recent) keep(v *value) *value {

@@ -214,7 +214,7 @@ func (f *File) refuseOps() error {
 // only appears in a message: the user has to confirm it.
 func (f *File) propose(name string) checker.OpKind {
 	const sample = 100 // arguments that are compared with each result
-	written, heads := map[string]bool{}, map[int]string{}
+	written, heads := map[string]bool{}, map[int32]string{}
 	var args []*value
 	var returns, others, appends, advances, fresh bool
 	for i := range f.calls {
