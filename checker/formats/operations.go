@@ -83,7 +83,7 @@ func (r *convert) operations() (h checker.Operations, err error) {
 	for _, k := range []kind{kindList, kindMap} {
 		if c := r.found[k]; c != nil && !r.stored[k] && r.of.Name == "register" {
 			return nil, f.refuseShape(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[r.values.keyed()], fmt.Sprintf(
-				"it returned %.60s, and no operation writes such a value: a register holds one value, and not a list, a set or the balances of accounts", c.out))
+				"it returned %.60s, and no operation writes such a value: a register holds one value, and not a list, a set or the balances of accounts (-model=bank)", c.out))
 		}
 	}
 	return packer.Packed(), nil
@@ -201,8 +201,8 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 			return "", nil, nil, fmt.Errorf("it has no key, while others have one: its value is %.60s; want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.truth() {
-			if out.kind != kindList || len(out.items) < 2 || out.items[0].String() != from.String() {
-				return "", nil, nil, fmt.Errorf("it ends with the value %.60s: want one of key %.60s, as it began", out, from)
+			if !out.pair() && (!out.triple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
+				return "", nil, nil, fmt.Errorf("it ends with the value %.60s: want one of key %.60s, as it began: [key value]", out, from)
 			}
 			out = &out.items[1]
 		}

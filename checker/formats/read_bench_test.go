@@ -69,6 +69,30 @@ func TestWindowBoundaries(t *testing.T) {
 	}
 }
 
+// TestTextsOutliveTheBuffer verifies that nothing that is kept shares memory with the input buffer,
+// which later lines overwrite.
+func TestTextsOutliveTheBuffer(t *testing.T) {
+	t.Parallel()
+	var events, own strings.Builder
+	for i := range 4000 {
+		for _, typ := range []string{invoked, wasOk} {
+			fmt.Fprintf(&events, `{"process":"p%d","type":%q,"f":"write","key":"k%d","value":"v%d","x":7}`+"\n", i%3, typ, i%5, i)
+		}
+		fmt.Fprintf(&own, `{"kind":"put","key":"k%d","value":"v%d","txn":1,"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n", i%5, i)
+	}
+	for _, text := range []string{events.String(), own.String()} {
+		f := read(t, text)
+		h, err := f.history(&Models[0])
+		require.NoError(t, err)
+		for i := range h.Len() {
+			o := h.At(i, nil)
+			require.Equal(t, fmt.Sprintf("put k%d v%d ok", i%5, i), fmt.Sprint(string(o.Kind), " ", o.Key, " ", o.Value, " ", o.Outcome))
+		}
+		require.Len(t, f.Unchecked(), 1)
+		require.False(t, f.Unchecked()[0].varies)
+	}
+}
+
 // BenchmarkRead reads transactions.
 func BenchmarkRead(b *testing.B) {
 	text := txnLines(100_000)

@@ -126,7 +126,7 @@ func (f *File) findObjects() string {
 		if !did[kind] && ofObject(kind) != "" {
 			return ofObject(kind)
 		}
-		if did[kind] = true; c.key == nil && c.in.pair() {
+		if did[kind] = true; c.key == nil && c.in.pair() && saw.pair() {
 			saw = saw.item(1)
 		}
 		if kind == checker.Get && c.outcome == checker.Ok {
