@@ -10,6 +10,8 @@ import (
 	"strings"
 
 	"github.com/pelletier/go-toml/v2"
+
+	"ordeal/internal/xslices"
 )
 
 // envPrefix begins the names of variables: ORDEAL_ADVERTISE_CLIENTS is -advertise-clients.
@@ -79,9 +81,6 @@ func words(value any) string {
 	if !ok {
 		return fmt.Sprint(value)
 	}
-	all := make([]string, len(list))
-	for i, v := range list {
-		all[i] = fmt.Sprint(v)
-	}
+	all := xslices.Map(list, func(v any) string { return fmt.Sprint(v) })
 	return strings.Join(all, ",")
 }

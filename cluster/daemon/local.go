@@ -18,6 +18,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -294,11 +295,7 @@ func (c *LocalCluster) Describe(w io.Writer) {
 
 // PIDs lists the processes.
 func (c *LocalCluster) PIDs() []int {
-	var all []int
-	for _, p := range c.all {
-		all = append(all, p.cmd.Process.Pid)
-	}
-	return all
+	return xslices.Map(c.all, func(p *process) int { return p.cmd.Process.Pid })
 }
 
 // Wait tells of each process that ends, until ctx does. None is started again: a cluster goes on without one.

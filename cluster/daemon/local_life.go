@@ -7,6 +7,8 @@ import (
 	"os/exec"
 	"syscall"
 	"time"
+
+	"ordeal/internal/xslices"
 )
 
 // readyStep is the pause between two looks whether a node is ready.
@@ -45,11 +47,8 @@ func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 }
 
 // Nodes are the names of the processes, PD members first.
-func (c *LocalCluster) Nodes() (all []string) {
-	for _, p := range c.all {
-		all = append(all, p.name)
-	}
-	return all
+func (c *LocalCluster) Nodes() []string {
+	return xslices.Map(c.all, func(p *process) string { return p.name })
 }
 
 // Restart stops a node as an operator does, so that it gives its leaders to others, starts it again, and waits until it

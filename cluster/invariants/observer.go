@@ -10,6 +10,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/internal/event"
+	"ordeal/internal/xslices"
 	"ordeal/world"
 )
 
@@ -134,10 +135,7 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 	found := checker.Violation{At: v.clock(), Count: 1}
 	found.Of(c.Property)
 	found.SetEvents(events...)
-	var said []string
-	for _, e := range found.Events {
-		said = append(said, e.What)
-	}
+	said := xslices.Map(found.Events, func(e checker.Event) string { return e.What })
 	if found.At != 0 {
 		about = "at " + checker.Clock(found.At) + ": "
 	}

@@ -19,6 +19,7 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
@@ -153,10 +154,7 @@ const opMax = 2 * time.Second
 func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var at []world.Addr
-	for _, n := range a.pdMembers {
-		at = append(at, world.Addr{Node: idOf(n)})
-	}
+	at := xslices.Map(a.pdMembers, func(n *process.Node) world.Addr { return world.Addr{Node: idOf(n)} })
 	c := kvclient.New(p, at, kvclient.Options{OpTimeout: opMax})
 	if a.txn {
 		return cluster.NewTxnKV(c, p.Rand(), true, nil)

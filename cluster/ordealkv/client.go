@@ -6,6 +6,7 @@ import (
 
 	"ordeal/checker"
 	"ordeal/harness/process"
+	"ordeal/internal/xslices"
 	"ordeal/system/client"
 	"ordeal/workloads"
 )
@@ -15,10 +16,7 @@ import (
 func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	var members []string
-	for _, n := range a.pdMembers {
-		members = append(members, n.Addr(clientsPort))
-	}
+	members := xslices.Map(a.pdMembers, func(n *process.Node) string { return n.Addr(clientsPort) })
 	c, err := client.New(members, client.Options{})
 	if a.txn {
 		return txnClient{rawClient{c}}, err
@@ -65,10 +63,7 @@ type txnClient struct{ rawClient }
 
 // Transact implements workloads.Transactions.
 func (t txnClient) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) (seen []workloads.Value, err error) {
-	var raw [][]byte
-	for _, key := range keys {
-		raw = append(raw, []byte(key))
-	}
+	raw := xslices.Map(keys, func(key string) []byte { return []byte(key) })
 	err = t.c.Transact(ctx, raw, func(values []client.Value) (writes []client.Write) {
 		for _, v := range values {
 			seen = append(seen, valueOf(v))

@@ -10,6 +10,7 @@ import (
 
 	"ordeal/cluster"
 	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/kvclient"
 	"ordeal/workloads"
 	"ordeal/world"
@@ -49,10 +50,7 @@ func (r *run) useOwnKeys() {
 		var old oldSnapshot
 		for n := 0; !r.Stopped(); n++ {
 			p.Sleep(time.Duration(rng.Int64N(int64(ownPauseMax))))
-			var keys []string
-			for _, i := range rng.Perm(ownKeys)[:1+rng.IntN(ownReadsMax)] {
-				keys = append(keys, ownKey(i))
-			}
+			keys := xslices.Map(rng.Perm(ownKeys)[:1+rng.IntN(ownReadsMax)], ownKey)
 			if !r.readsOwn(kv.(workloads.Transactions), keys, known) {
 				return
 			}

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/nemesis"
 )
 
@@ -62,12 +63,7 @@ func (r *run) explainFaults(w io.Writer) {
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // some come beside those that have a share
 	}
-	var out []string
-	for _, name := range r.cfg.Nemesis {
-		if !in[name] {
-			out = append(out, name)
-		}
-	}
+	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {
 		fmt.Fprintf(w, "not in this run: %s\n", strings.Join(out, ", "))
 	}

@@ -16,6 +16,7 @@ import (
 	"ordeal/cluster/daemon"
 	"ordeal/harness"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/system/client"
 	"ordeal/world/secure"
 )
@@ -63,10 +64,7 @@ func (o benchOptions) run(ctx context.Context, places daemon.Topology, id *secur
 	if id != nil {
 		options.TLS = id.Client()
 	}
-	var at []string
-	for _, p := range places.PD {
-		at = append(at, p.Clients)
-	}
+	at := xslices.Map(places.PD, func(p daemon.NodeAddrs) string { return p.Clients })
 	c, err := client.New(at, options)
 	if err != nil {
 		return err

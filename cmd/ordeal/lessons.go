@@ -10,6 +10,7 @@ import (
 	"ordeal/cluster/journal"
 	"ordeal/cluster/simtest"
 	"ordeal/harness"
+	"ordeal/internal/xslices"
 	"ordeal/world/nodelog"
 )
 
@@ -52,11 +53,8 @@ var lessons = []lesson{
 const aboutWidth = 100
 
 // lessonNames are those of all lessons.
-func lessonNames() (names []string) {
-	for _, l := range lessons {
-		names = append(names, l.Name)
-	}
-	return names
+func lessonNames() []string {
+	return xslices.Map(lessons, func(l lesson) string { return l.Name })
 }
 
 // chaosBegins is before the first fault of a lesson's schedule, and after the cluster has started, in virtual time. The

@@ -7,6 +7,7 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
 	"ordeal/internal/proto/region"
+	"ordeal/internal/xslices"
 	"ordeal/pd/core"
 )
 
@@ -31,10 +32,7 @@ func (c SplitRegion) String() string {
 	if len(c.Keys) == 0 {
 		return "split in the middle"
 	}
-	keys := make([]string, len(c.Keys))
-	for i, k := range c.Keys {
-		keys[i] = region.FormatKey(k)
-	}
+	keys := xslices.Map(c.Keys, region.FormatKey)
 	return "split at " + strings.Join(keys, ", ")
 }
 

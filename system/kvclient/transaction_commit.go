@@ -10,6 +10,7 @@ import (
 
 	"ordeal/internal/proto/kvrpcpb"
 	"ordeal/internal/proto/wire"
+	"ordeal/internal/xslices"
 )
 
 // Lock locks keys before the transaction knows what it writes (a pessimistic transaction). It comes before reads: they see
@@ -35,11 +36,8 @@ func (t *Txn) Lock(keys ...[]byte) error {
 	return t.giveUp(err, keys)
 }
 
-func mutations(op kvrpcpb.Op, keys [][]byte) (all []*kvrpcpb.Mutation) {
-	for _, k := range keys {
-		all = append(all, &kvrpcpb.Mutation{Op: op, Key: k})
-	}
-	return all
+func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
+	return xslices.Map(keys, func(k []byte) *kvrpcpb.Mutation { return &kvrpcpb.Mutation{Op: op, Key: k} })
 }
 
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }

@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/xslices"
 	"ordeal/system/tikvrpc"
 	"ordeal/world"
 )
@@ -87,9 +88,5 @@ func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResp
 
 // addresses is where the members are, for our own client.
 func (a *pdClient) addresses() []world.Addr {
-	var all []world.Addr
-	for _, id := range a.members() {
-		all = append(all, world.Addr{Node: id})
-	}
-	return all
+	return xslices.Map(a.members(), func(id world.NodeID) world.Addr { return world.Addr{Node: id} })
 }

@@ -7,6 +7,7 @@ import (
 
 	"ordeal/internal/proto/metapb"
 	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/xslices"
 )
 
 // regionView is a region as JSON has it.
@@ -66,10 +67,7 @@ func (s *session) showRegions(all []regionView) error {
 }
 
 func names(stores []uint64) string {
-	words := make([]string, len(stores))
-	for i, id := range stores {
-		words[i] = fmt.Sprint(id)
-	}
+	words := xslices.Map(stores, func(id uint64) string { return fmt.Sprint(id) })
 	return strings.Join(words, " ")
 }
 

@@ -9,6 +9,7 @@ import (
 
 	"ordeal/internal/proto/errorpb"
 	"ordeal/internal/proto/metapb"
+	"ordeal/internal/xslices"
 )
 
 // Definite reports whether e says that the request certainly had no effect and never will, so that the caller may try
@@ -41,10 +42,7 @@ func NotLeader(regionID uint64, leader *metapb.Peer) *errorpb.Error {
 // EpochNotMatch refuses a request made for another epoch. current are the regions that hold the keys now as far as
 // this store knows, for the caller to learn from; they are not copied.
 func EpochNotMatch(current ...*metapb.Region) *errorpb.Error {
-	shown := make([]string, len(current))
-	for i, r := range current {
-		shown[i] = Format(r)
-	}
+	shown := xslices.Map(current, Format)
 	return &errorpb.Error{
 		Message:       "the region has changed since it was looked up, now: " + strings.Join(shown, ", "),
 		EpochNotMatch: &errorpb.EpochNotMatch{CurrentRegions: current},

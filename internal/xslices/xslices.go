@@ -1,0 +1,33 @@
+// Package xslices provides slice functions that the standard slices package lacks. They never
+// modify their input, and they visit its elements in order.
+package xslices
+
+// Map returns f of each element of s, in order. It returns nil if s is empty.
+func Map[E, R any](s []E, f func(E) R) []R {
+	var out []R
+	for _, e := range s {
+		out = append(out, f(e))
+	}
+	return out
+}
+
+// Filter returns a new slice with the elements of s that satisfy keep, or nil if there are none.
+func Filter[E any](s []E, keep func(E) bool) []E {
+	var out []E
+	for _, e := range s {
+		if keep(e) {
+			out = append(out, e)
+		}
+	}
+	return out
+}
+
+// Find returns the first element of s that satisfies match, or nil if there is none.
+func Find[E any](s []*E, match func(*E) bool) *E {
+	for _, e := range s {
+		if match(e) {
+			return e
+		}
+	}
+	return nil
+}

@@ -1,0 +1,30 @@
+package xslices
+
+import (
+	"strconv"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+)
+
+func TestMap(t *testing.T) {
+	t.Parallel()
+	require.Equal(t, []string{"2", "1"}, Map([]int{2, 1}, strconv.Itoa))
+	require.Nil(t, Map([]int{}, strconv.Itoa))
+}
+
+func TestFilter(t *testing.T) {
+	t.Parallel()
+	odd := func(n int) bool { return n%2 == 1 }
+	s := []int{2, 3, 1}
+	require.Equal(t, []int{3, 1}, Filter(s, odd))
+	require.Equal(t, []int{2, 3, 1}, s, "the input must not change")
+	require.Nil(t, Filter([]int{2}, odd))
+}
+
+func TestFind(t *testing.T) {
+	t.Parallel()
+	s := []*int{new(1), new(2), new(2)}
+	require.Same(t, s[1], Find(s, func(n *int) bool { return *n == 2 }))
+	require.Nil(t, Find(s, func(n *int) bool { return *n == 3 }))
+}
