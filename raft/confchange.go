@@ -130,10 +130,8 @@ func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
 // applied yet. The library would accept another one, but append an empty entry in its place. No change of an earlier
 // term is pending once an entry of the own term is applied.
 func (g *Group) changePending() bool {
-	for _, p := range g.proposed {
-		if p.change {
-			return true
-		}
+	if slices.ContainsFunc(g.proposed, func(p proposal) bool { return p.change }) {
+		return true
 	}
 	return g.changeAt.Term == g.term && g.changeAt.Index > g.applied.Index
 }
@@ -184,7 +182,7 @@ func (g *Group) TransferLeader(peer uint64) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
 	}
-	if !contains(g.log.conf.GetVoters(), peer) || (peer == g.cfg.Peer && !g.Transferring()) {
+	if !slices.Contains(g.log.conf.GetVoters(), peer) || (peer == g.cfg.Peer && !g.Transferring()) {
 		return ErrRefused
 	}
 	// The pending change may remove the very peer.
@@ -195,13 +193,4 @@ func (g *Group) TransferLeader(peer uint64) error {
 	g.rn.TransferLeader(peer)
 	g.fixJitter()
 	return nil
-}
-
-func contains(ids []uint64, id uint64) bool {
-	for _, x := range ids {
-		if x == id {
-			return true
-		}
-	}
-	return false
 }

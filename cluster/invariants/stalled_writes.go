@@ -1,6 +1,7 @@
 package invariants
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -70,10 +71,7 @@ func whyStalled(leader event.Peer, refusal string) string {
 	if leader.Leader {
 		now = fmt.Sprintf("store %d leads it", leader.Store)
 	}
-	if refusal == "" {
-		refusal = "writes wait there"
-	}
-	return now + "; " + refusal
+	return now + "; " + cmp.Or(refusal, "writes wait there")
 }
 
 // writable says whether a region could take writes, and who leads it, if anyone: a majority of its voters is well, and

@@ -1,6 +1,7 @@
 package simtest
 
 import (
+	"cmp"
 	"slices"
 
 	"ordeal/workloads"
@@ -51,7 +52,5 @@ func (c *Config) drawShape() {
 			c.Replicas = min(usualReplicas, most)
 		}
 	}
-	if c.Stores == 0 {
-		c.Stores = max(stores, c.Replicas)
-	}
+	c.Stores = cmp.Or(c.Stores, max(stores, c.Replicas))
 }

@@ -1,6 +1,7 @@
 package process
 
 import (
+	"cmp"
 	"fmt"
 	"sync"
 	"sync/atomic"
@@ -61,9 +62,7 @@ func (m *machine) launch() error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
-	if c.Dir == "" {
-		c.Dir = m.Dir
-	}
+	c.Dir = cmp.Or(c.Dir, m.Dir)
 	p, err := m.computer.start(c)
 	if err != nil {
 		return fmt.Errorf("start %s: %w", m.Name, err)

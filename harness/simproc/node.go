@@ -114,9 +114,7 @@ func (n *Node) Start(c Command) error {
 	if n.run != nil {
 		return fmt.Errorf("start %s: it runs already", n.name)
 	}
-	if c.Dir == "" {
-		c.Dir = n.dir
-	}
+	c.Dir = cmp.Or(c.Dir, n.dir)
 	path, err := filepath.Abs(c.Path)
 	if err == nil {
 		err = toolchain.Check(path)

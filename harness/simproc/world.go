@@ -1,6 +1,7 @@
 package simproc
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -79,9 +80,7 @@ func New(cfg Config) (*World, error) {
 		return nil, fmt.Errorf("make a folder for the files of nodes: %w", err)
 	}
 	cfg.Dir = dir
-	if cfg.TurnMax == 0 {
-		cfg.TurnMax = turnMaxDefault
-	}
+	cfg.TurnMax = cmp.Or(cfg.TurnMax, turnMaxDefault)
 	w := &World{
 		cfg: cfg, rng: rand.New(rand.NewPCG(cfg.Seed, 0)), now: epoch, trace: xxhash.New(),
 		byIP: map[[4]byte]*Node{}, links: map[path]*link{}, watchdog: newWatchdog(), core: newCore(),

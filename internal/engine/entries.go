@@ -1,6 +1,7 @@
 package engine
 
 import (
+	"cmp"
 	"slices"
 
 	"ordeal/internal/engine/wal"
@@ -75,15 +76,7 @@ func (es *entries) put(region uint64, e entry) {
 
 // search returns the place of the first entry with an index, or a higher one.
 func search(all []entry, index uint64) int {
-	i, _ := slices.BinarySearchFunc(all, index, func(e entry, index uint64) int {
-		switch {
-		case e.index < index:
-			return -1
-		case e.index > index:
-			return 1
-		}
-		return 0
-	})
+	i, _ := slices.BinarySearchFunc(all, index, func(e entry, index uint64) int { return cmp.Compare(e.index, index) })
 	return i
 }
 

@@ -85,10 +85,7 @@ func store(cacheDir, name string, text []byte) (string, error) {
 		return "", err
 	}
 	_, err = temp.Write(text)
-	if e := temp.Close(); err == nil {
-		err = e
-	}
-	if err == nil {
+	if err = errors.Join(err, temp.Close()); err == nil {
 		err = os.Rename(temp.Name(), file)
 	}
 	if err != nil {

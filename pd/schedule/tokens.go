@@ -31,10 +31,7 @@ func (b bucket) has(r Rate, n int, now world.Time) bool {
 }
 
 func (b bucket) take(r Rate, n int, now world.Time) bucket {
-	if b.full < now {
-		b.full = now
-	}
-	b.full = b.full.Add(time.Duration(n) * r.Every)
+	b.full = max(b.full, now).Add(time.Duration(n) * r.Every)
 	return b
 }
 

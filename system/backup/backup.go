@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -169,10 +170,7 @@ func (j *Job) nextFile(ctx context.Context, m *Manifest) (err error) {
 			w.abandon()
 		}
 	}()
-	most := j.FileBytesMax
-	if most == 0 {
-		most = fileBytesMax
-	}
+	most := cmp.Or(j.FileBytesMax, fileBytesMax)
 	next, last := m.Next, false
 	for !last && w.file.Bytes < most {
 		pairs, after, end, err := j.read(ctx, next, m.To)

@@ -2,6 +2,7 @@ package mvcc
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -269,10 +270,7 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 // scanLock returns the locks of transactions that are not too new.
 func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, next Next, err error) {
 	lo, hi := r.clip(q.GetStartKey(), q.GetEndKey())
-	limit := int(q.GetLimit())
-	if limit == 0 {
-		limit = math.MaxInt
-	}
+	limit := cmp.Or(int(q.GetLimit()), math.MaxInt)
 	next, err = r.eachKey(lo, hi, false, limit, func(key record) (size int, accepted bool, err error) {
 		found := key.Lock != nil && key.Lock.GetLockVersion() <= q.GetMaxVersion()
 		if found {

@@ -1,6 +1,7 @@
 package server
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -100,9 +101,7 @@ func New(cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	if cfg.ConnsMax == 0 {
-		cfg.ConnsMax = ConnsMaxDefault
-	}
+	cfg.ConnsMax = cmp.Or(cfg.ConnsMax, ConnsMaxDefault)
 	s := &Server{cfg: cfg, health: health.NewServer()}
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	creds := insecure.NewCredentials()

@@ -1,6 +1,8 @@
 package store
 
 import (
+	"slices"
+
 	"ordeal/internal/engine"
 	"ordeal/internal/proto/region"
 )
@@ -32,10 +34,8 @@ func (s *applier) read(key []byte) ([]byte, bool, error) {
 	if v, ok := s.overlay.values[string(key)]; ok {
 		return v.value, v.exists, nil
 	}
-	for _, r := range s.overlay.deleted {
-		if region.InRange(key, r.start, r.end) {
-			return nil, false, nil
-		}
+	if slices.ContainsFunc(s.overlay.deleted, func(r keyRange) bool { return region.InRange(key, r.start, r.end) }) {
+		return nil, false, nil
 	}
 	return s.eng.Read(engine.DataKey(key))
 }

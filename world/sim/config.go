@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"math/rand/v2"
 	"time"
@@ -85,9 +86,7 @@ func (c Config) withDefaults() Config {
 	if c.Disk == (DiskConfig{}) {
 		c.Disk = DefaultDisk()
 	}
-	if c.TurnDelay == 0 {
-		c.TurnDelay = defaultTurnDelay
-	}
+	c.TurnDelay = cmp.Or(c.TurnDelay, defaultTurnDelay)
 	return c
 }
 

@@ -5,6 +5,7 @@ package disk
 import (
 	"fmt"
 	"os"
+	"slices"
 
 	"golang.org/x/sys/unix"
 )
@@ -171,10 +172,8 @@ func (w *watch) maps(tid, fd uint32) {
 
 func (d *Disk) note(text string) {
 	if len(d.notes) < notesMax {
-		for _, n := range d.notes {
-			if n == text {
-				return
-			}
+		if slices.Contains(d.notes, text) {
+			return
 		}
 		d.notes = append(d.notes, text)
 	}

@@ -1,6 +1,8 @@
 package network
 
 import (
+	"maps"
+	"slices"
 	"sync"
 
 	"ordeal/world"
@@ -53,11 +55,7 @@ func (s *links) wake() {
 func (s *links) all() []path {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	var paths []path
-	for p := range s.hurt {
-		paths = append(paths, p)
-	}
-	return paths
+	return slices.Collect(maps.Keys(s.hurt))
 }
 
 // late says whether messages between two nodes, in either direction, are late.

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"maps"
 	"os"
 	"path"
 	"path/filepath"
@@ -125,11 +126,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 		return "", err
 	}
 	hash := sha256.New()
-	names := make([]string, 0, len(sources))
-	for name := range sources {
-		names = append(names, name)
-	}
-	slices.Sort(names)
+	names := slices.Sorted(maps.Keys(sources))
 	for _, name := range names {
 		fmt.Fprintf(hash, "%s %d\n%s", name, len(sources[name]), sources[name])
 	}

@@ -3,6 +3,7 @@ package toolchain
 import (
 	"encoding/binary"
 	"fmt"
+	"maps"
 	"slices"
 	"strings"
 )
@@ -48,9 +49,7 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 	}
 	for _, name := range changed {
 		final := make(map[symbolKey]int)
-		for key, i := range r.ordinary[name].index {
-			final[key] = i
-		}
+		maps.Copy(final, r.ordinary[name].index)
 		for _, key := range r.patched[name].keys {
 			if _, ok := final[key]; !ok {
 				final[key] = len(final)
