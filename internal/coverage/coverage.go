@@ -7,9 +7,7 @@
 package coverage
 
 import (
-	"cmp"
 	"fmt"
-	"slices"
 )
 
 // State is something that a run may come to.
@@ -42,35 +40,4 @@ func (c Counts) Reached(name string) {
 		panic(fmt.Sprintf("coverage: state %q is not declared", name))
 	}
 	c[name] = n + 1
-}
-
-// Row is what many runs came to of one state.
-type Row struct {
-	State
-	// Times is how often it was reached, in Runs runs.
-	Times uint64
-	Runs  int
-}
-
-// Sum adds up the counts of many runs, in the order of the tables. A run that died has none.
-func Sum(runs []Counts, tables ...[]State) []Row {
-	var rows []Row
-	for _, t := range tables {
-		for _, s := range t {
-			row := Row{State: s}
-			for _, c := range runs {
-				if c[s.Name] > 0 {
-					row.Times += c[s.Name]
-					row.Runs++
-				}
-			}
-			rows = append(rows, row)
-		}
-	}
-	return rows
-}
-
-// Rarest sorts rows so that those come first that the fewest runs have reached.
-func Rarest(rows []Row) {
-	slices.SortStableFunc(rows, func(a, b Row) int { return cmp.Compare(a.Runs, b.Runs) })
 }
