@@ -80,7 +80,7 @@ func (p *placed) snapshot(down []uint64, pending []*metapb.Peer) *core.Snapshot 
 	if _, err := c.ProcessHeartbeat(&core.RegionInfo{Region: p.region, Leader: p.region.GetPeers()[0], Term: 1, Pending: pending}); err != nil {
 		panic(err)
 	}
-	return c.Snapshot(later)
+	return c.View(later)
 }
 
 func peerOn(id, store uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
@@ -171,7 +171,7 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	believes := func(heard world.Time) *core.Snapshot {
 		c := core.NewCluster(core.Liveness{DisconnectAfter: time.Second, DownAfter: time.Minute})
 		require.NoError(t, c.PutStore(&metapb.Store{Id: 1, Address: "a"}, heard))
-		return c.Snapshot(world.Time(time.Hour))
+		return c.View(world.Time(time.Hour))
 	}
 	p := newPlaced()
 	p.booted(believes(world.Time(time.Hour)))

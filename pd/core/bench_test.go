@@ -12,7 +12,6 @@ import (
 	"ordeal/internal/proto/metapb"
 	"ordeal/pd/core"
 	"ordeal/pd/internal/pdtest"
-	"ordeal/world"
 )
 
 const (
@@ -106,9 +105,6 @@ func BenchmarkHeartbeat(b *testing.B) {
 					}
 					b.StartTimer()
 				}
-				if i%100_000 == 0 {
-					c.Snapshot(world.Time(i))
-				}
 				if _, err := c.ProcessHeartbeat(in[i%reports]); err != nil {
 					b.Fatal(err)
 				}
@@ -139,7 +135,7 @@ func BenchmarkOverlaps(b *testing.B) {
 
 func BenchmarkLookup(b *testing.B) {
 	c := benchCluster(b)
-	s := c.Snapshot(0)
+	s := c.View(0)
 	rng := rand.New(rand.NewPCG(4, 4))
 	for _, bench := range []struct {
 		name string
@@ -159,7 +155,7 @@ func BenchmarkLookup(b *testing.B) {
 	}
 	b.Run("snapshot", func(b *testing.B) {
 		for range b.N {
-			c.Snapshot(0)
+			c.View(0)
 		}
 	})
 }

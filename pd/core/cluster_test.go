@@ -51,24 +51,18 @@ func TestScan(t *testing.T) {
 	}
 }
 
-func TestSnapshotDoesNotChange(t *testing.T) {
+func TestViewShowsTheCurrentState(t *testing.T) {
 	t.Parallel()
 	c := core.NewCluster(core.Liveness{DisconnectAfter: 1, DownAfter: 2})
 	require.NoError(t, c.PutStore(pdtest.Store(1), 0))
 	_, err := c.ProcessHeartbeat(pdtest.MustRegion("r1 [,) v1 c1 {s1:11} leader=1 term=1"))
 	require.NoError(t, err)
 
-	old := c.Snapshot(0)
 	_, err = c.ProcessHeartbeat(pdtest.MustRegion("r2 [m,) v2 c1 {s1:12} leader=1 term=1"))
 	require.NoError(t, err)
 	require.NoError(t, c.PutStore(pdtest.Store(2), 0))
 
-	require.Equal(t, 1, old.RegionCount())
-	require.Equal(t, uint64(1), old.RegionByKey([]byte("z")).ID())
-	require.Nil(t, old.Region(2))
-	require.Nil(t, old.Store(2))
-	require.Equal(t, 1, old.Store(1).Counts.Leaders)
-	next := c.Snapshot(5)
+	next := c.View(5)
 	require.Equal(t, uint64(2), next.RegionByKey([]byte("z")).ID())
 	require.Nil(t, next.RegionByKey([]byte("a")))
 	require.Equal(t, core.StoreDown, next.Store(2).State)

@@ -10,7 +10,6 @@ import (
 
 // regionTree holds regions that do not overlap, by id, and their ids by start key: the latter changes only where ranges
 // do, so most heartbeats, which change no range, cost no comparison of keys. Ranges without a reported region are gaps.
-// Copies share memory until one of them changes.
 type regionTree struct {
 	byKey keyTree
 	byID  IDMap[*RegionInfo]
@@ -23,10 +22,6 @@ type treeItem struct {
 
 func newRegionTree() regionTree {
 	return regionTree{byKey: newKeyTree(), byID: new(btree.Map[uint64, *RegionInfo])}
-}
-
-func (t regionTree) copy() regionTree {
-	return regionTree{byKey: copyTree(t.byKey), byID: t.byID.(*btree.Map[uint64, *RegionInfo]).Copy()}
 }
 
 // RegionCount returns how many regions are known.

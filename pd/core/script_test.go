@@ -194,7 +194,7 @@ func consistent(c *core.Cluster, now world.Time) error {
 			return fmt.Errorf("store %d: counts %+v kept, %+v recounted", s.ID(), s.Counts, counts[s.ID()])
 		}
 	}
-	return sameRoles(c.Snapshot(now), roles)
+	return sameRoles(c.View(now), roles)
 }
 
 func sameRoles(s *core.Snapshot, want map[string][]uint64) error {

@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-// Snapshot is the state of a Cluster at one moment. It never changes.
+// Snapshot is the state of a Cluster at one moment. It is valid until the Cluster changes.
 type Snapshot struct {
 	regionTree
 	now    world.Time
@@ -16,26 +16,13 @@ type Snapshot struct {
 	roles []roleTrees
 }
 
-// Snapshot takes one. The cost is that of the stores; regions are shared.
-func (c *Cluster) Snapshot(now world.Time) *Snapshot {
-	s := &Snapshot{regionTree: c.copy(), now: now, stores: c.Stores(now)}
-	s.roles = make([]roleTrees, len(s.stores))
-	for i := range s.stores {
-		if has := c.shares[s.stores[i].ID()]; has != nil {
-			s.roles[i] = has.freeze()
-		}
-	}
-	return s
-}
-
-// View is a Snapshot that costs less and holds only until c changes: it shares what c goes on changing. It is for
-// decisions within one turn of an actor.
+// View returns a Snapshot that shares its regions with c, for decisions within one turn of an actor.
 func (c *Cluster) View(now world.Time) *Snapshot {
 	s := &Snapshot{regionTree: c.regionTree, now: now, stores: c.Stores(now)}
 	s.roles = make([]roleTrees, len(s.stores))
 	for i := range s.stores {
 		if has := c.shares[s.stores[i].ID()]; has != nil {
-			s.roles[i] = has.view()
+			s.roles[i] = has.byRole
 		}
 	}
 	return s

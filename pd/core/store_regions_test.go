@@ -20,7 +20,7 @@ func TestRegionsOfAStore(t *testing.T) {
 			i+1, 'b'+i, 'c'+i, 10*i+10, 10*i+11, 1+i%2)))
 		require.NoError(t, err)
 	}
-	s := c.Snapshot(0)
+	s := c.View(0)
 	var around []uint64
 	s.AscendOf(2, core.RoleLeader, 7, func(r *core.RegionInfo) bool { // 7 of 4 is the last
 		around = append(around, r.ID())
@@ -28,9 +28,8 @@ func TestRegionsOfAStore(t *testing.T) {
 	})
 	require.Equal(t, []uint64{8, 2, 4}, around)
 
-	// A snapshot keeps its roles while the cluster goes on.
+	// A new view has the new roles.
 	_, err := c.ProcessHeartbeat(pdtest.MustRegion("r1 [b,c) v1 c1 {s1:10,s2:11} leader=2 term=2"))
 	require.NoError(t, err)
-	require.Equal(t, 5, s.CountOf(1, core.RoleLeader))
-	require.Equal(t, 4, c.Snapshot(0).CountOf(1, core.RoleLeader))
+	require.Equal(t, 4, c.View(0).CountOf(1, core.RoleLeader))
 }

@@ -34,6 +34,3 @@ func newKeyTree() keyTree {
 	less := func(a, b treeItem) bool { return bytes.Compare(a.start, b.start) < 0 }
 	return btree.NewBTreeGOptions(less, btree.Options{NoLocks: true})
 }
-
-// copyTree returns a copy that shares memory with t until one of them changes.
-func copyTree(t keyTree) keyTree { return t.(*btree.BTreeG[treeItem]).Copy() }
