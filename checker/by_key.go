@@ -116,7 +116,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 			return s
 		}
 		s.succeeded = s.succeeded || o.Outcome == Ok
-		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o)
+		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) || o.Kind.Historical()
 		if !silent {
 			s.judged++
 		}

@@ -59,6 +59,7 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 			}
 		}
 		switch {
+		case o.Kind.Historical():
 		case !o.covers(c.Key):
 			if o.Kind.Writes() && slices.ContainsFunc(c.responses, func(r *Op) bool { return c.saw(r) == content{true, o.Value} }) {
 				c.foreign = append(c.foreign, h.At(i, nil))

@@ -1,7 +1,7 @@
 package formats
 
 import (
-	"errors"
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -57,16 +57,14 @@ func (r *reader) addEtcd() *Broken {
 		}
 	}
 	for i := range r.etcd {
+		line := int(r.etcd[i].call.line())
 		calls, err := r.etcd[i].calls(leases)
 		if err != nil {
-			return &Broken{Line: int(r.etcd[i].call.line()), Err: err}
+			return &Broken{Line: line, Err: err}
 		}
-		line := int(r.etcd[i].call.line())
-		if len(calls) == 0 {
-			r.skip(line, Unchecked{What: "requests that were refused or touch no key", Reason: "they had no effect on keys"})
-		}
-		if _, failed := r.etcd[i].branch(); failed && len(r.etcd[i].in.at("Txn", "Conditions").items) > 1 {
-			r.skipPart(r.etcd[i].call, "txn.conditions", Unchecked{Reason: "the response does not report which was false", Hides: true})
+		if refusal := r.etcd[i].answer.at("ClientError").text; len(calls) == 0 {
+			what := cmp.Or(refusal, "requests that touch no key") // a refusal may have been wrong
+			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", Hides: refusal != ""})
 		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
 			r.File.say("the operations of one request on several keys are tied together only by their revision")
@@ -100,12 +98,16 @@ func (r *etcdRecord) unknown() bool {
 	return r.call.outcome != checker.Ok || r.answer.at("Error").text != "" || r.answer.at("Persisted").text == "true"
 }
 
-// branch is what a transaction did, or would have done had its condition been true; failed says that it was not.
+// branch is what a transaction did, or may have done; failed reports whether a condition was false.
 func (r *etcdRecord) branch() (ops []value, failed bool) {
-	if r.answer.at("Txn", "Failure").text == "true" && !r.unknown() {
-		return r.in.at("Txn", "OperationsOnFailure").items, true
+	success, failure := r.in.at("Txn", "OperationsOnSuccess").items, r.in.at("Txn", "OperationsOnFailure").items
+	if r.unknown() {
+		reads := func(op value) bool { return op.at("Type").text == "range-operation" }
+		return slices.Concat(success, slices.DeleteFunc(slices.Clone(failure), reads)), false
+	} else if r.answer.at("Txn", "Failure").text == "true" {
+		return failure, true
 	}
-	return r.in.at("Txn", "OperationsOnSuccess").items, false
+	return success, false
 }
 
 // part returns an operation of the request, with the outcome and revision of the response.
@@ -123,115 +125,131 @@ func (r *etcdRecord) part(f string, key, in *value) call {
 	return c
 }
 
-// calls returns the operations that make up the request. A compaction and a condition take the form
-// of a read; only package revision checks them.
+// check returns an operation that only package revision checks. It takes the form of a read.
+func (r *etcdRecord) check(kind checker.OpKind, key *value) call {
+	c := r.part("read", key, nil)
+	c.revision.Kind = kind
+	return c
+}
+
+// calls returns the operations that make up the request.
 func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	typ, _ := r.in.at("Type").name()
-	refusal, asOf := r.answer.at("ClientError").text, r.in.at("Range", "Revision").integer()
+	refusal := r.answer.at("ClientError").text
+	asOf := max(0, r.in.at("Range", "Revision").integer(), r.in.at("Compact", "Revision").integer())
 	switch {
-	case typ == "range" && (refusal == "" || asOf > 0 && strings.Contains(refusal, "compacted")):
-		c, err := r.read(r.in.at("Range"), r.answer.at("Range", "KVs"))
-		c.revision.AsOf, c.revision.Compacted = max(asOf, 0), refusal != ""
-		if asOf <= 0 && r.answer.at("Revision").text == "-1" {
+	case refusal != "" && (asOf == 0 || !strings.Contains(refusal, "compacted")): // it had no effect
+	case typ == "range" || typ == "compact":
+		c := r.check(checker.Compact, noKey)
+		if typ == "range" {
+			c = r.read(r.in.at("Range"), r.answer.at("Range"))
+		}
+		c.revision.AsOf, c.revision.Compacted = asOf, refusal != ""
+		if asOf == 0 && r.answer.at("Revision").text == "-1" {
 			c.outcome = checker.Unknown // it need not be up to date
 		}
-		return []call{c}, err
-	case refusal != "": // it had no effect
-	case typ == "compact":
-		c := r.part("read", &value{kind: kindString}, nil)
-		c.revision.Kind, c.revision.AsOf = revision.Compact, r.in.at("Compact", "Revision").integer()
-		all = append(all, c)
-	case typ == "leaseRevoke": // it deletes the keys that still hold a value put with the lease
-		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
-			c := r.part("cas", put.at("Key"), &value{kind: kindList, items: []value{*etcdValue(put.at("Value")), {}}})
-			c.outcome = checker.Unknown
-			all = append(all, c)
-		}
+		return []call{c}, nil
 	case typ == "txn":
 		return r.transaction()
+	case typ != "defragment": // a lease is granted or revoked at a revision
+		all = append(all, r.check(revision.Compare, noKey))
+		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
+			// To the check of values, this may delete the key while it holds the value of the put.
+			c := r.part("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nothing))
+			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
+			all = append(all, c)
+		}
 	}
 	return all, nil
 }
 
-// transaction returns the operations of the branch that was taken, and its conditions.
+// noKey is the key of operations on the whole store.
+var noKey = &value{kind: kindString}
+
+// transaction returns the conditions, and the operations of the branch that was taken.
 func (r *etcdRecord) transaction() (all []call, err error) {
 	ops, failed := r.branch()
-	results := r.answer.at("Txn", "Results").items
-	writes := slices.ContainsFunc(ops, func(op value) bool { return op.at("Type").text != "range-operation" })
+	results := append(r.answer.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
 		var c call
-		switch op := &ops[i]; op.at("Type").text {
+		switch op, deleted := &ops[i], results[i].at("Deleted").text; op.at("Type").text {
 		case "range-operation":
-			kvs := nothing
-			if i < len(results) {
-				kvs = results[i].at("KVs")
-			}
-			if c, err = r.read(op.at("Range"), kvs); err != nil {
-				return nil, err
-			}
+			c = r.read(op.at("Range"), &results[i])
 		case "put-operation":
 			c = r.part("write", op.at("Put", "Key"), etcdValue(op.at("Put", "Value")))
+			c.revision.Lease = op.at("Put", "LeaseID").integer()
 		case "delete-operation":
-			c = r.part("delete", op.at("Delete", "Key"), nil)
+			if c = r.part("delete", op.at("Delete", "Key"), nil); deleted == "0" && !r.unknown() {
+				c.f = "read" // it found the key absent
+			} else if deleted != "" {
+				c.revision.Found, c.revision.Count = true, new(results[i].at("Deleted").integer())
+			}
 		default:
 			return nil, fmt.Errorf("a transaction has the operation %.60s: want range-operation, put-operation or delete-operation", op.at("Type"))
 		}
 		all = append(all, c)
 	}
-	conditions := r.in.at("Txn", "Conditions").items
-	if failed && len(conditions) > 1 {
-		return all, nil // the response does not report which of them was false
-	}
-	for i := range conditions {
-		key := conditions[i].at("Key")
-		cond := &revision.Condition{Modified: conditions[i].at("ExpectedRevision").integer(), Version: conditions[i].at("ExpectedVersion").integer()}
-		n := slices.IndexFunc(all, func(c call) bool { return c.kind().Writes() && c.key.text == key.text && c.revision.If == nil })
-		if failed || n < 0 {
-			n, all = len(all), append(all, r.part("read", key, nil))
-			all[n].revision.Kind, all[n].revision.Swapped = revision.Compare, !failed
-		} else if *cond == (revision.Condition{}) && all[n].f == "write" { // the key must be absent
-			all[n].f, all[n].in = "cas", &value{kind: kindList, items: []value{{}, *all[n].in}}
+	var compares []call
+	for _, condition := range r.in.at("Txn", "Conditions").items {
+		c := r.check(revision.Compare, condition.at("Key"))
+		o := c.revision
+		o.Key, o.Swapped = c.key.bytes(), !failed
+		o.If = &revision.Condition{Modified: condition.at("ExpectedRevision").integer(), Version: condition.at("ExpectedVersion").integer()}
+		n := slices.IndexFunc(all, func(w call) bool { return w.kind().Writes() && w.key.text == o.Key && w.revision.If == nil })
+		switch {
+		case failed && len(compares) > 0: // the response does not report which condition was false
+			first := compares[0].revision
+			if first.Several = append(first.Several, *o); first.If != nil {
+				first.Several, first.If = append(first.Several, *first), nil
+			}
+		case failed || n < 0 || n >= len(r.in.at("Txn", "OperationsOnSuccess").items):
+			compares = append(compares, c)
+		case *o.If == revision.Condition{} && all[n].f == "write": // the key must be absent
+			all[n].f, all[n].in = "cas", pairOf(nothing, all[n].in)
+			fallthrough
+		default:
+			all[n].revision.If = o.If
 		}
-		all[n].revision.If = cond
 	}
-	for _, c := range all {
-		if writes && !c.kind().Writes() {
-			c.revision.HasRevision = false // it may precede the writes that created the revision
+	// A read that precedes a write of its key sees the revision before that of the response.
+	all = append(compares, all...)
+	for i, c := range all {
+		changes := func(w call) bool {
+			return w.kind().Writes() && (c.f == scanCall || c.revision.Several != nil || w.key.text == c.key.text)
+		}
+		if n := slices.IndexFunc(all[i:], changes); n > 0 {
+			creates := all[i+n].f != "delete" || all[i+n].revision.Found
+			c.revision.Revision--
+			c.revision.HasRevision = c.revision.HasRevision && creates && !slices.ContainsFunc(all[:i], changes)
 		}
 	}
 	return all, nil
 }
 
-// read returns a read of one key or of a range, given the request and the pairs in the response.
-func (r *etcdRecord) read(asked, kvs *value) (call, error) {
+// read returns a read of one key or of a range, given the request and its result.
+func (r *etcdRecord) read(asked, result *value) call {
 	c := r.part("read", r.call.key, nil)
-	for i := range kvs.items {
-		if at := kvs.items[i].at("ModRevision").integer(); at > 0 && len(c.revision.Modified) == i {
-			c.revision.Modified = append(c.revision.Modified, at)
-		}
+	var pairs []value
+	for _, kv := range result.at("KVs").items {
+		c.revision.Seen = append(c.revision.Seen, revision.Condition{Modified: kv.at("ModRevision").integer(), Version: kv.at("Version").integer()})
+		pairs = append(pairs, *pairOf(kv.at("Key"), etcdValue(kv.at("Value"))))
+	}
+	if c.revision.KeysOnly = asked.at("KeysOnly").text == "true"; result.at("Count").text != "" {
+		c.revision.Count = new(result.at("Count").integer())
 	}
 	start, end := asked.at("Start"), asked.at("End")
 	if end.text == "" {
-		c.key = start
-		if len(kvs.items) > 0 {
-			c.out = etcdValue(kvs.items[0].at("Value"))
+		if c.key = start; len(pairs) > 0 {
+			c.out = pairs[0].item(1)
 		}
-		return c, nil
-	}
-	limit, err := strconv.Atoi("0" + asked.at("Limit").text)
-	if err != nil {
-		return c, errors.New("the limit of a range is no number")
+		return c
 	}
 	text := func(s string) value { return value{kind: kindString, text: s} }
-	c.f = scanCall
-	if end.text == "\x00" {
-		end = &value{kind: kindString}
+	limit := value{kind: kindAtom, text: cmp.Or(asked.at("Limit").text, "0")}
+	if c.f = scanCall; end.text == "\x00" {
+		end = noKey
 	}
-	c.in = &value{kind: kindMap, items: []value{text("start"), *start, text("end"), *end, text("limit"), {kind: kindAtom, text: strconv.Itoa(limit)}}}
-	var pairs []value
-	for i := range kvs.items {
-		pairs = append(pairs, value{kind: kindList, items: []value{*kvs.items[i].at("Key"), *etcdValue(kvs.items[i].at("Value"))}})
-	}
+	c.in = &value{kind: kindMap, items: []value{text("start"), *start, text("end"), *end, text("limit"), limit}}
 	c.out = &value{kind: kindMap, items: []value{text("pairs"), {kind: kindList, items: pairs}}}
-	return c, nil
+	return c
 }

@@ -37,6 +37,14 @@ const (
 	// fieldOffset is that of a record in a stream, fieldFinal marks reads after all replicas had time to converge.
 	fieldOffset
 	fieldFinal
+	// fieldRevision is the revision of the store, fieldModified that of the last change of the key, and
+	// fieldVersion counts the changes of the key. fieldAsOf and fieldIfVersion are what a request
+	// names: the past state to read, the condition of a write, or the bound of a compaction.
+	fieldRevision
+	fieldModified
+	fieldVersion
+	fieldAsOf
+	fieldIfVersion
 	// fieldOutcome is invoke, ok, fail or info, or another word for one of them; fieldOk is true or false.
 	fieldOutcome
 	fieldOk
@@ -62,34 +70,42 @@ type fieldRow struct {
 
 var swaps = []checker.OpKind{checker.CAS, checker.CAD}
 
+var revised = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.Compact}
+
 // fieldTable maps the names of fields to their meanings.
 var fieldTable = [fieldCount]fieldRow{
 	fieldIgnored: {name: "ignore", others: "id opid requestid uuid host node server store region zone dc addr address ip port pid " +
 		"run test trace traceid span spanid latency duration elapsed took attempt attempts retry retries message msg " +
 		"logger source debug comment metadata confver applyindex"},
-	fieldExpiry:  {name: "expiry", others: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
-	fieldClient:  {name: "client", others: "process proc p clientid worker session"},
-	fieldThread:  {name: "thread", others: "goroutine"},
-	fieldKind:    {name: "kind", others: "f op operation method command cmd action function fn name"},
-	fieldKey:     {name: "key", others: "k register topic lock resource"},
-	fieldValue:   {name: "value", others: "val v arg argument body data payload content"},
-	fieldRead:    {name: "read"},
-	fieldExpect:  {name: "expect", others: "expected old from", only: swaps},
-	fieldNew:     {name: "new", others: "to", only: swaps},
-	fieldSaw:     {name: "saw", only: swaps},
-	fieldFound:   {name: "found", others: "exists"},
-	fieldFence:   {name: "fence", others: "token fencingtoken fencetoken", only: []checker.OpKind{checker.Acquire, checker.Release}},
-	fieldOffset:  {name: "offset", others: "position lsn seqnum sequence", only: []checker.OpKind{checker.Send, checker.Poll}},
-	fieldFinal:   {name: "final", others: "last"},
-	fieldOutcome: {name: "outcome", others: "type status event phase state"},
-	fieldOk:      {name: "ok", others: "swapped success succeeded"},
-	fieldError:   {name: "error", others: "err clienterror exception"},
-	fieldTime:    {name: "time", others: "t ts timestamp at"},
-	fieldIndex:   {name: "index", others: "idx i"},
-	fieldCall:    {name: "call", others: "invoke start begin called invoked started began"},
-	fieldReturn:  {name: "return", others: "ret finish end complete finished ended completed"},
-	fieldInput:   {name: "input", others: "request args"},
-	fieldOutput:  {name: "output", others: "response result got returned answer"},
+	fieldExpiry:   {name: "expiry", others: "ttl expire expires expiration expiresat expiresin lease leaseid leasetime"},
+	fieldClient:   {name: "client", others: "process proc p clientid worker session"},
+	fieldThread:   {name: "thread", others: "goroutine"},
+	fieldKind:     {name: "kind", others: "f op operation method command cmd action function fn name"},
+	fieldKey:      {name: "key", others: "k register topic lock resource"},
+	fieldValue:    {name: "value", others: "val v arg argument body data payload content"},
+	fieldRead:     {name: "read"},
+	fieldExpect:   {name: "expect", others: "expected old from", only: swaps},
+	fieldNew:      {name: "new", others: "to", only: swaps},
+	fieldSaw:      {name: "saw", only: swaps},
+	fieldFound:    {name: "found", others: "exists"},
+	fieldFence:    {name: "fence", others: "token fencingtoken fencetoken", only: []checker.OpKind{checker.Acquire, checker.Release}},
+	fieldOffset:   {name: "offset", others: "position lsn seqnum sequence", only: []checker.OpKind{checker.Send, checker.Poll}},
+	fieldFinal:    {name: "final", others: "last"},
+	fieldRevision: {name: "revision", others: "rev storerevision headerrevision currentrevision", only: revised},
+	fieldModified: {name: "modrevision", others: "modrev modifiedrevision modifiedindex modifyindex", only: revised},
+	fieldVersion:  {name: "version", others: "ver", only: revised},
+	fieldAsOf: {name: "asof", others: "asofrevision atrevision atrev readrevision requestedrevision compactrevision " +
+		"ifrevision ifrev ifmodrevision expectrevision expectedrevision expectedrev expectedmodrevision", only: revised},
+	fieldIfVersion: {name: "ifversion", others: "expectversion expectedversion atversion", only: revised},
+	fieldOutcome:   {name: "outcome", others: "type status event phase state"},
+	fieldOk:        {name: "ok", others: "swapped success succeeded"},
+	fieldError:     {name: "error", others: "err clienterror exception"},
+	fieldTime:      {name: "time", others: "t ts timestamp at"},
+	fieldIndex:     {name: "index", others: "idx i"},
+	fieldCall:      {name: "call", others: "invoke start begin called invoked started began"},
+	fieldReturn:    {name: "return", others: "ret finish end complete finished ended completed"},
+	fieldInput:     {name: "input", others: "request args"},
+	fieldOutput:    {name: "output", others: "response result got returned answer"},
 }
 
 // units are those in which times are counted, in nanoseconds, by how the names of their fields end. Some endings only say

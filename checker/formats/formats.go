@@ -89,6 +89,8 @@ type File struct {
 	unchecked []Unchecked
 	// inferred is set if reads determined the initial value, which makes the keys depend on each other.
 	inferred bool
+	// versioned is set if the fields have versions of keys, but no revisions of the store.
+	versioned bool
 	// untimed says that only the transactions of each client are in order.
 	untimed bool
 	// rows counts the maps that were read, and whole is set if they are whole operations.
@@ -275,6 +277,7 @@ func (r *reader) finish() error {
 		}
 	}
 	r.say(renamed)
+	r.readRevisions()
 	return r.refuseOps()
 }
 

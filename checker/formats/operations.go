@@ -75,7 +75,9 @@ func (r *convert) operations() (h checker.Operations, err error) {
 		if err := r.op(c, &op); err != nil {
 			return nil, f.at(c, err)
 		}
-		if c.revision != nil && !c.revision.Current() {
+		if c.revision != nil && r.of.Name != "register" {
+			f.skipPart(c, "revisions", unused)
+		} else if c.revision != nil && !c.revision.Current() {
 			op.Outcome = checker.Unknown // it does not report the current value of a register
 		}
 		packer.Add(&op)

@@ -22,6 +22,8 @@ type row struct {
 	// f is the name of the operation, after -ops, and kind its meaning.
 	f    string
 	kind checker.OpKind
+	// request is set while the fields of the input are read.
+	request bool
 	// all is the map, which begins at mark.
 	all *value
 	mark
@@ -55,7 +57,9 @@ func (r *reader) readRow(v *value, line int) *row {
 	if in := w.of[fieldInput]; in != nil && isEtcd(in) {
 		return w
 	} else if in != nil && in.kind == kindMap {
+		w.request = true
 		r.put(w, in)
+		w.request = false
 	} else if w.of[fieldValue] == nil {
 		w.of[fieldValue], w.as[fieldValue] = in, w.as[fieldInput]
 	} else {
@@ -82,10 +86,11 @@ func (r *reader) readRow(v *value, line int) *row {
 }
 
 // nests reports whether a map in the value field holds more fields rather than data: it belongs to a
-// lock, which stores no data, or it has a key or an expiry.
+// lock, which stores no data, or it has a key, an expiry or a revision.
 func (r *reader) nests(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
-		if f := r.field(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.of[fieldKey] == nil {
+		if f := r.field(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.of[fieldKey] == nil ||
+			fieldRevision <= f && f <= fieldIfVersion && (f != fieldVersion || val.at("value") != nothing || val.at(":value") != nothing) {
 			return true
 		}
 	}
@@ -134,6 +139,8 @@ func (r *reader) put(w *row, fields *value) {
 			f = fieldOutcome
 		case f == fieldCall && v.truth():
 			f = fieldStart
+		case w.request:
+			f = cmp.Or(requested[f], f)
 		}
 		if v.kind != kindNil || fieldValue <= f && f <= fieldNew || f == fieldOutput {
 			w.set(f, as, v)
@@ -229,7 +236,7 @@ func (r *reader) event(w *row, typ string) error {
 	if typ == wasOk && w.failedWith() {
 		w.unuse(fieldError)
 	}
-	e := event{mark: w.mark, client: client, typ: typ}
+	e := event{mark: w.mark, client: client, typ: typ, revisions: w.revisions()}
 	if at := w.of[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
 		if err := e.readTime(at, w.as[fieldTime].unit); err != nil {
 			return fmt.Errorf("an event's :time is %.60s: %w", at, err)
@@ -303,6 +310,7 @@ func (r *reader) operation(w *row) error {
 	if at := w.of[fieldTime]; at != nil && (!isTime(at) || w.of[fieldReturn] == nil) { // it may be the return
 		w.unuse(fieldTime)
 	}
+	revisions := w.revisions()
 	c.doubtful = r.account(w)
 	if in := w.of[fieldInput]; in != nil && isEtcd(in) {
 		request := c
@@ -310,7 +318,7 @@ func (r *reader) operation(w *row) error {
 		return nil
 	}
 	typ, err := r.ended(w, c.ended.line != 0)
-	began, end := event{mark: c.began, typ: invoked}, event{mark: c.ended, typ: typ}
+	began, end := event{mark: c.began, typ: invoked}, event{mark: c.ended, typ: typ, revisions: revisions}
 	if began.value = nothing; err == nil && w.kind != checker.Get {
 		err = r.body(w, &began)
 	}

@@ -18,7 +18,7 @@ var verbs = map[string]checker.OpKind{
 	"write": checker.Put, "put": checker.Put, "set": checker.Put, "w": checker.Put,
 	"delete": checker.Delete, "del": checker.Delete,
 	"cas": checker.CAS, "compareandswap": checker.CAS, "compareandset": checker.CAS,
-	"scan": checker.Scan, "append": checker.Append, "add": checker.Add, "remove": checker.Remove,
+	"scan": checker.Scan, "compact": checker.Compact, "append": checker.Append, "add": checker.Add, "remove": checker.Remove,
 	"increment": checker.Increment, "inc": checker.Increment, "incr": checker.Increment,
 	"acquire": checker.Acquire, "lock": checker.Acquire, fencedLock: checker.Acquire, "release": checker.Release, "unlock": checker.Release,
 	"enqueue": checker.Enqueue, "dequeue": checker.Dequeue, "drain": checker.Drain, "push": checker.Push, "pop": checker.Pop,

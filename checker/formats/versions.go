@@ -1,11 +1,100 @@
 package formats
 
 import (
+	"cmp"
+	"maps"
 	"slices"
+	"strconv"
+	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/revision"
 )
+
+// requested has the meaning that a field has in a request, if it differs from that in a response.
+var requested = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
+
+// revisions returns the revisions and versions in a row, or nil. A negative number stands for none.
+func (w *row) revisions() (all map[field]int64) {
+	for f := fieldRevision; f <= fieldIfVersion; f++ {
+		if w.of[f] == nil {
+			continue
+		} else if n, err := strconv.ParseInt(w.of[f].text, 10, 64); err != nil {
+			w.unuse(f)
+		} else if n >= 0 && all == nil {
+			all = map[field]int64{f: n}
+		} else if n >= 0 {
+			all[f] = n
+		}
+	}
+	return all
+}
+
+// readRevisions gives the calls the revisions in their fields. If a file has only versions, each key
+// counts its own.
+func (f *File) readRevisions() {
+	var store, compacts, varies bool
+	for i := range f.calls {
+		c := &f.calls[i]
+		store = store || c.got[fieldRevision]+c.got[fieldModified] > 0
+		compacts = compacts || c.f == string(checker.Compact)
+		varies = varies || len(c.got) != 1 || c.got[fieldVersion] != f.calls[0].got[fieldVersion] || !f.whole && !maps.Equal(c.asked, c.got)
+	}
+	for i := range f.calls {
+		c := &f.calls[i]
+		if c.asked == nil && c.got == nil && c.f != string(checker.Compact) {
+			continue
+		} else if !varies && !store && c.got[fieldVersion] > 0 {
+			f.skip(int(c.line()), Unchecked{What: "versions", Reason: "all lines have the same, so it is not that of a key"})
+			continue
+		}
+		if f.versioned = !store; c.got[fieldRevision] > 0 {
+			f.say("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
+		}
+		if c.stated(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNothing(c.note).String(), "compacted") {
+			// In a file without compactions, the store may have compacted by itself.
+			c.outcome, c.bare, c.revision.Compacted = checker.Ok, false, true
+		}
+	}
+}
+
+// stated sets c.revision from the fields of the call.
+func (c *call) stated(store bool) {
+	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
+	maps.Copy(n, c.got)
+	for f := fieldRevision; f <= fieldIfVersion; f++ {
+		// If the response only repeats the request, a put has chosen its version; others name a state.
+		if v, ok := c.asked[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
+			maps.DeleteFunc(n, func(g field, w int64) bool { return g == f && w == v })
+			n[cmp.Or(requested[f], f)] = v
+		}
+	}
+	c.revision, o.Revision = o, n[fieldRevision]
+	asOf := cmp.Or(n[fieldAsOf], n[fieldIfVersion])
+	if _, ok := n[fieldVersion]; !store {
+		o.Revision, o.HasRevision = n[fieldVersion], ok && (n[fieldVersion] > 0 || !c.out.absent())
+	} else if kind.Writes() {
+		o.Revision = cmp.Or(o.Revision, n[fieldModified])
+	}
+	o.HasRevision = o.HasRevision || o.Revision > 0
+	o.Seen = []revision.Condition{{Modified: n[fieldModified], Version: n[fieldVersion]}}
+	_, onRevision := n[fieldAsOf]
+	_, onVersion := n[fieldIfVersion]
+	switch {
+	case kind == checker.Compact: // it takes the form of a scan, which needs no key
+		o.Kind, o.AsOf = kind, cmp.Or(asOf, c.in.integer(), o.Revision)
+		c.f, c.key, c.in = scanCall, nil, &value{kind: kindMap}
+	case !kind.Writes():
+		o.AsOf = asOf
+	case onVersion && store:
+		o.If = &revision.Condition{Version: asOf}
+	case onVersion || onRevision:
+		o.If = &revision.Condition{Modified: asOf}
+	}
+	if o.If != nil && kind == checker.CAS && !c.in.pair() {
+		c.f = "write" // it has no expected value
+	}
+}
 
 // revisions returns the operations of h, which is the history of f after any initial values, with
 // their revisions and the scope of those. It returns nil if the file has no revisions.
@@ -15,7 +104,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	}
 	scope := revision.Store
 	r := convert{f: f}
-	if r.values, _ = f.shape(); r.values.versioned() {
+	if r.values, _ = f.shape(); r.values.versioned() || f.versioned {
 		scope = revision.Key
 	} else if !slices.ContainsFunc(f.calls, func(c call) bool { return c.revision != nil }) {
 		return nil, scope
@@ -28,13 +117,13 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		}
 		c := &f.calls[plain.ID-1]
 		if c.revision == nil {
-			if scope == revision.Key {
+			if r.values.versioned() {
 				o.Revision, o.HasRevision = r.versionOf(c)
 			}
 			continue
 		}
 		*o = *c.revision
-		o.Op, o.Revision = plain, c.revision.Revision
+		o.Op, o.Revision, o.Found = plain, c.revision.Revision, plain.Found || c.revision.Found
 		if !c.revision.Current() && plain.Return != checker.Never { // File.history has hidden it
 			o.Outcome = c.outcome
 		}

@@ -18,6 +18,8 @@ type state struct {
 	exact    bool
 	// version is the number of puts since the creation of the key; it is negative if unknown.
 	version int64
+	// lease is the lease of the last put, or 0.
+	lease int64
 	// now is the lowest revision that the store can have.
 	now int64
 	// done is the number of operations with a revision that have taken effect.
@@ -33,26 +35,26 @@ func (s *state) modifiedAt(revision int64) bool {
 	return ok
 }
 
-// satisfies reports whether a condition can have had the given result.
-func (s *state) satisfies(c *Condition, result bool) bool {
-	switch {
-	case !s.found || *c == Condition{}:
-		return result == (!s.found && *c == Condition{})
+// satisfies reports whether the condition of o can have had the given result.
+func (s *state) satisfies(o *Op, result bool) bool {
+	switch c := o.If; {
+	case !s.found:
+		return result == (*c == Condition{})
 	case c.Version > 0:
 		return s.version < 0 || result == (s.version == c.Version)
 	case result:
-		return s.modifiedAt(c.Modified)
+		return s.modifiedAt(o.base + c.Modified)
 	}
-	return !s.exact || s.modified != c.Modified
+	return !s.exact || s.modified != o.base+o.If.Modified
 }
 
 // A key has the operations on one key. Those with a revision come first, in the order in which
 // they must take effect.
 type key struct {
 	*clock
-	name string
-	ops  []*Op
-	// counted is set if a condition depends on the number of puts.
+	name        string
+	ops, writes []*Op
+	// counted is set if a condition or a read depends on the number of puts.
 	counted bool
 }
 
@@ -61,18 +63,18 @@ func (k *key) step(s state, i int) (state, bool) {
 	o := k.ops[i]
 	conditional := o.Kind == checker.CAS || o.Kind == checker.CAD
 	if s.now = max(s.now, o.floor); o.known && s.done != i ||
-		o.If != nil && !s.satisfies(o.If, o.Kind != Compare || o.Swapped) ||
+		o.If != nil && !s.satisfies(o, o.Kind != Compare || o.Swapped) ||
 		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
 		return s, false
 	}
 	// A write of unknown outcome that is overwritten unseen may as well not have happened. Rejecting
 	// that order keeps the search narrow.
-	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found)
+	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && o.Lease == 0)
 	ok := !s.unobserved || !blind || k.counted
 	if o.writes() {
-		ok = k.write(&s, o) && ok
+		ok = k.write(&s, o) && ok && k.seen(&s, o)
 	} else if o.Kind != Compare && !o.ReadUnknown {
-		ok = k.read(&s, o)
+		ok = s.found == o.Found && (!s.found || o.KeysOnly || s.value == o.Read) && k.seen(&s, o)
 	}
 	if s.unobserved = o.Outcome != checker.Ok; o.known {
 		ok = ok && s.now <= o.at
@@ -83,8 +85,8 @@ func (k *key) step(s state, i int) (state, bool) {
 
 func (k *key) write(s *state, o *Op) bool {
 	put := o.Kind == checker.Put || o.Kind == checker.CAS
-	if !put && !s.found {
-		return o.Outcome == checker.Ok // no change; one of unknown outcome need not be tried
+	if !put && (!s.found || o.Lease != 0 && o.Lease != s.lease) {
+		return o.Outcome == checker.Ok && !o.Found // no change; one of unknown outcome need not be tried
 	}
 	next := state{found: put, exact: o.known, done: s.done, now: s.now + 1}
 	if next.modified = o.at; !o.known {
@@ -92,7 +94,7 @@ func (k *key) write(s *state, o *Op) bool {
 		next.modified = next.now
 	}
 	if put {
-		next.value, next.version = o.Value, s.version+1
+		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
 	}
 	if put && (s.version < 0 || !k.counted || o.Client == checker.Start) {
 		next.version = -1
@@ -101,16 +103,35 @@ func (k *key) write(s *state, o *Op) bool {
 	return true
 }
 
-func (k *key) read(s *state, o *Op) bool {
-	if s.found != o.Found || s.found && s.value != o.Read {
-		return false
-	}
-	if !s.found || len(o.Modified) == 0 {
+// seen reports whether the key can have the revision and version in the response to o.
+func (k *key) seen(s *state, o *Op) bool {
+	if !s.found || len(o.Seen) == 0 {
 		return true
 	}
+	seen := o.Seen[0]
+	ok := seen.Version == 0 || s.version < 0 || s.version == seen.Version
+	if seen.Modified == 0 && k.scope == Store {
+		return ok
+	}
 	// In a store, a revision that no recorded write created may have rewritten the same value.
-	s.exact = s.exact && (k.scope == Key || k.unused[o.Modified[0]] != 0)
-	return s.modifiedAt(o.Modified[0])
+	s.exact = s.exact && (k.scope == Key || k.unused[seen.Modified] != 0)
+	return ok && s.modifiedAt(seen.Modified)
+}
+
+// stateAt returns the state that the writes with a revision leave at the revision of o. It reports
+// whether that state is certain, which it is unless another write can have come after them.
+func (k *key) stateAt(o *Op) (s state, certain bool) {
+	k = &key{clock: k.clock, writes: k.writes, counted: true}
+	for _, w := range k.writes {
+		if w.known && w.at <= o.at {
+			k.write(&s, w)
+		} else if !w.known && w.Invoke <= o.Return {
+			next := max(s.modified, w.floor) + 1
+			s.version = -1
+			return s, o.known && cmp.Or(k.unused[next], next) > o.at
+		}
+	}
+	return s, o.known
 }
 
 // newKey sorts the operations that have a revision by it. Within one revision the change comes
@@ -120,13 +141,16 @@ func newKey(c *clock, name string, ops []*Op) *key {
 		// A delete whose revision had already been seen changed nothing.
 		return slices.Index([]bool{o.creates(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
 	}
-	counted := slices.ContainsFunc(ops, func(o *Op) bool { return o.If != nil && o.If.Version > 0 })
+	counted := slices.ContainsFunc(ops, func(o *Op) bool {
+		return o.If != nil && o.If.Version > 0 || len(o.Seen) > 0 && o.Seen[0].Version > 0
+	})
 	others := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.known })
 	ops = slices.DeleteFunc(ops, func(o *Op) bool { return !o.known })
 	slices.SortStableFunc(ops, func(a, b *Op) int {
 		return cmp.Or(cmp.Compare(a.at, b.at), rank(a)-rank(b), cmp.Compare(a.Invoke, b.Invoke))
 	})
-	return &key{c, name, append(ops, others...), counted}
+	ops = append(ops, others...)
+	return &key{c, name, ops, slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.writes() }), counted}
 }
 
 // greedy tries one order: that of the revisions, with a write of unknown outcome wherever the next
@@ -198,7 +222,7 @@ func (k *key) search(limits frontier.Limits) (answer frontier.Answer, wrong int)
 			spans[i].Call = call
 		case o.known:
 			call = o.Invoke
-		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil:
+		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil && o.Lease == 0:
 			spans[i].Mode, o.floor = frontier.Alike, -1
 		case o.Outcome == checker.Unknown:
 			spans[i].Mode = frontier.Optional

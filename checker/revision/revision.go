@@ -19,38 +19,43 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strconv"
 	"strings"
 
 	"ordeal/checker"
 	"ordeal/checker/internal/frontier"
 )
 
-// Kinds of operations in addition to those on registers.
-const (
-	// Compact discards the revisions before Op.AsOf.
-	Compact checker.OpKind = "compact"
-	// Compare evaluates Op.If, and sets Op.Swapped if it holds.
-	Compare checker.OpKind = "compare"
-)
+// Compare is the kind of an operation that evaluates Op.If, and sets Op.Swapped if it holds.
+const Compare checker.OpKind = "compare"
 
 // Op is an operation on a store with revisions.
 type Op struct {
 	checker.Op
 	// HasRevision reports whether Revision is known. The versions of a key may begin at 0.
 	HasRevision bool
-	// AsOf is the past revision that a read requested, or 0. Compacted is set if the store refused
-	// the read because it had discarded that revision.
-	AsOf      int64
-	Compacted bool
-	// Modified has, for each key that a read returned, the revision of its last change, if known.
-	Modified []int64
-	// If is the condition of a write or of a Compare, or nil.
-	If *Condition
+	// AsOf is the past revision that a read or compaction requested, or 0. Compacted is set if the
+	// store refused the request because it had discarded that revision.
+	AsOf int64
+	// KeysOnly is set if a read did not request values.
+	Compacted, KeysOnly bool
+	// Seen has the revision and version of each key that a read returned; 0 is unknown.
+	Seen []Condition
+	// Count is the number of keys in the range of a read regardless of its limit, or nil. For a
+	// delete that removed its key, Found is set.
+	Count *int64
+	// If is the condition of a write or of a Compare, or nil. A Compare with Several instead reports
+	// that at least one of their conditions was false.
+	If      *Condition
+	Several []Op
+	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
+	Lease int64
 
 	// at is the revision of the state that the operation read or created; known reports whether
 	// at is set. floor is the highest revision that any client had seen at the invocation.
-	at, floor int64
-	known     bool
+	// base is the offset of at from the versions in the operation; see separateIncarnations.
+	at, floor, base int64
+	known           bool
 }
 
 // Condition requires that a key has had Version puts since its creation or, if Version is 0, that
@@ -59,7 +64,9 @@ type Condition struct{ Modified, Version int64 }
 
 // Current reports whether the operation reads or writes the current value of a register. The others
 // must be hidden from a check of linearizability.
-func (o *Op) Current() bool { return o.AsOf == 0 && o.Kind != Compact && o.Kind != Compare }
+func (o *Op) Current() bool {
+	return o.AsOf == 0 && !o.KeysOnly && o.Kind != checker.Compact && o.Kind != Compare && (o.Kind != checker.Delete || o.Lease == 0)
+}
 
 // writes reports whether the operation changed its key, or may have.
 func (o *Op) writes() bool {
@@ -73,7 +80,7 @@ func (o *Op) writes() bool {
 // creates reports whether the operation certainly created its revision. A delete of an absent key
 // does not create one.
 func (o *Op) creates() bool {
-	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil)
+	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil || o.Found)
 }
 
 // Scope selects what a revision counts.
@@ -92,12 +99,16 @@ func FromHistory(h checker.Operations) []Op {
 	var buf checker.OpBuffer
 	found := false
 	for i := 0; i < h.Len() && !found; i++ {
-		found = h.At(i, &buf).Revision != 0
+		o := h.At(i, &buf)
+		found = o.Revision != 0 || o.Kind.Historical()
 	}
 	var ops []Op
 	for i := 0; found && i < h.Len(); i++ {
 		o := h.At(i, nil)
 		ops = append(ops, Op{Op: *o, HasRevision: o.Revision != 0})
+		if o.Kind.Historical() {
+			ops[i].AsOf, _ = strconv.ParseInt(o.Value, 10, 64) // without one, it is the current revision
+		}
 	}
 	return ops
 }
@@ -107,7 +118,7 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	r := checker.Result{Verdict: checker.OK}
 	groups := map[string][]*Op{}
 	for _, o := range ops {
-		if o.Outcome == checker.Failed || o.Outcome == checker.Unknown && !o.writes() && o.Kind != Compact {
+		if o.Outcome == checker.Failed || o.Outcome == checker.Unknown && !o.writes() && o.Kind != checker.Compact {
 			continue
 		}
 		o.at = cmp.Or(o.AsOf, o.Revision)
@@ -130,6 +141,7 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 		c.unique(group)
 		c.compactions(group)
 		split := c.split(group)
+		c.acrossKeys(group, split)
 		if r.KeysChecked += len(split); c.violation != nil {
 			r.Violations = append(r.Violations, *c.violation)
 		} else {
@@ -186,7 +198,7 @@ func (k *key) explain(i int) *checker.Violation {
 	text := " contradicts the changes of " + checker.KeyName(k.name)
 	if wrong.If != nil {
 		text = fmt.Sprintf(", with the condition %+v,%s", *wrong.If, text)
-	} else if wrong.Kind == checker.Get && wrong.Found {
+	} else if wrong.Kind != checker.Delete && wrong.Found {
 		text = fmt.Sprintf(" returned %q, which%s", wrong.Read, text)
 	}
 	for _, o := range slices.Backward(k.ops[:i]) {
@@ -213,24 +225,25 @@ func (c *clock) describe(o *Op) string {
 }
 
 // separateIncarnations makes the versions of one key comparable across deletes, by placing the
-// number of earlier deletes in their high bits. Versions that overlap a delete become unknown. The
-// version that a read returns is also that of the last change.
+// number of earlier deletes in their high bits. Versions that overlap a delete become unknown, as
+// do past versions that are requested after one. The version
+// that a read returns is also that of the last change.
 func separateIncarnations(ops []*Op) {
 	for _, d := range ops {
 		if !d.writes() || d.Kind != checker.Delete && d.Kind != checker.CAD {
 			continue
 		}
 		for _, o := range ops {
-			if d.Outcome == checker.Ok && d.Return < o.Invoke {
-				o.at += 1 << 40
+			if d.Outcome == checker.Ok && d.Return < o.Invoke && o.AsOf == 0 {
+				o.at, o.base = o.at+1<<40, o.base+1<<40
 			} else if d.Invoke <= o.Return {
-				o.known = false
+				o.known, o.If = false, nil
 			}
 		}
 	}
 	for _, o := range ops {
-		if o.Modified = nil; o.known {
-			o.Modified = []int64{o.at}
+		if o.Seen = nil; o.known && o.AsOf == 0 {
+			o.Seen = []Condition{{Modified: o.at}}
 		}
 	}
 }
@@ -251,7 +264,7 @@ func (c *clock) monotonic(ops []*Op) {
 		switch o.floor = highest.at; {
 		case !o.known:
 		case o.AsOf != 0:
-			if o.floor = -1; o.HasRevision && o.AsOf > o.Revision && o.Kind != Compact {
+			if o.floor = -1; o.HasRevision && o.AsOf > o.Revision && o.Kind != checker.Compact && c.scope == Store {
 				c.fail(o, nil, " succeeded, although the store was only at revision %d", o.Revision)
 			}
 		case o.at < o.floor || o.creates() && o.at == o.floor:
@@ -262,12 +275,15 @@ func (c *clock) monotonic(ops []*Op) {
 
 // compactions checks that exactly the compacted revisions are refused.
 func (c *clock) compactions(ops []*Op) {
-	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != Compact })
+	all := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.Kind != checker.Compact || o.Compacted })
 	for _, o := range ops {
-		if o.AsOf == 0 || o.Kind == Compact {
+		if o.AsOf == 0 || o.Kind == checker.Compact && !o.Compacted {
 			continue
 		}
-		possible := slices.ContainsFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.Invoke <= o.Return })
+		// A compaction is also refused if it repeats another.
+		possible := slices.ContainsFunc(all, func(k *Op) bool {
+			return (k.AsOf > o.AsOf || k.AsOf == o.AsOf && o.Kind == checker.Compact) && k.Invoke <= o.Return
+		})
 		certain := slices.IndexFunc(all, func(k *Op) bool { return k.AsOf > o.AsOf && k.known && k.Return < o.Invoke })
 		if o.Compacted && !possible {
 			c.fail(o, nil, " was refused as compacted, although no client had compacted that revision")
@@ -293,16 +309,53 @@ func (c *clock) unique(ops []*Op) {
 	}
 }
 
+// acrossKeys checks the results that depend on several keys at one revision: counts, and conditions
+// of which one was false. A key that a write of unknown outcome may have changed counts either way.
+func (c *clock) acrossKeys(ops []*Op, keys []*key) {
+	for _, o := range ops {
+		if o.Count == nil && o.Several == nil {
+			continue
+		}
+		canBeFalse := func(part Op) bool {
+			s, certain := state{}, true
+			if i := slices.IndexFunc(keys, func(k *key) bool { return k.name == part.Key }); i >= 0 {
+				s, certain = keys[i].stateAt(o)
+			}
+			return !certain || s.satisfies(&part, false)
+		}
+		if o.Several != nil && !slices.ContainsFunc(o.Several, canBeFalse) {
+			c.fail(o, nil, " failed, although all its conditions held")
+		}
+		least, open := int64(len(o.Pairs)), int64(0)
+		if o.Found {
+			least++
+		}
+		for _, k := range keys {
+			// The search checks the keys up to the limit.
+			if o.Limit == 0 || len(o.Pairs) != o.Limit || k.name <= o.Pairs[o.Limit-1].Key || o.End != "" && k.name >= o.End {
+				continue
+			} else if s, certain := k.stateAt(o); !certain {
+				open++
+			} else if s.found {
+				least++
+			}
+		}
+		if o.Count != nil && (*o.Count < least || *o.Count > least+open) {
+			c.fail(o, nil, " counted %d keys, but there were between %d and %d", *o.Count, least, least+open)
+		}
+	}
+}
+
 // split groups the operations by key. A scan becomes a read of each key in the range that it covered.
 func (c *clock) split(ops []*Op) (keys []*key) {
 	byKey := map[string][]*Op{}
 	for _, o := range ops {
-		if o.Kind != checker.Scan && o.Kind != Compact && !o.Compacted {
+		if o.Kind != checker.Scan && o.Kind != checker.Compact && (o.known || o.AsOf == 0) {
 			byKey[o.Key] = append(byKey[o.Key], o)
 		}
 		for i, p := range o.Pairs {
 			read := *o
-			read.Found, read.Read, read.Modified = true, p.Value, o.Modified[min(i, len(o.Modified)):]
+			read.Found, read.Read, read.Seen = true, p.Value, o.Seen[min(i, len(o.Seen)):]
 			byKey[p.Key] = append(byKey[p.Key], &read)
 		}
 	}

@@ -166,9 +166,9 @@ func (s *simulatedStore) do(o *Op) {
 	now := int64(len(s.past) - 1)
 	state := s.past[now]
 	o.Key = string(rune('a' + k))
-	o.Kind = []checker.OpKind{checker.Get, checker.Scan, checker.Put, checker.Put, checker.Put, checker.Delete, Compact}[r.IntN(7)]
+	o.Kind = []checker.OpKind{checker.Get, checker.Scan, checker.Put, checker.Put, checker.Put, checker.Delete, checker.Compact}[r.IntN(7)]
 	switch o.Kind {
-	case Compact:
+	case checker.Compact:
 		o.AsOf = 1 + r.Int64N(now)
 		s.compacted = max(s.compacted, o.AsOf)
 	case checker.Get, checker.Scan:
@@ -181,10 +181,10 @@ func (s *simulatedStore) do(o *Op) {
 				continue
 			}
 			if o.Kind == checker.Get && i == k {
-				o.Found, o.Read, o.Modified = true, e.value, []int64{e.modified}
+				o.Found, o.Read, o.Seen = true, e.value, []Condition{{e.modified, e.version}}
 			} else if o.Kind == checker.Scan && (o.Limit == 0 || len(o.Pairs) == 0) {
 				o.Pairs = append(o.Pairs, checker.KV{Key: string(rune('a' + i)), Value: e.value})
-				o.Modified = append(o.Modified, e.modified)
+				o.Seen = append(o.Seen, Condition{e.modified, e.version})
 			}
 		}
 	default:
@@ -222,7 +222,7 @@ func TestStore(t *testing.T) {
 		"past scan":  func(o *Op) bool { had := len(o.Pairs) > 0; o.Pairs = nil; return o.AsOf != 0 && had },
 		"revision":   func(o *Op) bool { o.Revision -= 3; return o.HasRevision && o.AsOf == 0 && o.Outcome == checker.Ok },
 		"condition":  func(o *Op) bool { o.Swapped = true; return o.Kind == Compare && o.HasRevision },
-		"compaction": func(o *Op) bool { o.Compacted = !o.Compacted; return o.AsOf != 0 && o.Kind != Compact },
+		"compaction": func(o *Op) bool { o.Compacted = !o.Compacted; return o.AsOf != 0 && o.Kind != checker.Compact },
 	}
 	tried, found := map[string]int{}, map[string]int{}
 	for seed := range uint64(3000) {
