@@ -106,6 +106,10 @@ type LogPosition struct {
 type Revisions interface {
 	// Revision returns the revision of the store in the response to the last call, or 0.
 	Revision() int64
+	// GetAt returns the value that a key had at a past revision.
+	GetAt(ctx context.Context, key string, revision int64) (Value, error)
+	// Compact discards the revisions before the given one. After it succeeds, GetAt must refuse them.
+	Compact(ctx context.Context, revision int64) error
 }
 
 // NoEffect marks the error of a write that certainly had no effect. Its text stays as it is.

@@ -64,7 +64,7 @@ func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	outcome := checker.Ok
 	switch {
 	case err == nil:
-	case op.Kind.Writes() && !errors.Is(err, ErrNoEffect):
+	case (op.Kind.Writes() || op.Kind == checker.Compact) && !errors.Is(err, ErrNoEffect):
 		outcome, op.Err = checker.Unknown, err.Error()
 	default:
 		outcome, op.Err = checker.Failed, err.Error()

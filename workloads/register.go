@@ -1,5 +1,12 @@
 package workloads
 
+import (
+	"context"
+	"fmt"
+
+	"ordeal/checker"
+)
+
 // register works on a few hot keys in different regions. Checkers find most in it: many clients read what others are
 // writing.
 func register(c *Ctx) {
@@ -27,6 +34,9 @@ const (
 	// registerVisitPct is how many operations go to any region, if there are so many that hot keys never reach most
 	// of them. A visit wakes a hibernating region.
 	registerVisitPct = 20
+	// In a store with revisions, registerPastPct percent of the operations are followed by one on a
+	// revision at most registerPastMax back. One in registerCompactEvery of those is a compaction.
+	registerPastPct, registerPastMax, registerCompactEvery = 10, 50, 30
 )
 
 func (r *registerClient) step() {
@@ -58,6 +68,23 @@ func (r *registerClient) act(key string, last *keyState) {
 	} else if r.reads() || !r.tryWrite(d, registerWrites, key, last) {
 		*last = r.get(key)
 	}
+	if at := r.place(); at != nil && at.Revision > 0 && r.Rand.IntN(100) < registerPastPct {
+		r.revisit(key, max(1, at.Revision-r.Rand.Int64N(registerPastMax)))
+	}
+}
+
+// revisit reads a key at a past revision, or compacts the store up to that revision. A refused read
+// is recorded as failed, since faults and the store itself may compact too.
+func (c *Ctx) revisit(key string, revision int64) {
+	if c.Rand.IntN(registerCompactEvery) == 0 {
+		op := c.Rec.Begin(checker.Op{Kind: checker.Compact, Value: fmt.Sprint(revision)}, c.Proc.Now())
+		c.endAs(op, write(c, func(ctx context.Context, kv Revisions) error { return kv.Compact(ctx, revision) }))
+		return
+	}
+	op := c.begin(checker.Op{Kind: checker.GetAt, Key: key, Value: fmt.Sprint(revision)})
+	v, err := request(c, reading, func(ctx context.Context, kv Revisions) (Value, error) { return kv.GetAt(ctx, key, revision) })
+	op.Found, op.Read = v.Found, short(v.Value)
+	c.end(op, err)
 }
 
 // neverWritten is a value that no client writes.

@@ -25,6 +25,8 @@ type client struct {
 	watch        *watch
 	// revision is that of the last response.
 	revision int64
+	// read is the last pair that a read returned.
+	read stored
 }
 
 func (*adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) { return dial(n), nil }
@@ -48,6 +50,7 @@ type (
 	keyOnly struct {
 		Key          []byte `json:"key"`
 		Serializable bool   `json:"serializable,omitempty"`
+		Revision     int64  `json:"revision,omitempty"`
 	}
 	stored struct {
 		pair
@@ -90,8 +93,16 @@ func (f found) value() workloads.Value {
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
+	return c.GetAt(ctx, key, 0)
+}
+
+// GetAt implements workloads.Revisions. Revision 0 is the current one.
+func (c *client) GetAt(ctx context.Context, key string, revision int64) (workloads.Value, error) {
 	var a found
-	err := c.call(ctx, "kv/range", keyOnly{Key: []byte(key), Serializable: c.serializable}, &a)
+	err := c.call(ctx, "kv/range", keyOnly{[]byte(key), c.serializable, revision}, &a)
+	if len(a.Kvs) > 0 {
+		c.read = a.Kvs[0]
+	}
 	return a.value(), err
 }
 
@@ -112,12 +123,17 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), operation{Delete: &keyOnly{Key: []byte(key)}})
 }
 
+// swap runs an operation if the key holds old. If the last read returned old, the condition is on
+// the revision of that value instead, as in Kubernetes. The two are equivalent for registers, whose
+// values are unique; the other workloads retry.
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, do operation) (workloads.Swap, error) {
 	is := compare{Key: []byte(key), Target: "CREATE", CreateRevision: new(int64)}
-	if old.Found {
-		value := []byte(old.Value)
+	if value := []byte(old.Value); old.Found && string(c.read.Key) == key && bytes.Equal(c.read.Value, value) {
+		is = compare{Key: []byte(key), Target: "MOD", ModRevision: new(c.read.ModRevision)}
+	} else if old.Found {
 		is = compare{Key: []byte(key), Target: "VALUE", Value: &value}
 	}
+	c.read = stored{}
 	var a txnAnswer
 	err := c.call(ctx, "kv/txn", txn{Compare: []compare{is}, Success: []operation{do},
 		Failure: []operation{{Range: &keyOnly{Key: []byte(key)}}}}, &a)

@@ -56,6 +56,16 @@ func TestAnswers(t *testing.T) {
 	c.serializable = true
 	require.Zero(t, c.Revision(), "serializable reads may return any revision")
 
+	c, asked = answering(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
+	var _ workloads.Revisions = c
+	got, err = c.GetAt(ctx, "k", 5)
+	require.NoError(t, err)
+	require.Equal(t, workloads.Some("a"), got)
+	require.Equal(t, `/v3/kv/range {"key":"aw==","revision":5}`, *asked)
+	_, err = c.CompareAndSwap(ctx, "k", got, "b")
+	require.NoError(t, err)
+	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"MOD","mod_revision":"4"}]`)
+
 	c, _ = answering(t, http.StatusOK, `{}`)
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 	require.Error(t, err, "neither done nor refused")

@@ -45,7 +45,7 @@ func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	return c.revision, err
 }
 
-// Compact implements workloads.Watches.
+// Compact implements workloads.Watches and workloads.Revisions.
 func (c *client) Compact(ctx context.Context, revision int64) error {
 	return c.call(ctx, "kv/compaction", map[string]int64{"revision": revision}, nil)
 }
