@@ -52,9 +52,10 @@ func (s *state) satisfies(o *Op, result bool) bool {
 // they must take effect.
 type key struct {
 	*clock
-	name        string
+	name string
+	// writes are those of ops that change the key or may, in the same order.
 	ops, writes []*Op
-	// counted is set if a condition or a read depends on the number of puts.
+	// counted is set if a condition depends on the number of puts.
 	counted bool
 }
 
@@ -69,7 +70,7 @@ func (k *key) step(s state, i int) (state, bool) {
 	}
 	// A write of unknown outcome that is overwritten unseen may as well not have happened. Rejecting
 	// that order keeps the search narrow.
-	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && o.Lease == 0)
+	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && !o.Found && o.Lease == 0)
 	ok := !s.unobserved || !blind || k.counted
 	if o.writes() {
 		ok = k.write(&s, o) && ok && k.seen(&s, o)
@@ -90,13 +91,15 @@ func (k *key) write(s *state, o *Op) bool {
 	}
 	next := state{found: put, exact: o.known, done: s.done, now: s.now + 1}
 	if next.modified = o.at; !o.known {
-		next.now = cmp.Or(k.unused[next.now], next.now)
+		next.now = k.free(next.now)
 		next.modified = next.now
 	}
 	if put {
 		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
 	}
-	if put && (s.version < 0 || !k.counted || o.Client == checker.Start) {
+	// Unless the key is counted, the search omits writes that were overwritten unseen.
+	omitted := !k.counted && (!o.known || !k.writes[len(k.writes)-1].known && k.free(s.modified+1) < o.at)
+	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
 	}
 	*s = next
@@ -110,7 +113,7 @@ func (k *key) seen(s *state, o *Op) bool {
 	}
 	seen := o.Seen[0]
 	ok := seen.Version == 0 || s.version < 0 || s.version == seen.Version
-	if seen.Modified == 0 && k.scope == Store {
+	if s.version = cmp.Or(seen.Version, s.version); seen.Modified == 0 && k.scope == Store {
 		return ok
 	}
 	// In a store, a revision that no recorded write created may have rewritten the same value.
@@ -121,14 +124,15 @@ func (k *key) seen(s *state, o *Op) bool {
 // stateAt returns the state that the writes with a revision leave at the revision of o. It reports
 // whether that state is certain, which it is unless another write can have come after them.
 func (k *key) stateAt(o *Op) (s state, certain bool) {
-	k = &key{clock: k.clock, writes: k.writes, counted: true}
+	var since int64
 	for _, w := range k.writes {
 		if w.known && w.at <= o.at {
-			k.write(&s, w)
+			if k.write(&s, w); w.creates() {
+				since = w.at
+			}
 		} else if !w.known && w.Invoke <= o.Return {
-			next := max(s.modified, w.floor) + 1
 			s.version = -1
-			return s, o.known && cmp.Or(k.unused[next], next) > o.at
+			return s, o.known && k.free(max(since, w.floor)+1) > o.at
 		}
 	}
 	return s, o.known
@@ -141,9 +145,7 @@ func newKey(c *clock, name string, ops []*Op) *key {
 		// A delete whose revision had already been seen changed nothing.
 		return slices.Index([]bool{o.creates(), o.writes() && o.floor < o.at, o.AsOf != 0, true}, true)
 	}
-	counted := slices.ContainsFunc(ops, func(o *Op) bool {
-		return o.If != nil && o.If.Version > 0 || len(o.Seen) > 0 && o.Seen[0].Version > 0
-	})
+	counted := slices.ContainsFunc(ops, func(o *Op) bool { return o.If != nil && o.If.Version > 0 })
 	others := slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return o.known })
 	ops = slices.DeleteFunc(ops, func(o *Op) bool { return !o.known })
 	slices.SortStableFunc(ops, func(a, b *Op) int {

@@ -175,6 +175,9 @@ type clock struct {
 	violation *checker.Violation
 }
 
+// free returns the first revision from the given one on that no known write created.
+func (c *clock) free(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
+
 // fail records a violation by wrong, whose description begins the message.
 func (c *clock) fail(wrong *Op, others []*Op, format string, args ...any) {
 	if c.violation == nil {
@@ -226,8 +229,8 @@ func (c *clock) describe(o *Op) string {
 
 // separateIncarnations makes the versions of one key comparable across deletes, by placing the
 // number of earlier deletes in their high bits. Versions that overlap a delete become unknown, as
-// do past versions that are requested after one. The version
-// that a read returns is also that of the last change.
+// do past versions that are requested after one. The version that a read returns is also that of
+// the last change.
 func separateIncarnations(ops []*Op) {
 	for _, d := range ops {
 		if !d.writes() || d.Kind != checker.Delete && d.Kind != checker.CAD {
@@ -305,7 +308,7 @@ func (c *clock) unique(ops []*Op) {
 	}
 	c.unused = map[int64]int64{}
 	for _, at := range slices.Backward(slices.Sorted(maps.Keys(creators))) {
-		c.unused[at] = cmp.Or(c.unused[at+1], at+1)
+		c.unused[at] = c.free(at + 1)
 	}
 }
 
