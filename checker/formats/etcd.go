@@ -47,7 +47,7 @@ type etcdLeases map[string][]*value
 
 // addEtcd converts the requests to operations on single keys, with their revisions.
 func (r *reader) addEtcd() *Broken {
-	leases := etcdLeases{}
+	leases, versions := etcdLeases{}, []*int64{}
 	for i := range r.etcd {
 		branch, _ := r.etcd[i].branch()
 		for n := range branch {
@@ -71,6 +71,18 @@ func (r *reader) addEtcd() *Broken {
 		}
 		for n := range calls {
 			r.pairs.record(&calls[n])
+			for k := range calls[n].revision.Seen {
+				if v := &calls[n].revision.Seen[k].Version; *v > 0 {
+					versions = append(versions, v)
+				}
+			}
+		}
+	}
+	// Histories that are built with etcd's test helpers have 1 as a placeholder for every version.
+	if !slices.ContainsFunc(versions, func(v *int64) bool { return *v > 1 }) {
+		for _, v := range versions {
+			*v = 0
+			r.skip(0, Unchecked{What: `field "Version"`, Reason: "it is always 1, and taken for a placeholder"})
 		}
 	}
 	return nil
