@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
+	"ordeal/checker/internal/frontier"
 	"ordeal/world"
 )
 
@@ -96,7 +97,7 @@ func TestBeyondTheSearch(t *testing.T) {
 	t.Parallel()
 	t.Run("bank", func(t *testing.T) {
 		t.Parallel()
-		h := played(3, "bank", 50_000, 2*overlapMax, 20)
+		h := played(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
 		r := checked(t, "bank", h)
 		require.Equal(t, checker.UNKNOWN, r.Verdict)
 		require.Contains(t, r.Reasons[0], "every read has the total 30")
@@ -108,7 +109,7 @@ func TestBeyondTheSearch(t *testing.T) {
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()
 		h := played(3, "stack", 10_000, 8, 20)
-		for i := range overlapMax + 1 {
+		for i := range frontier.OverlapMax + 1 {
 			h.Ops = append(h.Ops, op(100+i, checker.Push, fmt.Sprint("w", i), 500, 501))
 		}
 		require.Equal(t, checker.UNKNOWN, checked(t, "stack", h).Verdict)

@@ -13,7 +13,6 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"ordeal/checker"
-	"ordeal/checker/internal/frontier"
 	"ordeal/internal/testutil"
 	"ordeal/world"
 )
@@ -239,27 +238,6 @@ func TestAgreesWithPorcupine(t *testing.T) {
 				require.Greater(t, legal, *histories/20)
 				require.Greater(t, *histories-legal, *histories/20)
 			})
-		}
-	}
-}
-
-// TestPassesAgree: the depth-first pass decides nearly all small histories, so porcupine checks
-// only that one. The breadth-first pass must have the same result, at the same response.
-func TestPassesAgree(t *testing.T) {
-	t.Parallel()
-	r := rand.New(rand.NewPCG(*historiesSeed, 99))
-	for range *histories {
-		for _, name := range []string{"queue", "bag", "stack", "bank"} {
-			h := random(r, name, false)
-			if len(h.Ops) == 0 {
-				continue
-			}
-			ops := loaded(t, ByName(name), h).ops
-			m := map[string]Model[string]{"queue": queueModel(), "bag": bagModel(), "stack": stackModel(ops, codes{}), "bank": bankModel(ops)}[name]
-			open, unknown := m.schedule(ops)
-			wantAt, want := m.pass(open, unknown, frontier.Usual, true)
-			gotAt, got := m.pass(open, unknown, frontier.Usual, false)
-			require.Equal(t, []any{wantAt, want}, []any{gotAt, got}, listed(h))
 		}
 	}
 }

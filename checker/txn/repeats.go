@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"encoding/binary"
 	"fmt"
 	"slices"
@@ -56,32 +55,26 @@ func (j *analysis) keysOf(t int) []string {
 // play looks for an order, in time or any. Where there is none, at is the transaction at whose end that was certain.
 func (j *analysis) play(inTime bool) (a answer, at int) {
 	p := player{analysis: j, values: map[string]uint32{}, lists: map[uint64]uint32{}, ids: map[string]uint64{}}
-	search := frontier.New(p.step, p.id(make([]byte, 4*len(j.keys))), frontier.Usual)
-	var begins, ends []int
-	for t := range j.h.Txns {
-		if j.h.Txns[t].Outcome != checker.Failed {
-			begins = append(begins, t)
+	search := frontier.Search[uint64]{Start: p.id(make([]byte, 4*len(j.keys)))}
+	var txns []int32
+	for t, txn := range j.h.Txns {
+		span := frontier.Span{Call: txn.Invoke, Ret: txn.Return}
+		if !inTime {
+			span.Call = checker.Beginning
 		}
-		if j.h.Txns[t].Outcome == checker.Ok {
-			ends = append(ends, t)
+		if txn.Outcome != checker.Ok {
+			span.Mode = frontier.Optional
+		}
+		if txn.Outcome != checker.Failed {
+			search.Spans, txns = append(search.Spans, span), append(txns, int32(t))
 		}
 	}
-	slices.SortStableFunc(begins, func(a, b int) int { return cmp.Compare(j.h.Txns[a].Invoke, j.h.Txns[b].Invoke) })
-	slices.SortStableFunc(ends, func(a, b int) int { return cmp.Compare(j.h.Txns[a].Return, j.h.Txns[b].Return) })
-	for _, t := range ends {
-		for ; len(begins) > 0 && (!inTime || j.h.Txns[begins[0]].Invoke <= j.h.Txns[t].Return); begins = begins[1:] {
-			mode := frontier.Optional
-			if j.h.Txns[begins[0]].Outcome == checker.Ok {
-				mode = frontier.Certain
-			}
-			search.Call(int32(begins[0]), mode)
-		}
-		switch search.Return(int32(t)) {
-		case frontier.Unexplained:
-			return no, t
-		case frontier.TooWide:
-			return unknown, 0
-		}
+	search.Step = func(state uint64, i int32) (uint64, bool) { return p.step(state, txns[i]) }
+	switch result, i := search.Run(frontier.Usual); result {
+	case frontier.Unexplained:
+		return no, int(txns[i])
+	case frontier.TooWide:
+		return unknown, 0
 	}
 	return yes, 0
 }

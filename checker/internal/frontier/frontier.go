@@ -1,215 +1,164 @@
-// Package frontier decides for any sequential model whether an order explains a history, by going through the history
-// once. It is the just-in-time linearization of Lowe (Testing for linearizability, 2017), turned into a stream: after
-// each event it knows every configuration that the events up to there leave possible, that is, a state of the model and
-// which of the open operations have acted. Time and memory are linear in the length of the history, and exponential
-// only in how many operations overlap.
+// Package frontier decides whether a history is linearizable with respect to any sequential model.
 //
-// Operations act as late as possible: when one returns, each configuration in which it has not acted is extended by
-// open operations until it has. What remains is the frontier, from which the returned one is erased. Nothing remains at
-// the first return at which the history has become inexplicable.
+// The algorithm is Lowe's just-in-time linearization (Testing for linearizability, 2017). An
+// operation takes effect as late as possible: when one returns, open operations take effect until
+// it has. A configuration is a state of the model and the set of open operations that have taken
+// effect. Time is linear in the length of the history, and exponential only in the number of
+// operations that overlap.
 //
-// Three things keep the frontier small, and none of them changes the answer. An operation that never changes any state
-// acts as soon as it can. Optional operations that are all alike are
-// counted, and of two configurations that differ in nothing else the one that has used fewer can do all that the other
-// can. An operation that can't act twice by the rules of the model needs no mark that it has acted.
-// A caller can also declare operations interchangeable (Search.Precedes), so that only one of their orders is tried.
+// These rules reduce the number of configurations without changing the result:
+//   - A read takes effect as soon as it can.
+//   - Of interchangeable operations, the one that returns first takes effect first. If their
+//     outcomes are unknown, they are only counted.
+//   - A configuration is dropped if an equal one has used a subset of its unknown operations.
 package frontier
 
-import "slices"
+import (
+	"cmp"
+	"slices"
 
-// Mode says what is known about an operation's effect.
+	"ordeal/world"
+)
+
+// Mode describes the effect of an operation.
 type Mode uint8
 
 const (
-	// Certain: it acted between its call and its return.
+	// Certain operations took effect between their call and their return.
 	Certain Mode = iota
-	// Reader is Certain, and never changes any state.
+	// Reader operations are Certain, and never change a state.
 	Reader
-	// Optional: it may have acted at any time since its call, or may never. It does not return.
+	// Optional operations may take effect at any time after their call, or never.
 	Optional
-	// Alike is Optional, and all operations of this mode do the same.
+	// Alike operations are Optional, and all of them have the same effect.
 	Alike
-	// Once is Optional, and after it has changed the state it can never again, whatever others do.
+	// Once operations are Optional, and the model lets each change the state at most once.
 	Once
 )
 
-// Model is the sequential specification: what operation op makes of state, or false if it can't act on it. States and
-// operations are whatever the caller numbers.
-type Model func(state uint64, op int32) (next uint64, ok bool)
+// Span is the interval in which an operation was open, including both ends.
+type Span struct {
+	// Ret is used only for the modes Certain and Reader.
+	Call, Ret world.Time
+	Mode      Mode
+	// Class, if positive, is shared by operations that the model cannot distinguish.
+	Class int32
+}
 
-// Limits bounds a search, so that it ends in reasonable time and memory. Both limits are numbers of configurations, 48
-// bytes each: the same search gives up at the same place on any machine.
+// Model is a sequential specification. It returns the state after the operation with index op, or
+// false if that operation cannot take effect in the given state.
+type Model[S comparable] func(state S, op int32) (next S, ok bool)
+
+// Limits bounds a search. The limits count steps, not time, so that a search gives up at the same
+// point on every machine.
 type Limits struct {
-	// Width bounds the frontier, and how many configurations one return may lead through.
+	// Width bounds the configurations for one response.
 	Width int
-	// Work bounds all configurations that are looked at.
+	// Work bounds the whole search. A step of the model counts as stepCost.
 	Work int
 }
 
-// Usual are limits within which a search takes at most some seconds and some 20 MB.
+// Usual limits a search to some seconds.
 var Usual = Limits{Width: 200_000, Work: 50_000_000}
 
-// Answer is what is known after some events.
+// Answer is the result of a search.
 type Answer uint8
 
-// The answers.
 const (
-	// Explained: an order explains the events so far.
+	// Explained means that the history is linearizable.
 	Explained Answer = iota + 1
-	// Unexplained: no order does, whatever comes.
+	// Unexplained means that it is not.
 	Unexplained
-	// TooWide: a limit was reached.
+	// TooWide means that the search reached a limit.
 	TooWide
 )
 
-// slotsMax is how many operations can be open at a time, beside those of modes Alike, AlikeToo and Once.
-const slotsMax = 128
+// OverlapMax is the number of operations with a response that can be open at the same time.
+const OverlapMax = 128
 
-// Search is the frontier after the events that it was given. Each is given in the order of time; where a call and a
-// return are at the same instant the call is given first, if they may have overlapped.
-type Search struct {
-	model  Model
-	limits Limits
-	answer Answer
-	work   int
-	// open holds the operation in each slot, or none; free are the slots without one.
-	open []int32
-	mode []Mode
-	free []uint8
-	// once and alike are the open operations of these modes.
-	once, alike []int32
-	// now is the frontier.
-	now []config
-	// next is the frontier that Return is building, and seen holds the configurations that it has
-	// visited. They and stack are kept between calls to reuse their memory.
-	next, seen set
-	stack      []config
+// Search is a history and its model. Operations are identified by their index in Spans.
+type Search[S comparable] struct {
+	Spans []Span
+	Step  Model[S]
+	Start S
+	// Hint, if not nil, reports whether op is worth trying in a state. It affects only the speed.
+	Hint func(state S, op int32) bool
 }
 
-const none = -1
-
-// New begins a search in a state, before any event.
-func New(model Model, state uint64, limits Limits) *Search {
-	return &Search{model: model, limits: limits, answer: Explained, now: []config{{state: state}}}
+// Check reports whether the history is linearizable, starting in the given state.
+func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Answer {
+	answer, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
+	return answer
 }
 
-// Answer is what is known so far. It never changes again once it is not Explained.
-func (s *Search) Answer() Answer { return s.answer }
-
-// Call adds an operation that begins.
-func (s *Search) Call(op int32, mode Mode) {
-	switch {
-	case s.answer != Explained:
-	case mode == Once:
-		s.once = append(s.once, op)
-	case mode == Alike:
-		s.alike = append(s.alike, op)
-	case len(s.free) > 0:
-		last := len(s.free) - 1
-		s.take(op, mode, s.free[last])
-		s.free = s.free[:last]
-	case len(s.open) == slotsMax:
-		s.answer = TooWide
-	default:
-		s.open, s.mode = append(s.open, none), append(s.mode, mode)
-		s.take(op, mode, uint8(len(s.open)-1))
+// Run searches for a linearization. If there is none, op is the first operation whose response no
+// order explains. If the answer is TooWide, op is the operation at which the search gave up.
+//
+// A depth-first pass comes first, because it finds one of very many linearizations quickly. If it
+// does not decide, a breadth-first pass follows, which needs memory for one response at a time.
+func (s Search[S]) Run(limits Limits) (answer Answer, op int32) {
+	if i := slices.IndexFunc(s.Spans, func(p Span) bool { return p.Mode <= Reader && p.Ret < p.Call }); i >= 0 {
+		return Unexplained, int32(i)
 	}
+	plan := newSchedule(s.Spans)
+	answer, op = s.pass(plan, limits, true)
+	if answer == TooWide || answer == Unexplained && s.Hint != nil {
+		return s.pass(plan, limits, false)
+	}
+	return answer, op
 }
 
-func (s *Search) take(op int32, mode Mode, slot uint8) {
-	s.open[slot], s.mode[slot] = op, mode
+// schedule lists the operations that can take effect before each response.
+type schedule struct {
+	// open has, for each response, the open operations sorted by return, so that the first is the
+	// one that returns. The list ends early at a response with more than OverlapMax of them.
+	open [][]int32
+	// slots has each operation's index in point.acted.
+	slots []uint8
+	// unknown has the operations without a response by class, and once those of mode Once. Each
+	// list is sorted by call.
+	unknown [][]int32
+	once    []int32
 }
 
-// Return says that an operation, of mode Certain or Reader, has returned, and what is known then. One that was not
-// called can't have acted.
-func (s *Search) Return(op int32) Answer {
-	if s.answer != Explained {
-		return s.answer
-	}
-	place := slices.Index(s.open, op)
-	if place < 0 {
-		s.answer = Unexplained
-		return Unexplained
-	}
-	slot := uint8(place)
-	s.next.clear()
-	s.seen.clear()
-	for i := range s.now {
-		if !s.advance(s.now[i], slot) {
-			s.answer = TooWide
-			return TooWide
+func newSchedule(spans []Span) *schedule {
+	s := &schedule{slots: make([]uint8, len(spans))}
+	var calls, now []int32
+	var returns []world.Time
+	for i, p := range spans {
+		if calls = append(calls, int32(i)); p.Mode <= Reader {
+			returns = append(returns, p.Ret)
 		}
 	}
-	s.now = append(s.now[:0], s.next.list...)
-	s.open[slot] = none
-	s.free = append(s.free, slot)
-	if len(s.now) == 0 {
-		s.answer = Unexplained
+	slices.SortStableFunc(calls, func(a, b int32) int { return cmp.Compare(spans[a].Call, spans[b].Call) })
+	slices.Sort(returns)
+	var busy [OverlapMax + 1]bool
+	groups := map[int32]int{}
+	for _, ret := range returns {
+		for ; len(calls) > 0 && spans[calls[0]].Call <= ret; calls = calls[1:] {
+			switch op, p := calls[0], spans[calls[0]]; p.Mode {
+			case Once:
+				s.once = append(s.once, op)
+			case Optional, Alike:
+				class := cmp.Or(p.Class, -2-op)
+				if p.Mode == Alike {
+					class = -1
+				}
+				if groups[class] == 0 {
+					s.unknown, groups[class] = append(s.unknown, nil), len(s.unknown)+1
+				}
+				s.unknown[groups[class]-1] = append(s.unknown[groups[class]-1], op)
+			default:
+				s.slots[op] = uint8(slices.Index(busy[:], false))
+				at, _ := slices.BinarySearchFunc(now, op, func(a, _ int32) int { return cmp.Or(cmp.Compare(spans[a].Ret, p.Ret), -1) })
+				now, busy[s.slots[op]] = slices.Concat(now[:at], []int32{op}, now[at:]), true
+				if len(now) > OverlapMax {
+					s.open = append(s.open, now)
+					return s
+				}
+			}
+		}
+		s.open, now, busy[s.slots[now[0]]] = append(s.open, now), now[1:], false
 	}
-	return s.answer
-}
-
-// advance puts into next all that c can become by letting open operations act until the one in slot has. It is false
-// if that exceeds a limit.
-func (s *Search) advance(c config, slot uint8) bool {
-	s.stack = append(s.stack[:0], c)
-	for len(s.stack) > 0 {
-		c := s.stack[len(s.stack)-1]
-		s.stack = s.stack[:len(s.stack)-1]
-		s.work++
-		if !c.has(slot) {
-			s.settle(&c)
-		}
-		if c.has(slot) {
-			c.erase(slot)
-			s.next.add(c)
-			continue
-		}
-		if !s.seen.add(c) {
-			continue
-		}
-		if s.seen.len() > s.limits.Width || s.next.len() > s.limits.Width || s.work > s.limits.Work {
-			return false
-		}
-		s.extend(c)
-	}
-	return true
-}
-
-// settle lets all open readers act that can.
-func (s *Search) settle(c *config) {
-	for slot, op := range s.open {
-		if op == none || s.mode[slot] != Reader || c.has(uint8(slot)) {
-			continue
-		}
-		if _, ok := s.model(c.state, op); ok {
-			c.mark(uint8(slot))
-		}
-	}
-}
-
-// extend pushes what becomes of c if one more open operation acts. One that may never have acted need not if that
-// changes nothing, and a reader that could have has.
-func (s *Search) extend(c config) {
-	push := func(op int32, mode Mode, used config) {
-		if next, ok := s.model(c.state, op); ok && (next != c.state || mode == Certain) {
-			used.state = next
-			s.stack = append(s.stack, used)
-		}
-	}
-	for slot, op := range s.open {
-		if op != none && s.mode[slot] != Reader && !c.has(uint8(slot)) {
-			used := c
-			used.mark(uint8(slot))
-			push(op, s.mode[slot], used)
-		}
-	}
-	for _, op := range s.once {
-		push(op, Once, c)
-	}
-	if int(c.used) < len(s.alike) {
-		used := c
-		used.used++
-		push(s.alike[0], Alike, used)
-	}
+	return s
 }

@@ -29,7 +29,7 @@ func spansOf(steps []register.Step) []frontier.Span {
 	return spans
 }
 
-func modelOf(steps []register.Step) frontier.Model {
+func modelOf(steps []register.Step) frontier.Model[uint64] {
 	return func(state uint64, op int32) (uint64, bool) {
 		ok, next := steps[op].Act(register.Value(state))
 		return uint64(next), ok
@@ -67,8 +67,8 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	}
 }
 
-// TestEndsAtTheShortestPrefix: fed event by event, the search fails at the very return at which what is known has
-// become inexplicable: what has not returned may then have acted or not.
+// TestEndsAtTheShortestPrefix checks that each pass fails at the first response that no order
+// explains. Operations that have not returned by then may or may not have taken effect.
 func TestEndsAtTheShortestPrefix(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 3))
@@ -82,25 +82,47 @@ func TestEndsAtTheShortestPrefix(t *testing.T) {
 			}
 		}
 		slices.SortStableFunc(rets, func(a, b int32) int { return cmp.Compare(h.Steps[a].Ret, h.Steps[b].Ret) })
-		spans := spansOf(h.Steps)
-		search, called := frontier.New(modelOf(h.Steps), 0, frontier.Usual), 0
+		search := frontier.Search[uint64]{Spans: spansOf(h.Steps), Step: modelOf(h.Steps)}
+		want, wantAt := frontier.Explained, int32(0)
 		for k, ret := range rets {
-			now := h.Steps[ret].Ret
-			for called < len(spans) && spans[called].Call <= now {
-				search.Call(int32(called), spans[called].Mode)
-				called++
-			}
-			got := search.Return(ret)
-			legal, _ := registertest.Porcupine(known(h.Steps, rets[:k+1], now), 0)
-			require.Equal(t, answer(legal), got, "until %d\n%s", now, h)
-			if !legal {
+			if legal, _ := registertest.Porcupine(known(h.Steps, rets[:k+1], h.Steps[ret].Ret), 0); !legal {
+				want, wantAt = frontier.Unexplained, ret
 				failed++
-				require.Equal(t, frontier.Unexplained, search.Answer(), "for good")
 				break
 			}
 		}
+		for _, depthFirst := range []bool{true, false} {
+			got, at := search.Pass(depthFirst)
+			require.Equal(t, []any{want, wantAt}, []any{got, at}, "%s", h)
+		}
 	}
 	require.Greater(t, failed, 200)
+}
+
+// TestPassesAgree covers classes of interchangeable operations: both passes must have the result
+// that the search has without classes.
+func TestPassesAgree(t *testing.T) {
+	t.Parallel()
+	r := rand.New(rand.NewPCG(19, 4))
+	for range 5000 {
+		// Each operation adds -1, 1 or 2 to a counter that stays between 0 and 3.
+		var plain, classed []frontier.Span
+		for range 2 + r.IntN(10) {
+			call := world.Time(r.IntN(20))
+			span := frontier.Span{Call: call, Ret: call + world.Time(r.IntN(8)), Mode: frontier.Mode(r.IntN(4) / 3 * 2)}
+			plain, span.Class = append(plain, span), 1+r.Int32N(3)
+			classed = append(classed, span)
+		}
+		step := func(n int, op int32) (int, bool) {
+			n += []int{-1, 1, 2}[classed[op].Class-1]
+			return n, 0 <= n && n <= 3
+		}
+		want, wantAt := frontier.Search[int]{Spans: plain, Step: step}.Run(frontier.Usual)
+		for _, depthFirst := range []bool{true, false} {
+			got, at := frontier.Search[int]{Spans: classed, Step: step}.Pass(depthFirst)
+			require.Equal(t, []any{want, wantAt}, []any{got, at}, "%v", classed)
+		}
+	}
 }
 
 // known is what is known when some steps have returned.
@@ -118,7 +140,8 @@ func known(steps []register.Step, returned []int32, now world.Time) []register.S
 	return cut
 }
 
-// wide is a history of which any order of n writes must be tried: they overlap, and are read afterwards.
+// wide returns n overlapping writes, followed by reads of the first and of the last of them. Every
+// order must be tried to show that the history is not linearizable.
 func wide(n int) []register.Step {
 	var steps []register.Step
 	for i := range n {
@@ -126,14 +149,14 @@ func wide(n int) []register.Step {
 	}
 	for i := range n {
 		at := world.Time(20 + i)
-		steps = append(steps, register.Step{Kind: register.Read, Value: register.Value(n), Expect: register.Anything, Sure: true, Call: at, Ret: at})
+		steps = append(steps, register.Step{Kind: register.Read, Value: register.Value(max(1, n*(i%2))), Expect: register.Anything, Sure: true, Call: at, Ret: at})
 	}
 	return steps
 }
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, frontier.Explained, check(wide(8), frontier.Usual))
+	require.Equal(t, frontier.Unexplained, check(wide(8), frontier.Usual))
 	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 100, Work: 1 << 40}), "the width")
 	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 1 << 40, Work: 100}), "the work")
 	require.Equal(t, frontier.TooWide, check(wide(129), frontier.Usual), "more open than there are slots")
@@ -151,7 +174,7 @@ func TestReturnBeforeCall(t *testing.T) {
 func TestAnyModel(t *testing.T) {
 	t.Parallel()
 	spans := []frontier.Span{{Call: 0, Ret: 10}, {Call: 0, Ret: 10}, {Call: 20, Ret: 30}}
-	counter := func(says ...uint64) frontier.Model {
+	counter := func(says ...uint64) frontier.Model[uint64] {
 		return func(state uint64, op int32) (uint64, bool) { return state + 1, state+1 == says[op] }
 	}
 	require.Equal(t, frontier.Explained, frontier.Check(spans, counter(2, 1, 3), 0, frontier.Usual))
