@@ -8,15 +8,25 @@ import (
 	"testing"
 )
 
-// Nobody holds more than this in the head at once. Lines of tests and of generated files are not counted.
+// The limits do not count comment lines, and do not apply to tests and generated files.
 const (
-	fileLinesMax     = 400
+	fileLinesMax     = 370
 	functionLinesMax = 70
 )
 
 // tooLong is a ratchet: what was over the limit when it was noticed, with its length. An entry may only shrink.
 // The keys are "path" for a file and "path:Function" or "path:Type.Method" for a function.
 var tooLong = map[string]int{}
+
+// countLines returns the number of lines in source that are not comments.
+func countLines(source []byte) (n int) {
+	for line := range bytes.Lines(source) {
+		if !bytes.HasPrefix(bytes.TrimSpace(line), []byte("//")) {
+			n++
+		}
+	}
+	return n
+}
 
 func TestLengths(t *testing.T) {
 	t.Parallel()
@@ -40,10 +50,10 @@ func TestLengths(t *testing.T) {
 		if file.test || file.generated {
 			continue
 		}
-		check(file.path, bytes.Count(file.source, []byte("\n")), fileLinesMax)
+		check(file.path, countLines(file.source), fileLinesMax)
 		for _, declaration := range file.syntax.Decls {
 			if function, ok := declaration.(*ast.FuncDecl); ok {
-				lines := repo.fset.Position(function.End()).Line - repo.fset.Position(function.Pos()).Line + 1
+				lines := countLines(file.source[repo.fset.Position(function.Pos()).Offset:repo.fset.Position(function.End()).Offset])
 				check(file.path+":"+functionName(function), lines, functionLinesMax)
 			}
 		}
