@@ -7,7 +7,7 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// What one key is to the engines.
+// The engines represent a key's history as steps on interned values.
 type (
 	value = register.Value
 	step  = register.Step
@@ -18,22 +18,22 @@ const (
 	anything = register.Anything
 )
 
-// keyHistory is what all operations did to one key.
+// keyHistory holds the operations on one key.
 type keyHistory struct {
 	key string
-	// ops and scans are the operations on the key, and the scans that say something of it: places in the history, in
-	// its order.
+	// ops and scans hold the history indexes, in ascending order, of the operations on the key and
+	// of the scans that cover it.
 	ops, scans []int32
-	// writes is how many values are written to it at most.
+	// writes is an upper bound on the number of values written to the key.
 	writes int
-	// values names the interned values; values[absent] means nothing. steps is in the order of the history. Both are
-	// there only where somebody looks at the key more closely: while all keys are judged, a loader makes them for one
-	// key after the other, since those of all would need more memory than the history can spare.
+	// values maps interned values to strings; values[absent] is unused. steps is in history order.
+	// Both are set only for keys that are inspected in detail. During the main pass a loader builds
+	// them for one key at a time, to limit memory use.
 	values []string
 	steps  []step
 }
 
-// loader makes the steps of one key after the other. It keeps its memory from one to the next.
+// loader builds the steps of one key at a time, reusing its buffers.
 type loader struct {
 	h     Operations
 	room  OpBuffer
@@ -41,7 +41,8 @@ type loader struct {
 	steps []step
 }
 
-// load makes the steps of a key, and names its values. Both are good until the next load.
+// load returns the steps of a key and the strings of its values. Both are valid until the next
+// call.
 func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 	l.in.reset(k.writes)
 	l.steps = slices.Grow(l.steps[:0], len(k.ops)+len(k.scans))
@@ -61,7 +62,7 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 	return l.steps, l.in.names
 }
 
-// scan adds what a scan read of a key in its range.
+// scan appends the step for a scan's read of a key in its range.
 func (l *loader) scan(key string, place int32) {
 	o := l.h.At(int(place), &l.room)
 	st := step{Call: o.Invoke, Ret: o.Return, Op: place, Expect: anything, Kind: register.Read, Sure: true}
@@ -72,7 +73,7 @@ func (l *loader) scan(key string, place int32) {
 	l.steps = append(l.steps, st)
 }
 
-// look fills in values and steps.
+// look fills in k.values and k.steps.
 func (k *keyHistory) look(h Operations) {
 	l := loader{h: h}
 	k.steps, k.values = l.load(k)
@@ -138,7 +139,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 	return s
 }
 
-// pointStep is what an operation on one key is to the engines; false if it says nothing.
+// pointStep converts a single-key operation to a step. ok is false if the operation constrains
+// nothing.
 func pointStep(o *Op, place int32, intern func(string) value) (st step, ok bool) {
 	st = step{Call: o.Invoke, Ret: o.Return, Op: place, Expect: anything, Sure: o.Outcome == Ok}
 	if !st.Sure {
@@ -168,7 +170,7 @@ func pointStep(o *Op, place int32, intern func(string) value) (st step, ok bool)
 	case st.Expect != absent:
 		st.Kind = register.Swap
 	case st.Sure:
-		// A conditional delete of nothing changes nothing: it read that the key is absent.
+		// A conditional delete of an absent key changes nothing, so it is a read of the absence.
 		st.Kind, st.Expect = register.Read, anything
 	default:
 		return st, false
@@ -176,9 +178,9 @@ func pointStep(o *Op, place int32, intern func(string) value) (st step, ok bool)
 	return st, true
 }
 
-// scan gives a scan to each known key in its range, which it is a read of: sound for each key by itself, whether or not
-// the cluster's scans are atomic over keys. A scan that its limit cut says nothing about keys behind the last that it
-// returned.
+// scan records a scan as a read of each known key in its range. This is sound whether or not the
+// system's scans are atomic across keys. A scan that reached its limit does not cover keys after
+// the last key it returned.
 func (s *splitter) scan(o *Op, place int32) {
 	if o.Outcome != Ok {
 		return

@@ -7,9 +7,9 @@ import (
 	"ordeal/checker/anomaly"
 )
 
-// A counterexample does not show which of its responses is the wrong one. This file decides that
-// and names the anomaly: by log positions if the responses have them, otherwise by real time and by
-// what later operations observed. It produces no text; words.go does.
+// A counterexample does not show which of its responses is wrong. This file identifies that
+// response and classifies the anomaly: by log positions if the responses have them, otherwise by
+// real time and by the observations of later operations. It produces no text; messages.go does.
 
 // A diagnosis is the cause of a violation. The zero value means that a rule does not apply.
 type diagnosis struct {
@@ -193,7 +193,7 @@ func (c *diagnoser) behind(o *Op) diagnosis {
 	}
 }
 
-// behindWrite is behind, restricted to responses that miss a write to the key.
+// behindWrite is like behind, but matches only responses that miss a write to the key.
 func (c *diagnoser) behindWrite(o *Op) diagnosis {
 	if d := c.behind(o); d.other != nil && d.other.wrote() && d.other.Key == c.Key && d.other.written() != c.saw(o) {
 		return d
@@ -225,7 +225,7 @@ func (c *diagnoser) lostUpdate(o *Op) diagnosis {
 	return diagnosis{anomaly.LostUpdate, atomicCompare, first, o}
 }
 
-// wrongRefusal matches a conditional write that observed what it expected and did not swap.
+// wrongRefusal matches a conditional write that observed its expected value and did not swap.
 func (c *diagnoser) wrongRefusal(o *Op) diagnosis {
 	if !o.refused() || o.ReadUnknown || c.saw(o) != o.expected() {
 		return diagnosis{}
@@ -346,7 +346,8 @@ const (
 	missedOwnWrite   = "missed own write"
 )
 
-// diagnoseSession diagnoses a violation of a level of Reads. Real time does not bind such reads.
+// diagnoseSession diagnoses a violation of a weaker read level (see Reads). Real time does not
+// constrain such reads.
 func (c *diagnoser) diagnoseSession() diagnosis {
 	o := firstOp(c.responses, func(o *Op) bool { return o.ID == c.Wrong })
 	if o == nil {

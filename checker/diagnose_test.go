@@ -10,11 +10,11 @@ import (
 	"ordeal/world"
 )
 
-// ms is a time in milliseconds.
+// ms returns the time n milliseconds after the start.
 func ms(n int) world.Time { return world.Time(n) * world.Time(time.Millisecond) }
 
-// at gives an operation a client, the time of its call in milliseconds, each takes one, and where it was answered:
-// store, region, term and index, as many as are known.
+// at returns o as a 1 ms operation of client on key x, invoked at from milliseconds. The optional
+// arguments give the origin of the response: store, region, term, index and epoch version.
 func at(client, from int, o Op, where ...uint64) Op {
 	o.Client, o.Key, o.Invoke, o.Return = client, "x", ms(from), ms(from+1)
 	if o.Outcome == "" {
@@ -36,8 +36,8 @@ func swap(from, to string) Op {
 
 var deleted = Op{Kind: Delete}
 
-// TestNames: histories that break one promise each, with the name of what they show, who is to blame for it, and the
-// guarantee that is violated. The wrong answer is that of the client 9.
+// TestNames checks the anomaly, headline and violated guarantee reported for histories with one
+// violation each. Client 9 always has the wrong response.
 func TestNames(t *testing.T) {
 	t.Parallel()
 	failed := put("7")

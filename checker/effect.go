@@ -12,7 +12,7 @@ func (o *Op) observes() bool { return o.Outcome == Ok && (isRead(o) || o.conditi
 func (o *Op) wrote() bool    { return o.Outcome == Ok && o.Kind.Writes() && !o.refused() }
 func (o *Op) mayWrite() bool { return o.wrote() || o.Outcome == Unknown && o.Kind.Writes() }
 
-// covers reports whether o is an operation on key, or a scan that got as far as key.
+// covers reports whether o is an operation on key, or a scan that reached key.
 func (o *Op) covers(key string) bool {
 	if o.Kind != Scan {
 		return o.Key == key

@@ -2,22 +2,22 @@ package checker
 
 import "fmt"
 
-// Engine names what judges the steps of a key.
+// Engine selects the algorithm that checks the history of a key.
 type Engine string
 
-// The engines.
+// The supported engines.
 const (
-	// Auto asks package linear, and package frontier about what that cannot decide.
+	// Auto uses package linear, and falls back to package frontier for keys that it cannot decide.
 	Auto Engine = "auto"
-	// Porcupine asks porcupine, which decides everything, if it has the time and the memory.
+	// Porcupine uses porcupine, which decides every history given enough time and memory.
 	Porcupine Engine = "porcupine"
-	// Frontier asks package frontier alone.
+	// Frontier uses only package frontier.
 	Frontier Engine = "frontier"
-	// Fast asks package linear alone.
+	// Fast uses only package linear.
 	Fast Engine = "fast"
 )
 
-// ParseEngine returns the engine with the given name.
+// ParseEngine returns the engine with the given name, or an error that lists the valid names.
 func ParseEngine(name string) (Engine, error) {
 	switch e := Engine(name); e {
 	case Auto, Porcupine, Frontier, Fast:

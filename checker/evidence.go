@@ -10,34 +10,34 @@ import (
 	"ordeal/world"
 )
 
-// Property is what a check looks after, told to somebody who does not know the code.
+// Property describes a checked property for readers who do not know the code.
 type Property struct {
-	// Title says what is broken when it is: "two leaders in one term".
+	// Title names a violation of the property: "two leaders in one term".
 	Title string `json:"title"`
-	// Text is what is promised: "A region has at most one leader in a term."
+	// Text states the property: "A region has at most one leader in a term."
 	Text string `json:"promise"`
 	// Anomaly names the anomaly that clients observe in a violation, if the check itself sees one.
 	Anomaly string `json:"-"`
-	// Follows says that it may be broken by anything that keeps a system from recovering: calls to a store that does
-	// not start are never answered.
+	// Follows reports that a violation may be a consequence of any failure that prevents recovery.
+	// For example, calls to a store that does not start never return.
 	Follows bool `json:"-"`
 }
 
-// CheckCount is a promise, and how often there was something to hold to it.
+// CheckCount is a property and the number of times it was checked.
 type CheckCount struct {
 	Property
 	Times uint64 `json:"times"`
 }
 
-// Event is one of the things that broke a promise.
+// Event is one step in the sequence that led to a violation.
 type Event struct {
-	// At is when it happened; 0 if nobody knows.
+	// At is the time of the event, or 0 if it is unknown.
 	At world.Time `json:"at_ns,omitempty"`
-	// What says who did what: "store 3 became leader of region 7 in term 5".
+	// What describes the event: "store 3 became leader of region 7 in term 5".
 	What string `json:"what"`
 }
 
-// String is the event with its time.
+// String returns the description of the event, preceded by its time if known.
 func (e Event) String() string {
 	if e.At == 0 {
 		return e.What
@@ -45,12 +45,13 @@ func (e Event) String() string {
 	return Clock(e.At) + ": " + e.What
 }
 
-// Of says which promise was broken.
+// Of records p as the violated property.
 func (v *Violation) Of(p Property) {
 	v.Check, v.Promise, v.Anomaly, v.Follows = p.Title, p.Text, p.Anomaly, p.Follows
 }
 
-// SetEvents sets the events, in the order of time. Those of which nobody knows when they happened stay where they are.
+// SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is
+// kept.
 func (v *Violation) SetEvents(events ...Event) {
 	if !slices.ContainsFunc(events, func(e Event) bool { return e.At == 0 }) {
 		slices.SortStableFunc(events, func(a, b Event) int { return cmp.Compare(a.At, b.At) })
@@ -58,7 +59,7 @@ func (v *Violation) SetEvents(events ...Event) {
 	v.Events = events
 }
 
-// Sentence is a text that begins with a capital letter.
+// Sentence returns s with its first letter in upper case.
 func Sentence(s string) string {
 	first, size := utf8.DecodeRuneInString(s)
 	if size == 0 {
@@ -67,7 +68,8 @@ func Sentence(s string) string {
 	return string(unicode.ToUpper(first)) + s[size:]
 }
 
-// Title is the violation in one line: its headline, or the name of what is broken and the message.
+// Title returns a one-line summary: the headline if there is one, otherwise the name of the check
+// followed by the message.
 func (v *Violation) Title() string {
 	if v.Headline != "" {
 		return v.Headline
@@ -75,7 +77,7 @@ func (v *Violation) Title() string {
 	return Sentence(v.Check) + ": " + v.Detail()
 }
 
-// Detail is the message without the time at its beginning.
+// Detail returns the message without its leading time and trailing period.
 func (v *Violation) Detail() string {
 	says := strings.TrimSuffix(v.Message, ".")
 	if v.At != 0 {

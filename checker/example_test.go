@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// Each client has a recorder of its own. An operation is recorded when it begins, and completed through the pointer
-// when its answer is there.
+// Each client has its own recorder. An operation is recorded when it is invoked, and completed
+// through the returned pointer when its response arrives.
 func ExampleCheck() {
 	at := func(ms int) world.Time { return world.Time(time.Duration(ms) * time.Millisecond) }
 	alice, bob := checker.NewRecorder(0), checker.NewRecorder(1)
@@ -18,7 +18,7 @@ func ExampleCheck() {
 	alice.End(put, checker.Ok, at(10))
 
 	get := bob.Begin(checker.Op{Kind: checker.Get, Key: "x"}, at(20))
-	get.Found = false // the server said that there is no x
+	get.Found = false // the server reported that x does not exist
 	bob.End(get, checker.Ok, at(30))
 
 	result := checker.Check(checker.Merge(alice, bob), checker.Options{})

@@ -11,8 +11,8 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// Finding is the result of checking one key, be it a register or another object. The zero value
-// means that the key passed.
+// Finding is the result of checking one key, which may be a register or another object. The zero
+// value means that the key passed.
 type Finding struct {
 	// Message describes a violation. It is empty if none was found.
 	Message string
@@ -172,7 +172,8 @@ func (s *splitter) result(found []*Finding) Result {
 	return r
 }
 
-// keyPrefix lists at most namesMax keys. It returns "" for the unnamed object of a history without keys.
+// keyPrefix lists at most namesMax keys. It returns "" for the unnamed object of a history without
+// keys.
 func keyPrefix(keys []string) string {
 	if len(keys) == 1 && keys[0] == "" {
 		return ""

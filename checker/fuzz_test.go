@@ -10,7 +10,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// historyFromBytes is a small history of real registers that bytes decide, and how often it was mutated afterwards.
+// historyFromBytes derives a small linearizable history from data and mutates it. It returns the
+// history and the number of mutations.
 func historyFromBytes(data []byte) (h *History, mutations int) {
 	r := nemesis.RandFromBytes(data)
 	s := shape{
@@ -25,9 +26,9 @@ func historyFromBytes(data []byte) (h *History, mutations int) {
 	return h, mutations
 }
 
-// FuzzHistory: bytes decide a history of registers, and what is changed in it. The checker must say of it what
-// porcupine says of the history as it is, whatever is left of a violation must be one, and the file must read back as
-// what was written.
+// FuzzHistory checks generated and mutated register histories. The verdict must match porcupine's
+// on the unmodified history, every violation must have a counterexample, and the history must
+// survive a JSONL round trip.
 func FuzzHistory(f *testing.F) {
 	for _, seed := range []string{"", "\xff\xff\xff\xff\xff\xff\x00", "a few operations of several clients", "\x80\x40\xc0\x00\x20\x80\xff and changes to them"} {
 		f.Add([]byte(seed))
@@ -53,8 +54,8 @@ func FuzzHistory(f *testing.F) {
 	})
 }
 
-// FuzzJSONL: a history may come from anywhere. Whatever is in the file, it is refused, or judged without a panic, and
-// then written as what reads the same.
+// FuzzJSONL checks that arbitrary input is either rejected, or checked without a panic and
+// preserved by a round trip.
 func FuzzJSONL(f *testing.F) {
 	for _, data := range []string{"", "\xff\xff", "a few operations of several clients"} {
 		h, _ := historyFromBytes([]byte(data))
@@ -68,7 +69,7 @@ func FuzzJSONL(f *testing.F) {
 		if err != nil {
 			return
 		}
-		if h.Len() <= 16 { // more may rightly take longer than the fuzzer waits
+		if h.Len() <= 16 { // larger histories may legitimately exceed the fuzzer's timeout
 			Check(h, Options{KeyTimeout: time.Second})
 		}
 		var b bytes.Buffer

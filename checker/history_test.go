@@ -181,11 +181,12 @@ func TestCheckVerdicts(t *testing.T) {
 	require.Equal(t, r.Violations[0].Message, r.Reasons[0])
 }
 
-// TestCheckGivesUp: a search that runs out of time is UNKNOWN and names its key.
+// TestCheckGivesUp checks that a search that times out yields UNKNOWN, with a reason that names the
+// key.
 func TestCheckGivesUp(t *testing.T) {
 	t.Parallel()
 	h := &History{}
-	for i := range 40 { // all writes overlap, and every reader contradicts every other one about their order
+	for i := range 40 { // all writes overlap, and the readers disagree about their order
 		v := fmt.Sprint("v", i)
 		h.Ops = append(h.Ops, Op{Client: i, Kind: Put, Key: "hot", Value: v, Return: 1_000_000, Outcome: Ok})
 		h.Ops = append(h.Ops, Op{Client: i, Kind: Get, Key: "hot", Found: true, Read: v, Invoke: 500_000, Return: 500_001 + world.Time(i%2), Outcome: Ok})
@@ -215,7 +216,8 @@ func TestManyFailingKeys(t *testing.T) {
 	}
 }
 
-// TestShrinkLarge: one stale read among thousands of operations is shown with a handful of them.
+// TestShrinkLarge checks that one stale read among thousands of operations shrinks to a few
+// operations.
 func TestShrinkLarge(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))

@@ -7,21 +7,23 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// interner numbers strings from 1, in the order in which they come. It is an open-addressing table
-// and no map, since nothing is ever deleted, how many come is known in time, and one table serves key after key.
+// interner assigns numbers to strings, starting at 1, in order of first occurrence. It uses an
+// open-addressing table instead of a map, because entries are never deleted, their number is known
+// in advance, and the table is reused for each key.
 type interner struct {
-	// slots holds the upper half of a string's hash above its number; 0 is free.
+	// slots holds the upper 32 bits of a string's hash, followed by its number. 0 marks a free
+	// slot.
 	slots []uint64
-	// names has the string of each number; that of 0 is empty.
+	// names maps each number to its string. names[0] is empty.
 	names []string
-	// recent has, by their hashes, numbers of strings that came lately, most of which come again soon: what fits into
-	// the processor's caches. It may be wrong, and what names says counts.
+	// recent caches the numbers of recently seen strings by hash, and is small enough for the CPU
+	// cache. An entry may be stale, so it must be checked against names.
 	recent [recentSize]uint32
 }
 
 const recentSize = 1 << 12
 
-// reset forgets all strings and makes room for so many.
+// reset removes all strings and reserves capacity for the given number.
 func (n *interner) reset(room int) {
 	size := 1 << bits.Len(uint(max(room+room/2, 8)))
 	if cap(n.slots) < size {
@@ -34,7 +36,7 @@ func (n *interner) reset(room int) {
 	n.names = append(slices.Grow(n.names[:0], room+1), "")
 }
 
-// number is the number of a string, which gets one if it has none yet.
+// number returns the number of s, assigning the next one if s is new.
 func (n *interner) number(s string) uint32 {
 	h := xxhash.Sum64String(s)
 	recent := &n.recent[h%recentSize]

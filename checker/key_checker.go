@@ -14,46 +14,50 @@ import (
 	"ordeal/world"
 )
 
-// What porcupine is given at once is bounded, since its memory grows with the square of the steps: 10,000 that overlap
-// ten at a time take 0.8 GB. Who asks for it by name may have more. A key that exceeds the bound is UNKNOWN.
+// The number of steps passed to porcupine at once is bounded, since its memory use is quadratic:
+// 10,000 steps with a concurrency of ten take 0.8 GB. The larger bound applies if porcupine was
+// selected explicitly. A key that exceeds the bound is UNKNOWN.
 const (
 	segmentStepsMax = 20_000
 	askedStepsMax   = 100_000
 )
 
-// glance is how long porcupine has for a first try, before others are asked.
+// glance is the timeout of porcupine's first attempt, before other engines are tried.
 const glance = 2 * time.Second
 
-// judgement is the answer for one key.
+// judgement is the result for one key.
 type judgement uint8
 
 const (
 	explained judgement = iota + 1
 	unexplained
-	// gaveUp: the search ran out of time.
+	// gaveUp means that the search timed out.
 	gaveUp
-	// tooLarge: a segment has more steps than porcupine is given at once.
+	// tooLarge means that a segment has too many steps for porcupine.
 	tooLarge
-	// tooWide: the frontier exceeded its limits.
+	// tooWide means that the frontier search exceeded its limits.
 	tooWide
-	// undecided: package linear could not say, and nothing else was to be asked.
+	// undecided means that package linear could not decide, and no fallback was allowed.
 	undecided
-	// ambiguous: a value was written twice, and no violation was found without trusting that it names its writer.
+	// ambiguous means that a value was written twice, and that a search that does not assume unique
+	// values found no violation.
 	ambiguous
-	// untraced: less was demanded of reads, and which of several writes they saw could not be found out.
+	// untraced means that, at a weaker read level, the writers of the observed values could not be
+	// determined.
 	untraced
-	// entangled: a client's reads have no order, since some overlap.
+	// entangled means that a client has no program order, because its operations overlap.
 	entangled
 )
 
-// keyChecker decides for one key at a time. It keeps scratch memory, so that many keys cost no more allocations than one.
+// keyChecker checks one key at a time. It reuses its scratch memory, so that allocations do not
+// grow with the number of keys.
 type keyChecker struct {
 	engine Engine
-	// timeout bounds each search of porcupine.
+	// timeout bounds each porcupine search.
 	timeout time.Duration
-	// repeats says that a value written twice is no mistake.
+	// repeats allows a value to be written more than once.
 	repeats bool
-	// brief says to give up what takes more than a fraction of a second, but for who asks for porcupine by name.
+	// brief limits searches to a fraction of a second, unless porcupine was selected explicitly.
 	brief bool
 
 	linear linear.Checker
@@ -62,7 +66,7 @@ type keyChecker struct {
 	work   []step
 	spans  []frontier.Span
 	ops    []porcupine.Operation
-	// searches counts the keys for which it took a search.
+	// searches counts the keys that required a search.
 	searches int
 	// bug is set if an engine contradicts its own certificate.
 	bug error
@@ -83,7 +87,7 @@ func registerModel(initial value) porcupine.Model {
 	}
 }
 
-// key judges the steps of one key, which it leaves as they are.
+// key checks the steps of one key without modifying them.
 func (j *keyChecker) key(steps []step, values int) judgement {
 	if j.engine == Porcupine || j.engine == Frontier {
 		return j.rewritten(steps, values)
@@ -109,7 +113,7 @@ func (j *keyChecker) key(steps []step, values int) judgement {
 	return j.rewritten(steps, values)
 }
 
-// rewritten judges steps by a search, after it has left out of a copy what says nothing.
+// rewritten removes redundant steps from a copy of steps and searches for a linearization.
 func (j *keyChecker) rewritten(steps []step, values int) judgement {
 	j.searches++
 	j.work = append(j.work[:0], steps...)
@@ -131,20 +135,20 @@ func (j *keyChecker) rewritten(steps []step, values int) judgement {
 		return unexplained
 	}
 	if anyUntold(j.work) {
-		return search(j.work, false) // a write that nobody saw may be why somebody did not find what he expected
+		return search(j.work, false) // an unobserved write may be the reason for a refusal
 	}
 	return search(j.t.reduce(j.work), true)
 }
 
-// either judges steps of which values repeat. Writes of unknown outcome can't be settled then, and fill the frontier.
-// porcupine, which goes for one order only, is often quick where there is one, so it is asked as soon as the frontier
-// is not narrow.
+// either checks steps with repeated values. Writes of unknown outcome cannot be resolved in that
+// case, and they widen the frontier. Porcupine's depth-first search is often fast if a
+// linearization exists, so it is tried as soon as a narrow frontier search fails.
 func (j *keyChecker) either() judgement {
 	answer := j.within(j.work, false, narrow)
 	if answer != tooWide || j.brief {
 		return answer
 	}
-	work := slices.Clone(j.work) // a search that is given up may still look at them
+	work := slices.Clone(j.work) // a search that timed out may still be reading j.work
 	all := j.timeout
 	j.timeout = min(all, glance)
 	answer = j.segments(j.work, false)
@@ -158,7 +162,7 @@ func (j *keyChecker) either() judgement {
 	return j.segments(work, false)
 }
 
-// frontier judges steps of which each value is written once, if unique.
+// frontier checks steps with package frontier. unique reports that no value is written twice.
 func (j *keyChecker) frontier(steps []step, unique bool) judgement {
 	if j.brief {
 		return j.within(steps, unique, narrow)
@@ -178,7 +182,7 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) j
 		case st.Kind == register.Write && st.Value == absent:
 			span.Mode = frontier.Alike
 		case st.Kind == register.Swap && st.Value == absent && unique:
-			span.Mode = frontier.Once // what it expects is not written again
+			span.Mode = frontier.Once // the expected value is never written again
 		default:
 			span.Mode = frontier.Optional
 		}
@@ -198,10 +202,10 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) j
 	}
 }
 
-// segments judges steps sorted by call. A step that ran alone, in that every other step had returned before it was
-// invoked or was invoked after it returned, fixes the state of the key at that time, whatever happened before. So what
-// follows is judged by itself, from that state on; and a step that follows such a step and runs alone is judged by one
-// look, which is all there is to a key whose operations never overlap.
+// segments checks steps, which are sorted by call, with porcupine. A step that overlaps no other
+// step determines the state of the key at that time, so the history is split after it and each
+// segment is checked separately. A segment of one step needs no search, so a key whose operations
+// never overlap is checked in linear time.
 func (j *keyChecker) segments(steps []step, _ bool) judgement {
 	state, from, busyUntil := absent, 0, world.Time(math.MinInt64)
 	for i := range steps {
@@ -219,7 +223,7 @@ func (j *keyChecker) segments(steps []step, _ bool) judgement {
 	return explained
 }
 
-// segment judges steps that begin with the key in a known state.
+// segment checks steps that start in a known state.
 func (j *keyChecker) segment(state value, steps []step) judgement {
 	if len(steps) == 1 {
 		if ok, _ := steps[0].Act(state); ok {
@@ -240,7 +244,7 @@ func (j *keyChecker) segment(state value, steps []step) judgement {
 	case porcupine.Illegal:
 		return unexplained
 	default:
-		j.work, j.ops = nil, nil // the search given up may still look at them
+		j.work, j.ops = nil, nil // the search that timed out may still be reading them
 		return gaveUp
 	}
 }

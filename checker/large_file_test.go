@@ -15,7 +15,8 @@ var (
 	largeClients = flag.Int("large-clients", 10, "how many clients are always busy on each key")
 )
 
-// TestLargeFile writes a history that is linearizable to a file, sorted by invocation as a run writes it.
+// TestLargeFile writes a linearizable history to a file, sorted by invocation like the history of a
+// run.
 func TestLargeFile(t *testing.T) {
 	if *largeFile == "" {
 		t.Skip("there is no -large-file")

@@ -2,5 +2,6 @@ package checker
 
 import "ordeal/checker/internal/linear"
 
-// Parallel is an Options.Parallel that uses all cores.
+// Parallel is an implementation of Options.Parallel that uses all cores. It starts goroutines, so
+// simulated code must not use it.
 func Parallel(n int, worker func() func(int)) { linear.Parallel(n, worker) }

@@ -11,11 +11,12 @@ import (
 	"github.com/anishathalye/porcupine"
 )
 
-// pictureStepsMax bounds what is drawn: a larger set would cost porcupine much memory, and nobody could read it.
+// pictureStepsMax is the maximum number of steps in a visualization. A larger one would take
+// porcupine much memory and be unreadable.
 const pictureStepsMax = 100
 
-// draw lets porcupine judge the steps as they are, with nothing tightened or left out, and draw them if it agrees that
-// no order explains them. The picture is nil if there is none.
+// draw checks the unreduced steps with porcupine. If they are not linearizable, it also returns
+// porcupine's visualization; otherwise the page is nil.
 func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (porcupine.CheckResult, []byte) {
 	if len(steps) > pictureStepsMax {
 		return porcupine.Unknown, nil
@@ -25,7 +26,7 @@ func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (por
 		clients = append(clients, h.At(int(steps[i].Op), nil).Client)
 	}
 	slices.Sort(clients)
-	clients = slices.Compact(clients) // porcupine wants clients numbered from 0, without holes
+	clients = slices.Compact(clients) // porcupine requires consecutive client IDs starting at 0
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
 		st := &steps[i]
@@ -46,10 +47,10 @@ func draw(h Operations, k *keyHistory, steps []step, timeout time.Duration) (por
 	return answer, canonical(bytes.Replace(page.Bytes(), []byte("</head>"), legend, 1))
 }
 
-// legend has the words of porcupine's legend go on where they need more room than it gives them.
+// legend is a style that keeps the text of porcupine's legend from being clipped.
 var legend = []byte("<style>#legend svg { overflow: visible }</style></head>")
 
-// describe labels a step in the picture.
+// describe returns the label of a step in the visualization.
 func (k *keyHistory) describe(h Operations, st *step) string {
 	o := h.At(int(st.Op), nil)
 	label := fmt.Sprintf("%s %s → %s", o.Who(), o.Call(), o.Answer())
@@ -59,19 +60,19 @@ func (k *keyHistory) describe(h Operations, st *step) string {
 	return label
 }
 
-// Marks in porcupine's page.
+// Markers in porcupine's page.
 var (
 	pictureData = []byte("const data = ")
 	pictureEnd  = []byte("\n")
 	pictureDraw = []byte("render(data)")
-	// pictureDrawLater waits until the page has a size. porcupine measures its labels while it draws, and in a frame
-	// of a report there is at first no layout to measure them in.
+	// pictureDrawLater defers rendering until the page has a size. Porcupine measures its labels
+	// while it renders, and an iframe in a report initially has no layout.
 	pictureDrawLater = []byte(`new ResizeObserver((_, seen) => {
         if (innerWidth > 0) { seen.disconnect(); render(data) }
       }).observe(document.documentElement)`)
 )
 
-// drawing is the part of porcupine's data that has to be put in order.
+// drawing is the part of porcupine's data that must be sorted.
 type drawing struct {
 	Partitions []struct {
 		History               json.RawMessage
@@ -86,8 +87,9 @@ type drawnStep struct {
 	StateDescription string
 }
 
-// canonical makes porcupine's page the same in every run, and fit for a frame. porcupine collects partial orders in a
-// map, so that those of equal length come out in any order. A page that it does not understand is returned as it is.
+// canonical makes porcupine's page deterministic and suitable for an iframe. Porcupine collects
+// partial linearizations in a map, so those of equal length appear in random order. A page in an
+// unexpected format is returned unchanged.
 func canonical(page []byte) []byte {
 	head, rest, ok := bytes.Cut(page, pictureData)
 	data, tail, ok2 := bytes.Cut(rest, pictureEnd)

@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// plantedBugs are mistakes that someone could make in the engines: in a file, the expression is is wrong as bug. Each
-// is equal to no other, and none leaves the engine right.
+// plantedBugs lists plausible bugs in the engines. Each entry has a file, the original code and its
+// faulty replacement. The bugs are distinct, and each makes an engine incorrect.
 var plantedBugs = []testutil.PlantedMistake{
 	{"internal/linear/chain.go", "in := ret >= s.last", "in := planted(N, ret >= s.last, true)"},
 	{"internal/linear/chain.go", "if all.first < all.last {", "if planted(N, all.first < all.last, all.first+1 < all.last) {"},
@@ -74,7 +74,7 @@ func TestPlantedBugs(t *testing.T) {
 	}
 }
 
-// tryPlanted runs TestEnginesAgree with one of the bugs.
+// tryPlanted runs TestEnginesAgree with bug n enabled.
 func tryPlanted(program testutil.PlantedProgram, n, histories int) (string, error) {
 	return program.Run(n, "-test.run=^TestEnginesAgree$", "-test.failfast", "-test.parallel=1", fmt.Sprint("-histories=", histories))
 }

@@ -9,20 +9,22 @@ import (
 	"ordeal/world"
 )
 
-// shape says what random histories look like.
+// shape holds the parameters of a random history.
 type shape struct {
 	ops, clients, keys int
-	// span is the time they take; small ones make ties.
+	// span bounds the duration of an operation. Small values produce ties.
 	span int
-	// unknown is the share of writes whose outcome is unknown.
+	// unknown is the fraction of writes whose outcome is unknown.
 	unknown float64
 	scans   bool
-	// live is how many of the keys are in use at a time, from the first to the last; 0 is all of them.
+	// live is the size of a window of active keys that slides from the first key to the last; 0
+	// means all keys.
 	live int
 }
 
-// randomHistory plays operations on real registers: each acts at one instant between its invocation and its return, or
-// late, or never if its outcome is unknown. So the history is linearizable by construction.
+// randomHistory returns a linearizable history by executing operations against registers. Each
+// takes effect at one instant between its invocation and its return. An operation of unknown
+// outcome may take effect late, or never.
 func randomHistory(r *rand.Rand, s shape) *History {
 	type event struct {
 		at world.Time
@@ -83,7 +85,7 @@ func randomKind(r *rand.Rand, s shape) OpKind {
 	return kinds[r.IntN(len(kinds))]
 }
 
-// play lets an operation act on the registers and fills in what it answers.
+// play applies an operation to the registers and fills in its response.
 func play(r *rand.Rand, o *Op, state map[string]string, past *[]string, keys int) {
 	cur, found := state[o.Key]
 	if o.Kind == CAS || o.Kind == CAD {
@@ -120,7 +122,7 @@ func play(r *rand.Rand, o *Op, state map[string]string, past *[]string, keys int
 	}
 }
 
-// mutate changes an operation at random. Written values stay unique.
+// mutate changes a random operation. Written values remain unique.
 func mutate(r *rand.Rand, h *History) {
 	o := &h.Ops[r.IntN(len(h.Ops))]
 	other := fmt.Sprint("v", r.IntN(len(h.Ops))+1)
@@ -152,7 +154,7 @@ func mutate(r *rand.Rand, h *History) {
 	sortHistory(h)
 }
 
-// told prints a history for failures.
+// told formats a history for test failures.
 func told(h *History) string {
 	s := ""
 	for i := range h.Ops {

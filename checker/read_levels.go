@@ -11,22 +11,24 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// Reads says how much is demanded of reads, that is, of gets and scans. Writes, conditional ones included, are
-// linearizable at any level. All levels are about one key at a time, and each of them demands what those before it do.
+// Reads is the consistency level required of gets and scans. The zero value requires
+// linearizability. Writes, including conditional ones, must be linearizable at every level. Each
+// level applies to one key at a time and implies the levels before it.
 type Reads string
 
-// The levels below linearizability. The names are those of the session guarantees (Terry et al., 1994).
+// The levels weaker than linearizability, named after the session guarantees (Terry et al., 1994).
 const (
-	// StaleReads: a read returns what the key held at some moment before the read returned, however long ago. So a read
-	// of a value that nobody wrote, that was written only later, or by an operation that failed, is wrong.
+	// StaleReads requires that a read return a value that the key held at some time before the read
+	// returned, however long ago. It rules out values that were never written, were written later,
+	// or were written by a failed operation.
 	StaleReads Reads = "stale"
-	// MonotonicReads: and no client reads an older value than it has read before.
+	// MonotonicReads also requires that no client read an older value than it has read before.
 	MonotonicReads Reads = "monotonic"
-	// OwnWrites: and no client reads an older value than it has written itself, once that was confirmed. With
-	// linearizable writes this makes all four session guarantees, as ZooKeeper gives them.
+	// OwnWrites also requires that no client read a value older than its own acknowledged writes.
+	// With linearizable writes, this provides all four session guarantees, as in ZooKeeper.
 	OwnWrites Reads = "own-writes"
-	// EventualReads: in the end, reads return everything. It is for objects whose replicas converge, and Check does not
-	// judge it.
+	// EventualReads requires only that final reads reflect all writes. It applies to objects whose
+	// replicas converge; Check does not support it.
 	EventualReads Reads = "eventual"
 )
 
@@ -44,7 +46,8 @@ var readsLevels = []readsLevel{
 	{StaleReads, reads.Stale, "reads of what was there"},
 }
 
-// ParseReads returns the level with the given name. It returns "" for "" and "linearizable".
+// ParseReads returns the level with the given name, or an error that lists the valid names. It
+// returns "" for "" and "linearizable".
 func ParseReads(name string) (Reads, error) {
 	switch r := Reads(name); r {
 	case "linearizable":
@@ -64,8 +67,9 @@ func (r Reads) level() readsLevel {
 	return readsLevels[i]
 }
 
-// WeakerReads is the strongest level that a history has on all keys, if it is not linearizable; "" is none of them.
-// known is false where that is not certain.
+// WeakerReads returns the strongest level that a non-linearizable history satisfies on all keys, or
+// "" if it satisfies none. known is false if the level could not be determined, or if no key
+// violates linearizability.
 func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	opts.Engine, opts.Reads = Auto, ""
 	c := checking{h, opts}
@@ -95,10 +99,10 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	return "", known
 }
 
-// isRead says whether less may be demanded of an operation.
+// isRead reports whether o is subject to the read level.
 func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
-// weakly judges the steps of a key.
+// weakly checks the steps of a key at the given read level.
 func (c *checking) weakly(steps []step, level Reads) judgement {
 	all, start := c.sessions(steps)
 	if _, _, overlap := reads.Overlap(all); overlap && level != StaleReads {
@@ -114,7 +118,8 @@ func (c *checking) weakly(steps []step, level Reads) judgement {
 	}
 }
 
-// sessions adds to steps who did them. What the key held at the start is no step then.
+// sessions annotates steps with their clients. It returns the initial value separately instead of
+// as a step.
 func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 	all = make([]reads.Step, 0, len(steps))
 	var room OpBuffer
@@ -139,7 +144,7 @@ func (c *checking) explainWeakly(k *keyHistory) Finding {
 	return f
 }
 
-// promise names the weakest level that steps don't have.
+// promise returns the name of the weakest level that core violates.
 func (c *checking) promise(core []step) string {
 	for _, l := range slices.Backward(readsLevels) {
 		if c.weakly(core, l.name) == unexplained {
@@ -149,8 +154,8 @@ func (c *checking) promise(core []step) string {
 	return checkLinear
 }
 
-// without leaves out steps from one place to another, and with a write all who saw its value, whoever wrote that. If an
-// order explained the steps, it still does.
+// without removes steps[from:to], and all reads of the values that these steps wrote, regardless of
+// the actual writer. If steps were valid, so is the result.
 func without(steps []step, from, to int) []step {
 	gone := map[value]bool{}
 	for i := from; i < to; i++ {

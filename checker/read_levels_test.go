@@ -12,12 +12,13 @@ import (
 	"ordeal/world"
 )
 
-// strength is the place of a level among all, the weakest first.
+// strength returns the rank of a level, with 0 for the weakest.
 func strength(level string) int {
 	return slices.Index([]string{"none", "stale", "monotonic", "own-writes", "linearizable"}, level)
 }
 
-// TestReadsAreAsGoodAsTheyAre: planted violations of each level are found at that level and above, and not below.
+// TestReadsAreAsGoodAsTheyAre checks that a violation of each level is found at that level and at
+// stronger ones, but not at weaker ones.
 func TestReadsAreAsGoodAsTheyAre(t *testing.T) {
 	t.Parallel()
 	for _, s := range readScripts(t, "testdata/reads.txt") {
@@ -49,8 +50,8 @@ func TestReadsAreAsGoodAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestWeakerReadsNeverFailFirst: whatever is linearizable has all levels, and what is left of a violation of one is a
-// violation by itself.
+// TestWeakerReadsNeverFailFirst checks that a history that satisfies a level also satisfies all
+// weaker levels, and that counterexamples are small.
 func TestWeakerReadsNeverFailFirst(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
@@ -83,8 +84,9 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 	require.Greater(t, failed, histories/6)
 }
 
-// touching says whether a client began an operation before the instant after its last one had ended, as it may after a
-// mutation. To who goes by times alone the two overlap, but levels of reads go by the order in which a client did them.
+// touching reports whether a client invoked an operation at or before the return of its previous
+// one, which a mutation can cause. Linearizability treats the two as concurrent, whereas read
+// levels use program order.
 func touching(h *History) bool {
 	ends := map[int]world.Time{}
 	for i := range h.Ops {

@@ -9,14 +9,14 @@ import (
 	"ordeal/world"
 )
 
-// Some systems say of a compare-and-swap that did not swap only that it did not. Then all that is known is that at some
-// moment the key did not hold what was expected. Package linear has no place for such steps, so it decides without
-// them, which is exact where it finds no order; and where it finds one, each of them needs a moment in it at which the
-// key held something else.
+// Some systems do not return the current value when a compare-and-swap fails. Such a refusal only
+// shows that the key did not hold the expected value at some instant. Package linear does not
+// support these steps, so it runs without them. If it finds no linearization, there is none. If it
+// finds one, each refusal must fit in at an instant at which the key held a different value.
 
 func untold(s step) bool { return s.Untold() }
 
-// anyUntold looks at steps of which mostly none is.
+// anyUntold reports whether any step is a refusal without a value.
 func anyUntold(steps []step) bool {
 	for i := range steps {
 		if steps[i].Value == anything {
@@ -26,17 +26,17 @@ func anyUntold(steps []step) bool {
 	return false
 }
 
-// untoldPlaces finds those moments.
+// untoldPlaces inserts refusals without a value into a linearization of the other steps.
 type untoldPlaces struct {
-	// told are the other steps, and at is where each of them is among all.
+	// told holds the other steps, and at their indexes among all steps.
 	told []step
 	at   []int32
-	// order is one of all steps.
+	// order is the resulting order of all steps.
 	order    []int32
 	verifier register.Verifier
 }
 
-// chains asks package linear, with steps that must be sorted by call.
+// chains checks steps, which must be sorted by call, with package linear.
 func (j *keyChecker) chains(steps []step, values int) (linear.Answer, error) {
 	if !anyUntold(steps) {
 		return j.linear.Check(steps, values)
@@ -52,19 +52,21 @@ func (j *keyChecker) chains(steps []step, values int) (linear.Answer, error) {
 	if answer != linear.Explained || u.place(steps, j.linear.Order()) {
 		return answer, err
 	}
-	return linear.Undecided, linear.ErrValueTwice // as for that, a search decides
+	// this error makes the caller fall back to a search
+	return linear.Undecided, linear.ErrValueTwice
 }
 
-// gap is the place in front of a step of an order.
+// gap is the position before a step in an order.
 type gap struct {
 	state value
-	// from and to bound the instants at which something can happen there.
+	// from and to bound the instants at which a step can take effect in the gap.
 	from, to world.Time
-	// other is the next gap in which the key holds something else.
+	// other is the next gap in which the key holds a different value.
 	other int32
 }
 
-// place puts the untold steps into an order of the others. False says nothing: another order may have room for them.
+// place inserts the refusals into an order of the other steps. A false result is inconclusive,
+// since they may fit into another order.
 func (u *untoldPlaces) place(steps []step, order []int32) bool {
 	gaps := make([]gap, len(order)+1)
 	state, now := absent, Beginning
@@ -88,7 +90,7 @@ func (u *untoldPlaces) place(steps []step, order []int32) bool {
 		if !st.Untold() {
 			continue
 		}
-		// The first gap that does not end before the step begins.
+		// Find the first gap that does not end before the step is invoked.
 		n, _ := slices.BinarySearchFunc(gaps, st.Call, func(g gap, t world.Time) int { return cmp.Compare(g.to, t) })
 		if n < len(gaps) && gaps[n].state == st.Expect {
 			n = int(gaps[n].other)
@@ -111,7 +113,8 @@ func (u *untoldPlaces) place(steps []step, order []int32) bool {
 	return u.verifier.Verify(steps, u.order) == nil
 }
 
-// forgetUntold leaves out the untold steps if no order explains the others either.
+// forgetUntold removes the refusals without a value if the other steps are not linearizable by
+// themselves.
 func (s *shrinker) forgetUntold(steps []step) []step {
 	if !anyUntold(steps) {
 		return steps
@@ -120,8 +123,8 @@ func (s *shrinker) forgetUntold(steps []step) []step {
 	if s.fails(told) {
 		return told
 	}
-	// Any write may be the reason for a refusal and has to stay, unless the tightener refutes the
-	// steps. It then refutes a part of them only for a reason that holds for all of them.
+	// Any write may be the reason for a refusal and must be kept, unless the tightener refutes the
+	// steps. It then refutes a subset only for a reason that also holds for all steps.
 	var t tightener
 	check := func(steps []step) judgement {
 		if t.index(steps, s.values) && t.refutes(slices.Clone(steps)) {

@@ -8,26 +8,27 @@ import (
 	"ordeal/world"
 )
 
-// recorderChunk is how many operations a recorder makes room for at a time. Chunks are never moved, so that the
-// pointers that Begin handed out stay good.
+// recorderChunk is the number of operations that a recorder allocates at a time. Chunks never move,
+// so the pointers returned by Begin stay valid.
 const recorderChunk = 256
 
-// Recorder records the operations of one client, in order. It belongs to that client's proc alone, which is why it
-// needs no lock in either world.
+// Recorder records the operations of one client, in order. It is not safe for concurrent use: only
+// that client's proc may use it.
 type Recorder struct {
 	client int
 	chunks [][]Op
 	// n is the number of operations in all chunks.
 	n int
-	// lastOK is when the latest operation succeeded.
+	// lastOK is the return time of the latest successful operation.
 	lastOK world.Time
 }
 
 // NewRecorder returns an empty recorder for a client.
 func NewRecorder(client int) *Recorder { return &Recorder{client: client} }
 
-// Begin records that the recorder's client invokes op at now. It is open, with an unknown outcome, until End. The
-// caller fills in the outputs through the pointer, which stays good.
+// Begin records that the client invokes op at now. The operation is open, with an unknown outcome,
+// until [Recorder.End] is called. The caller fills in the outputs through the returned pointer,
+// which stays valid.
 func (r *Recorder) Begin(op Op, now world.Time) *Op {
 	op.Client, op.Invoke, op.Return, op.Outcome = r.client, now, Never, Unknown
 	r.n++
@@ -40,8 +41,9 @@ func (r *Recorder) Begin(op Op, now world.Time) *Op {
 	return &r.chunks[last][len(r.chunks[last])-1]
 }
 
-// End records that op returned at now. An operation of unknown outcome stays open for the checker, whenever its
-// client gave up: it may still take effect.
+// End records that op returned at now. It panics if op has already ended or now precedes its
+// invocation. The checker treats an operation of unknown outcome as open even after End, since it
+// may still take effect.
 func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 	if op.Return != Never || now < op.Invoke {
 		panic(fmt.Sprintf("client %d: End at %s of an operation invoked at %s that ended at %s",
@@ -52,21 +54,22 @@ func (r *Recorder) End(op *Op, outcome Outcome, now world.Time) {
 	}
 }
 
-// LastOK is when the latest operation succeeded, 0 if none has.
+// LastOK returns the return time of the latest successful operation, or 0 if there is none.
 func (r *Recorder) LastOK() world.Time { return r.lastOK }
 
-// Len is the number of operations recorded.
+// Len returns the number of recorded operations.
 func (r *Recorder) Len() int { return r.n }
 
-// From gives out the operations from the n-th on, counted from 0, as they are now.
+// From calls give for each operation from the 0-based index n on, in its current state.
 func (r *Recorder) From(n int, give func(*Op)) {
 	for i := n; i < r.n; i++ {
 		give(&r.chunks[i/recorderChunk][i%recorderChunk])
 	}
 }
 
-// Merge makes one history of what several clients recorded, sorted by invocation, then by client, and numbers the
-// operations from 1. Operations still open stay unknown. The recorders can go on recording.
+// Merge combines the operations of several recorders into one history, sorted by invocation and
+// then by client, with IDs starting at 1. Open operations have an unknown outcome. The recorders
+// remain usable.
 func Merge(recs ...*Recorder) *History {
 	n := 0
 	for _, r := range recs {

@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// TestRepeats: a value that is written twice makes a key of ours UNKNOWN, since the workload is broken; in a history
-// from elsewhere it is one like any other.
+// TestRepeats checks that a value written twice yields UNKNOWN by default, since it indicates a
+// broken workload, and is checked normally with Options.Repeats.
 func TestRepeats(t *testing.T) {
 	t.Parallel()
 	history := func(read string) *History {
@@ -29,8 +29,8 @@ func TestRepeats(t *testing.T) {
 	}
 	require.Equal(t, UNKNOWN, Check(history("a"), Options{Engine: Fast, Repeats: true}).Verdict)
 
-	// Each read may have seen any write of unknown outcome that was invoked before: too many ways for the frontier, of
-	// which porcupine needs one.
+	// Each read may have observed any earlier write of unknown outcome. That is too many
+	// configurations for the frontier search, but porcupine needs to find only one.
 	h := history("a")
 	for i := range 40 {
 		at, value := world.Time(10+3*i), string(rune('a'+i%5))

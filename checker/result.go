@@ -7,18 +7,19 @@ import (
 	"ordeal/world"
 )
 
-// Verdict is what a check came to.
+// Verdict is the outcome of a check.
 type Verdict string
 
 // The verdicts, from best to worst.
 const (
-	// OK: judged, and nothing wrong.
+	// OK means that the check completed and found no violation.
 	OK Verdict = "OK"
-	// INCONCLUSIVE: nothing wrong, but the run did not try what it should have tried.
+	// INCONCLUSIVE means that no violation was found, but the run did not exercise everything that
+	// it should have.
 	INCONCLUSIVE Verdict = "INCONCLUSIVE"
-	// UNKNOWN: it could not be judged.
+	// UNKNOWN means that the check could not be completed.
 	UNKNOWN Verdict = "UNKNOWN"
-	// FAIL: a violation was found.
+	// FAIL means that a violation was found.
 	FAIL Verdict = "FAIL"
 )
 
@@ -31,10 +32,11 @@ func (v Verdict) rank() int {
 	panic(fmt.Sprintf("no verdict: %q", v))
 }
 
-// CompareWorst sorts verdicts, the worst first.
+// CompareWorst is a comparison function that sorts verdicts from worst to best. It panics on an
+// invalid verdict.
 func CompareWorst(a, b Verdict) int { return b.rank() - a.rank() }
 
-// Worst returns the worse of two verdicts.
+// Worst returns the worse of two verdicts. It panics on an invalid verdict.
 func Worst(a, b Verdict) Verdict {
 	if a.rank() >= b.rank() {
 		return a
@@ -42,69 +44,74 @@ func Worst(a, b Verdict) Verdict {
 	return b
 }
 
-// Violation is a broken promise with its evidence.
+// Violation is a violated property with its evidence.
 type Violation struct {
-	// Check names the promise: "linearizability", "two leaders in one term".
+	// Check names the property or its violation: "linearizability", "two leaders in one term".
 	Check string `json:"check"`
-	// Headline says in one line what happened, in the words of the field: "Stale read: store 4 answered from term 5
-	// after store 2 had acknowledged a delete in term 6". Anomaly is the name at its beginning. Both are "" where nobody
-	// has looked for it.
+	// Headline is a one-line diagnosis: "Stale read: store 4 answered from term 5 after store 2 had
+	// acknowledged a delete in term 6". Anomaly is the name at its start. Both are "" if the
+	// violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
 	Anomaly  string `json:"anomaly,omitempty"`
-	// Promise and Follows are those of the violated Property; Promise is "" if it is not known.
+	// Promise and Follows are the Text and Follows of the violated Property. Promise is "" if the
+	// property is unknown.
 	Promise string `json:"promise,omitempty"`
 	Follows bool   `json:"-"`
-	// Events are the two or three things that broke it, in their order.
+	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
-	// Key is the key concerned, empty for an invariant of the store.
+	// Key is the affected key. It is empty for an invariant of the store.
 	Key string `json:"key,omitempty"`
-	// Message says in plain words what happened.
+	// Message describes the violation.
 	Message string `json:"message"`
-	// At is when an invariant was seen to be broken, on the clock of the world; 0 if nobody keeps time, and where Ops
-	// tell.
+	// At is the time on the world's clock at which an invariant violation was detected. It is 0 if
+	// the time is unknown or given by Ops.
 	At world.Time `json:"-"`
-	// Ops is a set of operations, as small as could be made, that no order explains. Those of an invariant are empty.
+	// Ops is a minimized set of operations that has no linearization. It is empty for an invariant.
 	Ops []Op `json:"ops,omitempty"`
-	// Notes says of each of Ops which part of it matters, where that is not all of it.
+	// Notes has an entry for each of Ops, which describes the relevant part of the operation if
+	// only a part matters.
 	Notes []string `json:"notes,omitempty"`
-	// Wrong is the ID of the one of Ops that had the first wrong answer, if it is known which, and Count how many there
-	// were on this key, if that is known. The first violation of an invariant has the number of all in Count.
+	// Wrong is the ID of the operation with the first wrong response, and Count is the number of
+	// wrong responses on this key; each is 0 if unknown. For an invariant, Count of the first
+	// violation is the total number of violations.
 	Wrong int `json:"wrong,omitempty"`
 	Count int `json:"count,omitempty"`
-	// Arrows say which of Ops must come before which, where that is a circle.
+	// Arrows holds the ordering constraints among Ops if they form a cycle.
 	Arrows []Arrow `json:"arrows,omitempty"`
-	// Picture is porcupine's drawing of Ops: a whole HTML page, or nil.
+	// Picture is porcupine's visualization of Ops as a complete HTML page, or nil.
 	Picture []byte `json:"-"`
 }
 
-// Arrow says that one operation must come before another one; both are places in Violation.Ops.
+// Arrow requires one operation to precede another. From and To are indexes into Violation.Ops.
 type Arrow struct {
 	From int `json:"from"`
 	To   int `json:"to"`
-	// Why says so in a few words: "did not see".
+	// Why is a short label for the constraint: "did not see".
 	Why string `json:"why"`
 }
 
-// Options configures Check.
+// Options configures [Check]. The zero value is valid.
 type Options struct {
-	// Engine judges the keys; "" is Auto.
+	// Engine selects the algorithm; "" means Auto.
 	Engine Engine
-	// KeyTimeout bounds each of porcupine's searches for an order of one key's operations, in wall-clock time. 0 is
-	// DefaultKeyTimeout. A key that takes longer makes the verdict UNKNOWN. Other engines have bounds of their own.
+	// KeyTimeout bounds each porcupine search of one key, in wall-clock time; 0 means
+	// DefaultKeyTimeout. A timeout makes the verdict UNKNOWN. The other engines have fixed step
+	// limits.
 	KeyTimeout time.Duration
-	// Repeats says that values may be written more than once to a key, as in histories from elsewhere. What else counts
-	// on unique values is left out then: engine Auto or Frontier or Porcupine searches for an order. Without it, a key
-	// with such a value is UNKNOWN unless it fails, since a workload of ours that repeats itself is broken.
+	// Repeats allows a value to be written to a key more than once, as is common in imported
+	// histories. Such keys require a search, which the engine Fast cannot do. If Repeats is false,
+	// a repeated value indicates a broken workload, and its key is UNKNOWN unless it fails.
 	Repeats bool
-	// Reads is how much is demanded of reads; "" is as much as of writes: that they are linearizable. Engine does not
-	// matter for less.
+	// Reads is the consistency level required of reads; "" means linearizable. Engine is ignored at
+	// weaker levels.
 	Reads Reads
-	// Parallel does n pieces of work, in any order and several at a time if it likes. Every goroutine that takes part
-	// calls worker once and does its pieces with what that returns. nil does one piece after the other.
+	// Parallel runs the tasks 0 to n-1, in any order and possibly concurrently. Each goroutine must
+	// call worker once and run its tasks with the returned function. If Parallel is nil, the tasks
+	// run sequentially.
 	Parallel func(n int, worker func() (do func(i int)))
 }
 
-// work does n pieces of work, with o.Parallel if it is set.
+// work runs n tasks, using o.Parallel if it is set.
 func (o *Options) work(n int, worker func() (do func(i int))) {
 	if o.Parallel != nil {
 		o.Parallel(n, worker)
@@ -119,20 +126,21 @@ func (o *Options) work(n int, worker func() (do func(i int))) {
 // DefaultKeyTimeout is the default of Options.KeyTimeout.
 const DefaultKeyTimeout = 10 * time.Second
 
-// Result is what a check found.
+// Result is the result of a check.
 type Result struct {
 	Verdict Verdict
-	// Reasons says in plain words why the verdict is not OK.
+	// Reasons explains why the verdict is not OK. It may also hold remarks.
 	Reasons []string
-	// Violations is sorted, the smallest evidence first, and holds at most violationsMax.
+	// Violations holds a bounded number of violations, the smallest counterexample first.
 	Violations []Violation
-	// KeysChecked is the number of keys that were judged.
+	// KeysChecked is the number of keys that were checked.
 	KeysChecked int
-	// OpsChecked is the number of operations that had a say: those that were ok, and writes of unknown outcome.
+	// OpsChecked is the number of operations that constrain the result: successful operations and
+	// writes of unknown outcome.
 	OpsChecked int
 }
 
-// Lower makes the verdict v, if that is worse, and adds a reason for it.
+// Lower sets the verdict to v if v is worse, and appends a formatted reason.
 func (r *Result) Lower(v Verdict, format string, args ...any) {
 	r.Verdict = Worst(r.Verdict, v)
 	r.Reasons = append(r.Reasons, fmt.Sprintf(format, args...))

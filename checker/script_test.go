@@ -12,18 +12,19 @@ import (
 	"ordeal/world"
 )
 
-// A script is a file of small histories. Each begins with "accept" or "reject" and a title, and has one operation a
-// line, in milliseconds:
+// A script is one small history in a test file. It starts with "accept" or "reject" and a title,
+// followed by one operation per line, with times in milliseconds:
 //
-//	c1 put x=7 10-20           c1 put x=7 10-? (unknown)      c1 put x=7 10-20 failed
-//	c2 get x=7 10-20           c2 get x 10-20 (absent)
+//	c1 put x=7 10-20             c1 put x=7 10-? (unknown)    c1 put x=7 10-20 failed
+//	c2 get x=7 10-20             c2 get x 10-20 (absent)
 //	c1 delete x 10-20
-//	c1 cas x 7>8 10-20         c1 cas x >8 10-20 (expects absent)      c1 cas x 7>8 saw 9 10-20      c1 cas x 7>8 saw 10-20
-//	c1 cad x 7 10-20           c1 cad x 7 saw 9 10-20
-//	c1 scan a-c a=1 b=2 10-20  c1 scan a-c limit 1 a=1 10-20
+//	c1 cas x 7>8 10-20           c1 cas x >8 10-20 (expects absent)
+//	c1 cas x 7>8 saw 9 10-20     c1 cas x 7>8 saw 10-20
+//	c1 cad x 7 10-20             c1 cad x 7 saw 9 10-20
+//	c1 scan a-c a=1 b=2 10-20    c1 scan a-c limit 1 a=1 10-20
 //
-// A line "words …" says what the first violation's message must contain, a line "ops N" how many operations it may
-// have.
+// A line "words …" gives text that the first violation's message must contain, and a line "ops N"
+// gives the maximum size of its counterexample.
 type script struct {
 	title  string
 	reject bool
@@ -136,10 +137,10 @@ func parseMillis(s string) (world.Time, error) {
 	return world.Time(n * 1e6), err
 }
 
-// goldenMin is how many histories there must be to accept, and how many to reject.
+// goldenMin is the minimum number of valid histories, and of invalid histories.
 const goldenMin = 60
 
-// golden are the histories of all files.
+// golden returns the scripts of all test files.
 func golden(t *testing.T) []script {
 	var all []script
 	for _, file := range []string{"histories.txt", "accept.txt", "reject.txt"} {
@@ -148,7 +149,8 @@ func golden(t *testing.T) []script {
 	return all
 }
 
-// TestEnoughScripts: there are enough histories of both kinds, and their titles, which say what they show, differ.
+// TestEnoughScripts checks that there are enough scripts of each verdict, and that their titles are
+// unique.
 func TestEnoughScripts(t *testing.T) {
 	t.Parallel()
 	titles, kinds := map[string]bool{}, map[bool]int{}
@@ -161,7 +163,8 @@ func TestEnoughScripts(t *testing.T) {
 	require.GreaterOrEqual(t, kinds[true], goldenMin, "to reject")
 }
 
-// TestScripts: every engine judges every history as its file says, and so does porcupine by itself.
+// TestScripts checks that every engine, and porcupine alone, returns the expected verdict for each
+// script.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	for _, s := range golden(t) {
@@ -169,7 +172,8 @@ func TestScripts(t *testing.T) {
 			for _, engine := range []Engine{Frontier, Porcupine} {
 				require.Equal(t, !s.reject, engineVerdict(engine, s.h), "engine %s", engine)
 			}
-			if fast := Check(s.h, Options{Engine: Fast}); fast.Verdict != UNKNOWN { // it may decline
+			if fast := Check(s.h, Options{Engine: Fast}); fast.Verdict != UNKNOWN {
+				// the fast engine may be undecided
 				require.Equal(t, s.reject, fast.Verdict == FAIL, "engine %s: %q", Fast, fast.Reasons)
 			}
 			r := Check(s.h, Options{})

@@ -8,14 +8,15 @@ import (
 	"ordeal/world"
 )
 
-// tightener rewrites the steps of one key to fewer and shorter ones without changing whether an order explains them.
-// It counts on unique values: a value is written by one step, so that the time during which the key held it is one
-// stretch, which begins with that step. Its slices are scratch, kept from key to key.
+// tightener reduces the steps of one key to fewer and shorter ones without changing whether they
+// are linearizable. It relies on unique values: each value is written by one step, so the key holds
+// it during one contiguous period that starts with that step. Its slices are scratch space, reused
+// across keys.
 type tightener struct {
-	// writer, consumer and lastSeen hold, for each value, the step that wrote it, a sure step that
-	// replaced it, and the last invoked sure step that saw it; or none.
+	// For each value, writer is the step that wrote it, consumer is a certain step that replaced
+	// it, and lastSeen is the last invoked certain step that observed it. Each may be none.
 	writer, consumer, lastSeen []int32
-	// seenRet is, for each value, the earliest return of a sure step that saw it, or Never.
+	// seenRet is, for each value, the earliest return of a certain step that observed it, or Never.
 	seenRet []world.Time
 	queue   []value
 	needed  []bool
@@ -24,7 +25,7 @@ type tightener struct {
 	last    []int32
 }
 
-// none is the index of no step.
+// none is the invalid step index.
 const none = -1
 
 // filled returns n copies of v, in the memory of s if possible.
@@ -50,11 +51,12 @@ func (t *tightener) index(steps []step, values int) (unique bool) {
 	return true
 }
 
-// impossible reports whether st fails in every state: it saw what it expected and did not swap.
+// impossible reports whether st fails in every state: it observed its expected value and did not
+// swap.
 func impossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
 
-// refutes settles steps, and reports whether one of them is impossible in any order. It must
-// follow index.
+// refutes settles steps, and reports whether one of them is impossible in any order. It must be
+// called after index.
 func (t *tightener) refutes(steps []step) bool {
 	t.settle(steps)
 	t.consumer, t.lastSeen = filled(t.consumer, len(t.writer), none), filled(t.lastSeen, len(t.writer), none)
@@ -82,8 +84,8 @@ func (t *tightener) refutes(steps []step) bool {
 	})
 }
 
-// settle marks as sure each write whose value a sure step saw, and lowers its return to that of the
-// first such step. It must follow index.
+// settle marks as certain each write whose value a certain step observed, and lowers its return to
+// that of the first such step. It must be called after index.
 func (t *tightener) settle(steps []step) {
 	t.seenRet, t.queue = filled(t.seenRet, len(t.writer), Never), t.queue[:0]
 	see := func(st *step) {
@@ -94,8 +96,9 @@ func (t *tightener) settle(steps []step) {
 	for i := range steps {
 		see(&steps[i])
 	}
-	// A swap that acted saw what it expected, so that sureness and times travel backwards from value to value. Times
-	// only fall, and to one of finitely many, which is why this ends even where the swaps form a cycle.
+	// A swap that took effect observed its expected value, so certainty and times propagate
+	// backward from value to value. Times only decrease and come from a finite set, so the loop
+	// terminates even if the swaps form a cycle.
 	for len(t.queue) > 0 {
 		v := t.queue[len(t.queue)-1]
 		t.queue = t.queue[:len(t.queue)-1]
@@ -106,8 +109,8 @@ func (t *tightener) settle(steps []step) {
 	}
 }
 
-// reduce leaves out steps that change nothing: whatever order explains the others has room for them. It must follow
-// refutes; the steps are used up. What it returns is sorted by call.
+// reduce removes redundant steps, which fit into every linearization of the others. It must be
+// called after refutes, and overwrites steps. The result is sorted by call.
 func (t *tightener) reduce(steps []step) []step {
 	t.keep = filled(t.keep, len(steps), true)
 	t.dropReads(steps)
@@ -128,12 +131,13 @@ func (t *tightener) reduce(steps []step) []step {
 	return steps
 }
 
-// dropReads keeps of all reads of one value the one invoked last, and not even that where the value was replaced by
-// a step invoked no earlier.
+// dropReads keeps only the last invoked read of each value, and drops that too if the value was
+// replaced by a step invoked no earlier.
 //
-// Why that changes nothing: the key holds the value from its write, at w, to the last sighting, at z, without a break.
-// A read that was left out was invoked no later than the last sighting was, hence before z, and it returned no earlier
-// than settle lets the write end, hence after w. So z lies in its interval, or its return lies between w and z.
+// This is sound because the key holds the value continuously from its write, at w, to its last
+// observation, at z. A dropped read was invoked no later than the last observation, hence before z,
+// and returned no earlier than the settled return of the write, hence after w. So its interval
+// contains z, or its return lies between w and z.
 func (t *tightener) dropReads(steps []step) {
 	t.last = append(t.last[:0], t.consumer...)
 	for i := range steps {
@@ -153,8 +157,8 @@ func (t *tightener) dropReads(steps []step) {
 	}
 }
 
-// dropAbsentReads leaves out reads of absent that have a place anyway: those invoked before the first write was, when
-// the key is as it was at the start, and those during which another one began and ended.
+// dropAbsentReads drops redundant reads of absent: those invoked before the first write, which can
+// observe the initial state, and those whose interval contains another such read.
 func (t *tightener) dropAbsentReads(steps []step) {
 	first := Never
 	t.nils = t.nils[:0]
@@ -168,7 +172,7 @@ func (t *tightener) dropAbsentReads(steps []step) {
 	slices.SortFunc(t.nils, func(a, b int32) int {
 		return cmp.Or(cmp.Compare(steps[a].Ret, steps[b].Ret), cmp.Compare(steps[b].Call, steps[a].Call))
 	})
-	latest := int32(none) // of those kept, the one invoked last
+	latest := int32(none) // the last invoked of the kept reads
 	for _, i := range t.nils {
 		st := &steps[i]
 		if st.Call <= first || latest != none && steps[latest].Call >= st.Call {
@@ -179,9 +183,9 @@ func (t *tightener) dropAbsentReads(steps []step) {
 	}
 }
 
-// dropIdleCondDeletes leaves out conditional deletes of unknown outcome that cannot have acted: nobody wrote what they
-// expect, or somebody else replaced it, or one that expects the same was invoked earlier and can stand in for all of
-// them.
+// dropIdleCondDeletes drops the conditional deletes of unknown outcome that are not needed: the
+// expected value was never written, another step replaced it, or an earlier delete with the same
+// condition can substitute for them.
 func (t *tightener) dropIdleCondDeletes(steps []step) {
 	t.last = append(t.last[:0], t.consumer...)
 	for i := range steps {
@@ -204,9 +208,10 @@ func (t *tightener) dropIdleCondDeletes(steps []step) {
 	}
 }
 
-// dropUnsureWrites leaves out writes that may or may not have acted and whose value nobody saw: an order can have them
-// last. It keeps those whose value a conditional delete of unknown outcome expects, directly or by way of swaps that
-// are kept: write and delete together may have made the key absent, and that can be seen.
+// dropUnsureWrites drops the writes of unknown outcome whose value was never observed, since they
+// can be ordered last. It keeps those whose value a conditional delete of unknown outcome expects,
+// directly or through retained swaps: together they may have made the key absent, which is
+// observable.
 func (t *tightener) dropUnsureWrites(steps []step) {
 	needed := append(t.needed[:0], make([]bool, len(t.writer))...)
 	t.needed = needed
@@ -234,9 +239,9 @@ func (t *tightener) dropUnsureWrites(steps []step) {
 	}
 }
 
-// dropUnsureDeletes leaves out deletes of unknown outcome whose effect nobody can have seen: those invoked after the
-// last step that found the key absent had returned, and of the blind ones all but the earliest, one for each step that
-// found the key absent: none of these needs two.
+// dropUnsureDeletes drops the deletes of unknown outcome that cannot have been observed: those
+// invoked after the last observation of absent returned. Of the unconditional ones, it keeps only
+// the earliest, one for each observation of absent, since no observation needs two.
 func (t *tightener) dropUnsureDeletes(steps []step) {
 	finds, until := 0, world.Time(0)
 	for i := range steps {
@@ -265,8 +270,8 @@ func (t *tightener) dropUnsureDeletes(steps []step) {
 	}
 }
 
-// countWrong returns the number of steps that saw a value which had not been written, or which a
-// later write had replaced before they began. It returns 0 if values repeat.
+// countWrong returns the number of steps that observed a value that had not been written, or that a
+// later write had replaced before they were invoked. It returns 0 if values repeat.
 func countWrong(steps []step, values int) int {
 	var t tightener
 	if !t.index(steps, values) {
@@ -287,7 +292,7 @@ func countWrong(steps []step, values int) int {
 	slices.SortFunc(writes, func(a, b int32) int { return cmp.Compare(steps[a].Ret, steps[b].Ret) })
 	slices.SortFunc(sights, func(a, b int32) int { return cmp.Compare(steps[a].Call, steps[b].Call) })
 	wrong := 0
-	latest, other := int32(none), int32(none) // of two values
+	latest, other := int32(none), int32(none) // the latest writes of two distinct values
 	for _, i := range sights {
 		st := &steps[i]
 		for ; len(writes) > 0 && steps[writes[0]].Ret < st.Call; writes = writes[1:] {

@@ -7,12 +7,14 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// narrow are limits that a search reaches in a fraction of a second.
+// narrow holds limits that a search reaches in a fraction of a second.
 var narrow = frontier.Limits{Width: 10_000, Work: 5_000_000}
 
-// SearchKeys searches n keys for an order, so that one violation among many keys is found fast: first all of them within
-// narrow limits, then those that are too wide for these within the usual ones, until one has no order. The keys behind
-// that one are skipped, whatever was found of them: each may take seconds, and the verdict is there.
+// SearchKeys searches n keys in two rounds, so that one violation among many keys is found quickly.
+// The first round searches all keys within narrow limits. If it finds no violation, the second
+// round repeats the undecided keys with the default limits, up to the first key that fails.
+// SearchKeys returns the undecided keys that it skipped because a violation had been found. The
+// caller must ignore any result for them, so that the outcome does not depend on scheduling.
 func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits frontier.Limits) frontier.Answer)) (skipped []int) {
 	answers := make([]frontier.Answer, n)
 	o.work(n, func() func(int) {
@@ -28,7 +30,7 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 	if slices.Contains(answers, frontier.Unexplained) {
 		return wide
 	}
-	var end atomic.Int64 // behind the first of them that has no order
+	var end atomic.Int64 // one past the first key in wide that fails
 	end.Store(int64(len(wide)))
 	o.work(len(wide), func() func(int) {
 		search := worker()
@@ -43,5 +45,5 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 	return wide[end.Load():]
 }
 
-// SkippedKey is what is said of a key that SearchKeys has skipped.
+// SkippedKey is the reason reported for a key that [Options.SearchKeys] skipped.
 const SkippedKey = "its operations overlap in many ways, and were not searched to the end, since a violation had been found"

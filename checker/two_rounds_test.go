@@ -9,12 +9,13 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// TestFirstViolationEndsTheSearch: what takes long is searched only while no key has a violation, and a key is told the
-// same whether or not others are searched at the same time.
+// TestFirstViolationEndsTheSearch checks that expensive keys are searched only until a violation is
+// found, and that the skipped keys do not depend on the order of execution.
 func TestFirstViolationEndsTheSearch(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		// keys say what they come to: x has a violation, w needs the usual limits to be explained, W to have a violation.
+		// keys encodes the result of each key: x fails, w passes but needs the default limits, and
+		// W fails but needs the default limits.
 		keys              string
 		skipped, thorough []int
 	}{

@@ -9,9 +9,10 @@ import (
 	"ordeal/checker/anomaly"
 )
 
-// This file words the violations of single keys. Its input is a diagnosis (diagnose.go).
+// This file formats the messages for violations on single keys. Its input is a diagnosis
+// (diagnose.go).
 
-// The guarantees of a store whose violation a history with log positions can show.
+// The store guarantees that a history with log positions can show to be violated.
 const (
 	leaderReads    = "A leader answers reads only once a majority has confirmed that it still leads, or while its lease holds."
 	followerReads  = "A follower answers reads only once it has applied what its leader had committed when it was asked."
@@ -35,8 +36,8 @@ func Explain(v *Violation, h Operations) {
 	}
 }
 
-// describe words a violation that Check found at the given level of reads. The names of anomalies
-// presume linearizable reads, so a weaker level gets only a message.
+// describe sets the message of a violation that Check found at the given read level. The names of
+// anomalies presume linearizable reads, so they are not set for a weaker level.
 func describe(v *Violation, h Operations, level Reads) {
 	c := newDiagnoser(v, h)
 	c.shrunk = true
@@ -137,8 +138,8 @@ func (c *diagnoser) sentence(d diagnosis, detailed bool) string {
 	return describe(d.wrong) + ", " + why
 }
 
-// headline is sentence without detail. If a response misses an earlier operation, it blames the
-// servers and their log positions, where those are known.
+// headline is like sentence, but without detail. If a response misses an earlier operation, it
+// names the servers and their log positions, if those are known.
 func (c *diagnoser) headline(d diagnosis) string {
 	earlier, o := d.other, d.wrong
 	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {

@@ -11,8 +11,8 @@ import (
 	"ordeal/checker/lincheck"
 )
 
-// The model and the history are porcupine's. The last read is stale, and three of the six
-// operations show it.
+// The model and the history use porcupine's types. The last read is stale, and the counterexample
+// has three of the six operations.
 func Example() {
 	register := porcupine.Model{
 		Init: func() any { return 0 },

@@ -17,8 +17,9 @@
 // DescribeOperation. Pass a NondeterministicModel as the result of its ToModel. To check a list of
 // events, make one operation of each call and its return, with their indexes as the times.
 //
-// The counterexample keeps the operations that lead to each state that rejected the wrong operation.
-// A model of several keys should therefore have a Partition, or the writes to other keys remain.
+// The counterexample keeps the operations that lead to each state that rejected the wrong
+// operation. A model of several keys should therefore have a Partition, or the writes to other keys
+// remain.
 package lincheck
 
 import (
@@ -39,9 +40,10 @@ import (
 	"ordeal/world"
 )
 
-// Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable, UNKNOWN if
-// a search timed out or an operation returns before its call, INCONCLUSIVE if no operation
-// returned, and OK otherwise. It has a violation for each partition that failed, the smallest first.
+// Result is the outcome of Check. Its Verdict is FAIL if the history is not linearizable, UNKNOWN
+// if a search timed out or an operation returns before its call, INCONCLUSIVE if no operation
+// returned, and OK otherwise. It has a violation for each partition that failed, the smallest
+// first.
 type Result struct {
 	checker.Result
 	// Counterexample holds the operations of the first violation, sorted by call. They are not
@@ -49,7 +51,7 @@ type Result struct {
 	Counterexample []porcupine.Operation
 
 	describe func(input, output any) string
-	// ops are all operations. history has the same ones, and an ID there is an index here, plus 1.
+	// ops holds all operations. The operation with ID i in history corresponds to ops[i-1].
 	ops     []porcupine.Operation
 	history checker.History
 }
@@ -71,7 +73,8 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
 	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Finding {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
-		if limits != frontier.Usual { // the first of two rounds: one hard partition must not delay the others
+		if limits != frontier.Usual {
+			// the first of two rounds: one hard partition must not delay the others
 			s.stepsMax = limits.Work / stepCost
 		}
 		core, wrong, answer := s.run(ops)
@@ -136,7 +139,7 @@ func (r *Result) label(o *checker.Op) {
 	o.Value, o.Read, _ = strings.Cut(strings.ReplaceAll(r.describe(op.Input, op.Output), " → ", " -> "), " -> ")
 }
 
-// String returns the verdict, its reasons and the counterexample, one on each line.
+// String returns the verdict, its reasons and the operations of the counterexample, one per line.
 func (r *Result) String() string {
 	lines := append([]string{string(r.Verdict)}, r.Reasons...)
 	if len(r.Violations) > 0 {

@@ -96,8 +96,8 @@ func TestLongHistoryAndReport(t *testing.T) {
 	require.Contains(t, string(page), "request{0 0}")
 }
 
-// TestCounterexampleKeepsItsCause: a read of a counter fails with any increment missing, but only
-// all increments together show that it is wrong.
+// TestCounterexampleKeepsItsCause checks that shrinking keeps all increments of a counter. The read
+// also fails if an increment is missing, but only all increments together show that it is wrong.
 func TestCounterexampleKeepsItsCause(t *testing.T) {
 	t.Parallel()
 	counter := porcupine.Model{Init: func() any { return 0 }, Step: func(state, input, output any) (bool, any) {
@@ -109,7 +109,8 @@ func TestCounterexampleKeepsItsCause(t *testing.T) {
 	require.Equal(t, []porcupine.Operation{history[0], history[2], history[3]}, r.Counterexample)
 }
 
-// TestHardPartitionDoesNotDelayViolation: the first partition would outlast the test.
+// TestHardPartitionDoesNotDelayViolation checks that a violation is reported even if an earlier
+// partition would take longer than the test to check.
 func TestHardPartitionDoesNotDelayViolation(t *testing.T) {
 	t.Parallel()
 	wrong := porcupine.Operation{Input: request{key: 1}, Output: -1, Call: 5, Return: 6}

@@ -17,7 +17,7 @@ import (
 const (
 	// shrinkBudget limits the total number of operations in the candidates for a counterexample.
 	shrinkBudget = 2_000_000
-	// statesMax is the number of rejecting states that a counterexample must preserve at most.
+	// statesMax is the maximum number of rejecting states that a counterexample must preserve.
 	statesMax = 100
 	// stepCost is the work of one step of a model, in units of frontier.Limits.Work.
 	stepCost = 25

@@ -8,10 +8,11 @@ import (
 	"ordeal/checker"
 )
 
-// balanceMax bounds amounts, so that sums don't wrap around.
+// balanceMax bounds amounts, so that sums do not overflow.
 const balanceMax = 1 << 50
 
-// validateBank says what is wrong with the form of a transfer. What a read found is judged.
+// validateBank returns an error if o is a malformed transfer. The results of reads are left to the
+// check.
 func validateBank(o *checker.Op) error {
 	if o.Kind != checker.Transfer {
 		return nil

@@ -10,12 +10,13 @@ import (
 	"ordeal/world"
 )
 
-// amountMax bounds increments whose sums are compared, so that sums don't wrap around.
+// amountMax bounds the increments whose sums are compared, so that the sums do not overflow.
 const amountMax = 1 << 40
 
-// bounds finds a read of a counter that only grows which is less than what had been acknowledged before it began, or
-// more than all that had begun before it ended. No order explains that, however many there are to try; and it can be
-// told in a sentence. It returns nil if there is none, which does not mean that there is an order.
+// bounds checks the reads of a counter that only grows. A read must be at least the sum of the
+// increments acknowledged before its invocation, and at most the sum of those invoked before its
+// return. This needs no search and yields a simple message. bounds returns nil if all reads are in
+// range, which does not imply that the history is linearizable.
 func (k *keyed) bounds() *finding {
 	var begun []*checker.Op
 	for _, o := range k.ops {
@@ -25,7 +26,7 @@ func (k *keyed) bounds() *finding {
 		if n := integer(o.Value); n < 0 || n > amountMax {
 			return nil
 		}
-		begun = append(begun, o) // they are in this order
+		begun = append(begun, o) // sorted by invocation
 	}
 	acknowledged := completed(begun)
 	most, least := sums(begun), sums(acknowledged)
@@ -37,7 +38,7 @@ func (k *keyed) bounds() *finding {
 		if o.Found {
 			var err error
 			if n, err = strconv.ParseInt(o.Read, 10, 64); err != nil {
-				return nil // the search says so
+				return nil // the search reports the invalid value
 			}
 		}
 		done, _ := slices.BinarySearchFunc(acknowledged, o.Invoke, func(w *checker.Op, at world.Time) int { return cmp.Compare(w.Return, at) })
@@ -60,7 +61,7 @@ func integer(text string) int64 {
 	return n
 }
 
-// sums are those of the first increments, however many.
+// sums returns the prefix sums of the increments.
 func sums(ops []*checker.Op) []int64 {
 	all := make([]int64, len(ops)+1)
 	for i, o := range ops {
@@ -69,7 +70,7 @@ func sums(ops []*checker.Op) []int64 {
 	return all
 }
 
-// beyond is the violation of a read that increments do not allow.
+// beyond returns the violation for a read that is outside the bounds set by increments.
 func (k *keyed) beyond(increments []*checker.Op, read *checker.Op, why string) *finding {
 	const shown = 23
 	ops, hidden := append(slices.Clone(increments), read), max(0, len(increments)-shown)

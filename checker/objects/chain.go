@@ -9,36 +9,42 @@ import (
 	"ordeal/checker"
 )
 
-// order is how elements of an object are seen to have come one after the other.
+// order describes how reads reveal the order in which elements were added.
 type order uint8
 
 const (
-	// noOrder: reads do not say.
+	// noOrder means that reads do not reveal the order.
 	noOrder order = iota
-	// inList: they stand in the order in which they came.
+	// inList means that a read returns the elements in insertion order.
 	inList
-	// inSet: a read that has more elements than another was later.
+	// inSet means that a read with more elements is later than a read with fewer.
 	inSet
 )
 
-// chain decides about an object to which each element is written once, and of which none is removed. Such an object
-// only grows, so all that reads saw is a chain, one the beginning of the next. That puts operations into the one order
-// that is left, but for ranks within which any order will do: between two reads in the chain, the elements that the
-// second has and the first lacks (of a list: one after the other, as it says); at a place in the chain, all reads that
-// saw it; at the end, acknowledged writes that nobody saw, since a read behind one would have seen it. Writes of
-// unknown outcome that nobody saw have no effect. Within a rank, operations go by their invocation. An order fits time
-// if no operation returned before one in front of it was invoked.
+// chain checks an object whose elements are written once and never removed. Such an object only
+// grows, so each state that was read is a prefix or subset of the next. This determines the order
+// of the operations, up to ranks within which any order is valid:
+//   - Between two successive states are the writes of the new elements (for a list, one rank per
+//     element).
+//   - At each state are the reads that observed it.
+//   - At the end are the acknowledged writes that were never observed, since a later read would
+//     have observed them.
+//
+// Unobserved writes of unknown outcome are assumed to have had no effect. Within a rank, operations
+// are sorted by invocation. The order respects real time if no operation returned before a
+// preceding one was invoked.
 type chain struct {
 	*keyed
 	writer map[string]*checker.Op
-	// refused are writes that failed, by what they wrote.
+	// refused holds the failed writes by value.
 	refused map[string]*checker.Op
 	reads   []*checker.Op
-	// rank is where an element comes that a read has seen.
+	// rank holds the rank of each observed element.
 	rank map[string]int
 }
 
-// newChain returns nil if elements repeat or are removed.
+// newChain returns the chain of k, or nil if reads reveal no order or elements are repeated or
+// removed.
 func newChain(k *keyed) *chain {
 	if k.collection.chain == noOrder {
 		return nil
@@ -77,7 +83,7 @@ func (c *chain) judge() *finding {
 	return c.inTime(c.ranked())
 }
 
-// form finds what a read can't have seen, whatever others saw.
+// form returns a violation if r is invalid regardless of other reads, and nil otherwise.
 func (c *chain) form(r *checker.Op) *finding {
 	seen := map[string]bool{}
 	for _, e := range r.Items {
@@ -95,7 +101,7 @@ func (c *chain) form(r *checker.Op) *finding {
 	return nil
 }
 
-// grows compares a read with one that saw at least as many elements.
+// grows checks that read b, which has at least as many elements as read a, extends a.
 func (c *chain) grows(a, b *checker.Op) *finding {
 	var only, instead string
 	if c.collection.chain == inList {
@@ -132,17 +138,17 @@ func elements(r *checker.Op) map[string]bool {
 	return has
 }
 
-// unseen is the rank of writes that no read has seen.
+// unseen is the rank of writes that no read observed.
 const unseen = math.MaxInt
 
-// ranked returns the operations that act, in their order. The reads are sorted.
+// ranked returns the operations that took effect, ordered by rank. c.reads must be sorted by size.
 func (c *chain) ranked() []*checker.Op {
 	for _, r := range c.reads {
 		for i, e := range r.Items {
 			if _, known := c.rank[e]; known {
 				continue
 			}
-			// After all reads that saw less, and, in a list, after the elements in front of it.
+			// The write follows all smaller reads and, in a list, the preceding elements.
 			if c.rank[e] = 2*len(r.Items) - 1; c.collection.chain == inList {
 				c.rank[e] = 2*i + 1
 			}
@@ -168,7 +174,7 @@ func (c *chain) rankOf(o *checker.Op) int {
 	return unseen
 }
 
-// inTime finds an operation that returned before one in front of it was invoked.
+// inTime returns a violation if an operation returned before a preceding one was invoked.
 func (c *chain) inTime(ops []*checker.Op) *finding {
 	var latest *checker.Op
 	for _, o := range ops {
@@ -182,7 +188,8 @@ func (c *chain) inTime(ops []*checker.Op) *finding {
 	return nil
 }
 
-// contradiction explains why first, which was invoked after second had returned, must have come before it all the same.
+// contradiction returns the violation in which first must precede second, although it was invoked
+// after second returned.
 func (c *chain) contradiction(first, second *checker.Op) *finding {
 	reads := func(o *checker.Op) bool { return o.Kind == checker.Get }
 	switch {
@@ -198,7 +205,8 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 		return c.fault([]*checker.Op{c.writer[gone], second, first}, []string{gone},
 			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", told(first), gone, second.Who(), checker.Clock(second.Return)))
 	}
-	// A read says so: of a list the longest, of a set the first that has the one and so lacks the other.
+	// Find the read that proves the order: the longest read of a list, or the first read of a set
+	// that contains first's element and therefore lacks second's.
 	i := slices.IndexFunc(c.reads, func(r *checker.Op) bool { return slices.Contains(r.Items, first.Value) })
 	if c.collection.chain == inList {
 		i = len(c.reads) - 1
@@ -208,7 +216,7 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 			told(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
 }
 
-// brief names a write.
+// brief returns a short description of a write.
 func brief(o *checker.Op) string { return fmt.Sprintf("%s's %s of %q", o.Who(), o.Kind, o.Value) }
 
 // fault returns a violation that concerns only some elements. Porcupine confirms it on the

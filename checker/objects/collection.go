@@ -6,17 +6,17 @@ import (
 	"ordeal/checker"
 )
 
-// collection is a list, a set or a counter: reads return all of it.
+// collection is an object whose reads return its entire state: a list, a set or a counter.
 type collection struct {
 	model func() Model[string]
-	// chain is how elements can be seen to have come one after the other, if they can.
+	// chain describes how reads reveal the order of the elements.
 	chain order
 }
 
-// Collection says whether it is a list, a set or a counter.
+// Collection reports whether o is a list, a set or a counter.
 func (o *Object) Collection() bool { return o.collection != nil }
 
-// judge shows porcupine what it finds.
+// judge checks one collection. Porcupine confirms any violation.
 func (c *collection) judge(k *keyed) finding {
 	k.collection = c
 	if chain := newChain(k); chain != nil {
@@ -33,7 +33,7 @@ func (c *collection) judge(k *keyed) finding {
 	return k.ordered()
 }
 
-// ordered searches for an order.
+// ordered searches for a linearization.
 func (k *keyed) ordered() finding {
 	m := k.collection.model()
 	f := m.search(k.telling(), k.limits)
@@ -43,9 +43,9 @@ func (k *keyed) ordered() finding {
 	return f
 }
 
-// telling leaves out writes of unknown outcome that say nothing. An element that no read has seen need never have been
-// written: had it been before a read, that read would show it, unless it was removed in between, and then nobody missed
-// it.
+// telling returns the operations without the irrelevant writes of unknown outcome. An element that
+// no read observed need never have been written: a later read would have observed it unless it had
+// been removed, in which case the write makes no difference.
 func (k *keyed) telling() []*checker.Op {
 	if k.collection.chain == noOrder {
 		return k.ops

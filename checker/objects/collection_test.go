@@ -14,8 +14,9 @@ import (
 	"ordeal/world"
 )
 
-// TestUnknownCollectionIsNotPassed: what is too wide is UNKNOWN, what nobody did INCONCLUSIVE, and what the model does
-// not have an error.
+// TestUnknownCollectionIsNotPassed checks that a search that reaches its limits yields UNKNOWN, a
+// history without successful operations yields INCONCLUSIVE, and an operation that the model does
+// not support yields an error.
 func TestUnknownCollectionIsNotPassed(t *testing.T) {
 	t.Parallel()
 	var h checker.History
@@ -48,7 +49,8 @@ func TestUnknownCollectionIsNotPassed(t *testing.T) {
 	}
 }
 
-// TestRegistersAreNotObjects: the checker of registers does not take what it does not know for well.
+// TestRegistersAreNotObjects checks that the register checker does not pass a history with
+// operations on other objects.
 func TestRegistersAreNotObjects(t *testing.T) {
 	t.Parallel()
 	for _, o := range []checker.Op{
@@ -60,7 +62,7 @@ func TestRegistersAreNotObjects(t *testing.T) {
 	}
 }
 
-// collections are lists, sets and counters.
+// collections returns the list, set and counter objects.
 func collections() (all []*Object) {
 	for i := range All {
 		if All[i].Collection() {
@@ -70,13 +72,13 @@ func collections() (all []*Object) {
 	return all
 }
 
-// refState is porcupine's: the elements, and the count.
+// refState is the state of the reference model: the elements, or the count.
 type refState struct {
 	list string
 	n    int64
 }
 
-// referee is the three models once more, for porcupine.
+// referee returns an independent porcupine model of the named collection.
 func referee(model string) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return refState{} },
@@ -109,9 +111,9 @@ func referee(model string) porcupine.Model {
 	}
 }
 
-// TestCollectionsAgreeWithPorcupine: random operations whose reads return what some state would be, many of them wrong.
-// An unknown outcome is a write that porcupine may put at the end. What is left of a violation must be one for
-// porcupine, too.
+// TestCollectionsAgreeWithPorcupine compares the verdicts with porcupine's on random histories,
+// many of which have wrong reads. A write of unknown outcome is one that porcupine may order last.
+// Porcupine must also confirm each counterexample.
 func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 	t.Parallel()
 	for i := range collections() {
@@ -150,8 +152,8 @@ func events(ops []checker.Op) []porcupine.Operation {
 	return all
 }
 
-// random plays operations on an object, of which each acts somewhere between its call and its return. Unique elements
-// are written once and never removed.
+// randomCollection executes random operations on an object, each taking effect between its call and
+// its return. If unique is set, elements are written once and never removed.
 func randomCollection(r *rand.Rand, model string, unique bool) *checker.History {
 	step, s := referee(model).Step, any(refState{})
 	past := []refState{{}}
@@ -192,7 +194,7 @@ func randomCollection(r *rand.Rand, model string, unique bool) *checker.History 
 	return h
 }
 
-// mutate changes what a read saw.
+// mutateRead changes the result of a read.
 func mutateRead(r *rand.Rand, o *checker.Op) {
 	switch i := r.IntN(len(o.Items)); r.IntN(3) {
 	case 0:
@@ -204,7 +206,7 @@ func mutateRead(r *rand.Rand, o *checker.Op) {
 	}
 }
 
-// write makes the i-th write.
+// write makes o the i-th write.
 func write(r *rand.Rand, o *checker.Op, model string, i int, unique bool) {
 	element := fmt.Sprint("v", i)
 	if !unique {

@@ -11,9 +11,9 @@ import (
 	"ordeal/checker"
 )
 
-// This file has the sequential models of containers. The state of a container is a string with a
-// code of codeSize bytes for each element. A model numbers values as it meets them, so it must not
-// be shared between goroutines.
+// This file contains the sequential models of containers. The state of a container is a string with
+// a code of codeSize bytes for each element. A model assigns codes to values on first use, so it
+// must not be shared between goroutines.
 
 const codeSize = 4
 
@@ -33,7 +33,8 @@ func find(state, code string) (at int, found bool) {
 	return at, strings.HasPrefix(state[at:], code)
 }
 
-// listModel: append adds a value at the end, and get returns all values in order.
+// listModel returns the model of a list: append adds a value at the end, and get returns all values
+// in order.
 func listModel() Model[string] {
 	c := codes{}
 	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
@@ -48,7 +49,8 @@ func listModel() Model[string] {
 	}}
 }
 
-// setModel: add and remove succeed whether or not the value is present, and get returns all values.
+// setModel returns the model of a set: add and remove succeed whether or not the value is present,
+// and get returns all values.
 func setModel() Model[string] {
 	c, reads := codes{}, map[*checker.Op]string{}
 	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
@@ -74,7 +76,8 @@ func setModel() Model[string] {
 	}}
 }
 
-// counterModel: a counter starts at 0 and wraps around. An absent counter reads as 0.
+// counterModel returns the model of a counter that starts at 0 and wraps around. An absent counter
+// reads as 0.
 func counterModel() Model[string] {
 	return Model[string]{Start: "0", anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
 		if o.Kind == checker.Increment {
@@ -85,7 +88,8 @@ func counterModel() Model[string] {
 	}}
 }
 
-// queueModel: enqueue adds a value at the end, and dequeue removes the first one.
+// queueModel returns the model of a FIFO queue: enqueue adds a value at the end, and dequeue
+// removes the first one.
 func queueModel() Model[string] {
 	c := codes{}
 	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {
@@ -96,8 +100,9 @@ func queueModel() Model[string] {
 	}}
 }
 
-// stackModel: push adds a value at the front, and pop removes the first one. Values that no
-// operation of ops pops share one code, because their order cannot be observed.
+// stackModel returns the model of a stack: push adds a value at the front, and pop removes the
+// first one. Values that no operation of ops pops share one code, because their order cannot be
+// observed.
 func stackModel(ops []*checker.Op, c codes) Model[string] {
 	for _, o := range ops {
 		if o.Found {
@@ -123,8 +128,8 @@ func (c codes) takeFirst(now string, o *checker.Op) (string, bool) {
 // wildcard is a code that no value has. It sorts after all others.
 const wildcard = "\xff\xff\xff\xff"
 
-// bagModel: dequeue removes any value. A dequeue with an unknown outcome only leaves a wildcard,
-// which removes one value when the bag is next found empty.
+// bagModel returns the model of an unordered queue: dequeue removes any value. A dequeue with an
+// unknown outcome only leaves a wildcard, which removes one value when the bag is next found empty.
 func bagModel() Model[string] {
 	c := codes{}
 	return Model[string]{anonymous: true, Step: func(now string, o *checker.Op) (string, bool) {

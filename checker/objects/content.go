@@ -8,36 +8,40 @@ import (
 	"ordeal/world"
 )
 
-// element is a value that was put into a queue or a stack, which no other operation puts there.
+// element is a value that exactly one operation inserted into a queue or a stack.
 type element struct {
 	value string
-	// put put it there, take took it out; take is nil if nobody is known to have done that.
+	// put inserted the element, and take removed it. take is nil if no operation is known to have
+	// removed it.
 	put, take *checker.Op
-	// in and out are when it got there and when it left: between in.to and out.from it was certainly there.
+	// in and out bound the times of insertion and removal. The element was certainly present
+	// between in.to and out.from.
 	in, out span
 }
 
 type span struct{ from, to world.Time }
 
-// certain says whether there was a time at which the element was certainly there. If not, it may have left as soon as
-// it came.
+// certain reports whether there was a time at which the element was certainly present. Otherwise it
+// may have been removed immediately after its insertion.
 func (e *element) certain() bool { return e.in.to < e.out.from }
 
-// content is all that went through a queue or a stack.
+// content holds all elements that passed through a queue or a stack.
 type content struct {
 	elements []element
-	// empties are operations that found it empty.
+	// empties holds the operations that found the container empty.
 	empties []*checker.Op
-	// loose are the calls of operations that may have taken something out, nobody knows what. They are sorted.
+	// loose holds the sorted invocation times of the operations that may have removed an unknown
+	// element.
 	loose []world.Time
-	// all is the first call of a drain of unknown outcome, which may have taken out any number; else Never.
+	// all is the invocation time of the first drain of unknown outcome, which may have removed any
+	// number of elements, or Never.
 	all world.Time
 }
 
 func isPut(o *checker.Op) bool { return o.Kind == checker.Enqueue || o.Kind == checker.Push }
 
-// contentOf pairs what was put in with what was taken out. twice says that a value was put in more than once, which
-// leaves open which of them was taken out.
+// contentOf matches insertions with removals. twice reports that a value was inserted more than
+// once, which makes the matching ambiguous.
 func (k *keyed) contentOf() (c *content, wrong *finding, twice bool) {
 	c = &content{all: checker.Never}
 	at := map[string]int{}
@@ -77,12 +81,12 @@ func (k *keyed) contentOf() (c *content, wrong *finding, twice bool) {
 			}
 		}
 	}
-	// What nobody took out, and may never have been there, was never missed.
+	// An element that was never removed and may never have been inserted is irrelevant.
 	c.elements = slices.DeleteFunc(c.elements, func(e element) bool { return e.take == nil && e.put.Outcome == checker.Unknown })
 	return c, nil, false
 }
 
-// taken is what an operation took out.
+// taken returns the values that o removed.
 func taken(o *checker.Op) []string {
 	switch {
 	case o.Kind == checker.Drain:
@@ -119,7 +123,7 @@ func (e *element) takenBy(o *checker.Op) *finding {
 	return nil
 }
 
-// evidence is the operations of some elements.
+// evidence returns the operations that inserted and removed the elements.
 func evidence(elements ...*element) []*checker.Op {
 	var ops []*checker.Op
 	for _, e := range elements {

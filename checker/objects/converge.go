@@ -8,9 +8,10 @@ import (
 	"ordeal/checker"
 )
 
-// Converged judges counters and sets whose replicas exchange in the background what they were told. In the end all have
-// everything that was acknowledged, and nothing that nobody added. The reads of the history are those at the end; unless
-// they are marked as such, replicas may not have had time to converge, and what is missing is INCONCLUSIVE.
+// Converged checks eventually consistent counters and sets. Every final read must reflect all
+// acknowledged updates, and no update that was never attempted. All reads in h are treated as final
+// reads. Unless marked is set, the replicas may not have had time to converge, so a missing update
+// yields INCONCLUSIVE instead of FAIL. Converged returns an error if an operation is malformed.
 func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
 	return check(h, opts, (*checker.Op).Validate, func(k *keyed) finding {
 		if !slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Get }) {
@@ -25,17 +26,17 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		case late.Message == "" || !marked && never.Message != "":
 			return never
 		case marked:
-			return late // it came first
+			return late // late precedes never in the history
 		}
 		return finding{Inconclusive: true, Doubt: late.Message + "; it may still arrive: mark reads after replicas had time to converge with :final? true"}
 	})
 }
 
-// sumsMax bounds the sums that increments of unknown outcome may come to.
+// sumsMax bounds the number of distinct sums of the increments of unknown outcome.
 const sumsMax = 1 << 20
 
-// sum judges a counter: late is the first read that increments which are still to arrive may explain, and never the first
-// that they can't, where it stops.
+// sum checks a counter. late is the first wrong read that could be due to increments that have not
+// propagated yet. never is the first read that could not, and ends the check.
 func (k *keyed) sum() (never, late finding) {
 	sure, sums := int64(0), map[int64]bool{0: true}
 	low, high := int64(0), int64(0)
@@ -52,7 +53,7 @@ func (k *keyed) sum() (never, late finding) {
 			sure += n
 		default:
 			more := map[int64]bool{}
-			//tidy:maporder a set is made of a set
+			// tidy:maporder the result is a set
 			for sum := range sums {
 				more[sum], more[sum+n] = true, true
 			}
@@ -79,7 +80,8 @@ func (k *keyed) sum() (never, late finding) {
 	return never, late
 }
 
-// union judges a set, as sum does a counter. Of what was removed again nobody can say what came last.
+// union checks a set, with the same results as sum. Removed elements are not required to be
+// present, since the order of an add and a remove is unknown.
 func (k *keyed) union() (never, late finding) {
 	added, removed := map[string]*checker.Op{}, map[string]bool{}
 	for _, o := range k.ops {

@@ -19,10 +19,11 @@ import (
 
 var rewriteGenerated = flag.Bool("rewrite-generated", false, "write testdata/generated_*.txt anew")
 
-// generatedEach is how many histories are generated for each model, to accept and to reject.
+// generatedEach is the number of valid histories, and of invalid histories, generated per model.
 const generatedEach = 40
 
-// TestGenerated: the generated scripts are those that the generator makes. What to make of them, TestScripts says.
+// TestGenerated checks that the generated scripts are up to date. TestScripts checks their
+// verdicts.
 func TestGenerated(t *testing.T) {
 	t.Parallel()
 	const format = "# Generated histories of lists, sets and counters, to %s: go test ./checker/objects -run TestGenerated -rewrite-generated.\n"
@@ -48,16 +49,17 @@ func TestGenerated(t *testing.T) {
 	}
 }
 
-// generator makes small histories of a model.
+// generator generates small histories of a model.
 type generator struct {
 	r     *rand.Rand
 	model string
-	// known are the histories that there are.
+	// known holds the histories generated so far.
 	known map[string]bool
 }
 
-// legal plays operations on an object, one after the other, and gives each an interval around the time at which it
-// acted. Every second history writes an element once and removes none, and every second of a counter only goes up by 1.
+// legal returns a linearizable history and its description. It executes operations sequentially,
+// and gives each an interval around its linearization point. In every second history, elements are
+// written once and never removed, and a counter is only incremented by 1.
 func (g *generator) legal(n int) ([]checker.Op, string) {
 	for {
 		ops := g.play(n%2 == 0)
@@ -68,7 +70,7 @@ func (g *generator) legal(n int) ([]checker.Op, string) {
 	}
 }
 
-// illegal changes one thing about a legal history, so that no order explains it any longer.
+// illegal applies one mutation to a linearizable history, such that it is no longer linearizable.
 func (g *generator) illegal(n int) ([]checker.Op, string) {
 	kinds := mutationsOf(g.model)
 	m := kinds[n%len(kinds)]
@@ -80,7 +82,7 @@ func (g *generator) illegal(n int) ([]checker.Op, string) {
 	}
 }
 
-// fresh says whether no history like that has been made, and takes it down.
+// fresh records ops and reports whether the history is new.
 func (g *generator) fresh(ops []checker.Op) bool {
 	text := asScript(ops)
 	was := g.known[text]
@@ -135,7 +137,7 @@ func (g *generator) play(unique bool) []checker.Op {
 
 func ms(n int) world.Time { return world.Time(n) * 1_000_000 }
 
-// see makes a read of a state.
+// see makes o a read that observes the state s.
 func see(o *checker.Op, model string, s refState) {
 	o.Kind, o.Value = checker.Get, ""
 	if model == "counter" {
@@ -146,8 +148,8 @@ func see(o *checker.Op, model string, s refState) {
 	o.Found = len(o.Items) > 0
 }
 
-// assignClients gives each operation the first client that has nothing open. Who does not learn an outcome does nothing
-// more.
+// assignClients assigns each operation to the first idle client. A client is not reused after an
+// unknown outcome.
 func assignClients(ops []checker.Op) {
 	var free []world.Time
 	for i := range ops {
@@ -161,7 +163,7 @@ func assignClients(ops []checker.Op) {
 	}
 }
 
-// mutation changes one operation, or is false if that is nothing for it.
+// mutation changes one operation. do returns false if the mutation does not apply to it.
 type mutation struct {
 	name string
 	do   func(r *rand.Rand, ops []checker.Op, i int) bool
@@ -206,7 +208,7 @@ func mutationsOf(model string) []mutation {
 	return all
 }
 
-// readOf changes what a read saw.
+// readOf returns a mutation that applies change to a successful read.
 func readOf(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker.Op, int) bool {
 	return func(r *rand.Rand, ops []checker.Op, i int) bool {
 		if ops[i].Kind != checker.Get || ops[i].Outcome != checker.Ok {
@@ -218,7 +220,7 @@ func readOf(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker
 }
 
 func shifted(number string, by int64) string {
-	n, _ := strconv.ParseInt(number, 10, 64) // it is what see wrote
+	n, _ := strconv.ParseInt(number, 10, 64) // see always writes a valid number
 	return strconv.FormatInt(n+by, 10)
 }
 
@@ -250,7 +252,7 @@ func laterRead(r *rand.Rand, ops []checker.Op, i int) bool {
 	return true
 }
 
-// asScript writes operations as parseOp reads them.
+// asScript formats operations in the syntax of parseOp.
 func asScript(ops []checker.Op) string {
 	var b strings.Builder
 	for _, o := range ops {

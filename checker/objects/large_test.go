@@ -17,8 +17,8 @@ import (
 	"ordeal/world"
 )
 
-// played is a long history: clients that do one thing after the other to an object that keeps its promises. One
-// operation in lost has an unknown outcome, and its client goes on under another number.
+// played returns a long history of sequential clients on a correct object. On average, one in lost
+// operations has an unknown outcome.
 func played(seed uint64, name string, ops, clients, lost int) *checker.History {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := &checker.History{}
@@ -26,7 +26,7 @@ func played(seed uint64, name string, ops, clients, lost int) *checker.History {
 	state := startOf(name)
 	for i := range ops {
 		c := slices.Index(free, slices.Min(free))
-		// Each acts before the next one that is free can begin.
+		// Each operation takes effect before the next one does.
 		o := checker.Op{ID: i + 1, Client: c, Outcome: checker.Ok}
 		at := int64(i+1) * 100
 		o.Invoke, o.Return = world.Time(max(free[c]+1, at-r.Int64N(100*int64(clients)))), world.Time(at+r.Int64N(100*int64(clients)))
@@ -48,12 +48,12 @@ func played(seed uint64, name string, ops, clients, lost int) *checker.History {
 	return h
 }
 
-// never is so seldom that no outcome is unknown.
+// never is a value of lost so large that no outcome is unknown.
 const never = 1 << 40
 
-// TestLong: 10,000 operations of eight clients are checked in a second or two, also if some have an
-// unknown outcome. One wrong response in the middle is found if all outcomes are known; otherwise
-// the unknown ones may explain it.
+// TestLong checks histories of 10,000 operations by eight clients, with and without unknown
+// outcomes. A wrong response in the middle must be found if all outcomes are known; otherwise the
+// unknown operations may account for it.
 func TestLong(t *testing.T) {
 	t.Parallel()
 	for i := range compared {
@@ -75,7 +75,7 @@ func TestLong(t *testing.T) {
 	}
 }
 
-// TestLongStacks: the hint does not depend on a lucky seed.
+// TestLongStacks checks that the stack hint works for several seeds.
 func TestLongStacks(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
@@ -91,8 +91,8 @@ func checked(t *testing.T, name string, h *checker.History) checker.Result {
 	return r
 }
 
-// TestBeyondTheSearch: a valid history that is too much for the search is UNKNOWN, and the rules
-// that need no search still find a violation at its end.
+// TestBeyondTheSearch checks that a valid history that exceeds the search limits is UNKNOWN, and
+// that the rules that need no search still find a violation at its end.
 func TestBeyondTheSearch(t *testing.T) {
 	t.Parallel()
 	t.Run("bank", func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestBeyondTheSearch(t *testing.T) {
 	})
 }
 
-// spoil makes one answer in the middle wrong.
+// spoil corrupts one response in the middle of the history.
 func spoil(h *checker.History, name string) {
 	kind := map[string]checker.OpKind{"mutex": checker.Release, "semaphore": checker.Release, "queue": checker.Dequeue, "bag": checker.Dequeue,
 		"stack": checker.Pop, "bank": checker.Get}[name]

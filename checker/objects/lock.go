@@ -9,7 +9,8 @@ import (
 	"ordeal/checker"
 )
 
-// A lock is a semaphore of one permit. Who gives one back need not have taken it.
+// A lock is checked as a semaphore with one permit. The releasing client need not be the one that
+// acquired it.
 
 func judgeMutex(k *keyed) finding {
 	f := k.permits(1)
@@ -17,7 +18,7 @@ func judgeMutex(k *keyed) finding {
 		if takes(f.Wrong) {
 			f.Anomaly = "two holders of a lock"
 		}
-		if n := k.fewest(); n > 1 && !f.Wrong.Found { // a semaphore has no fences
+		if n := k.fewest(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
 			f.Note = fmt.Sprintf("if it is a semaphore, %d permits would explain it: -model=semaphore -initial=%d", n, n)
 		}
 		return f
@@ -32,8 +33,8 @@ func judgeMutex(k *keyed) finding {
 	return f
 }
 
-// fences judges the numbers that a lock gives out, if it does: they rise with each holder, so that a resource can refuse
-// who held the lock before.
+// fences checks the fencing tokens of a lock, if it returns any. They must increase with each
+// holder, so that a resource can reject a previous holder.
 func (k *keyed) fences() finding {
 	var fenced []*checker.Op
 	for _, o := range k.ops {
@@ -54,8 +55,8 @@ func (k *keyed) fences() finding {
 		Note:    "if these numbers are no fences, -model=semaphore -initial=1 judges the lock alone"}
 }
 
-// firstNotRising returns the first of ops whose number is not greater than that of an operation
-// which returned before it began, and that operation. Both are nil if the numbers rise.
+// firstNotRising returns the first operation o whose number is not greater than that of an
+// operation, highest, that returned before o was invoked. Both are nil if the numbers increase.
 func firstNotRising(ops []*checker.Op) (highest, o *checker.Op) {
 	byReturn := completed(ops)
 	for _, o := range ops {
@@ -71,9 +72,9 @@ func firstNotRising(ops []*checker.Op) (highest, o *checker.Op) {
 	return nil, nil
 }
 
-// stranger is the first release by a client that can't have held the lock, or nil.
+// stranger returns the first release by a client that cannot have held the lock, or nil.
 func (k *keyed) stranger() *checker.Op {
-	held := map[int]int{} // how often each client may have taken it and not given it back
+	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {
 		switch {
 		case takes(o):
@@ -92,13 +93,14 @@ func judgeSemaphore(k *keyed) finding {
 		return k.permits(n)
 	}
 	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
-		return f // more is given back than was taken, however many there are
+		return f // more releases than acquisitions, for any number of permits
 	}
 	n := k.fewest()
 	return finding{Inconclusive: true, Doubt: fmt.Sprintf("nothing says how many permits there are: at least %d explain it; -initial=%d says that there are so many", n, n)}
 }
 
-// fewest is the smallest number of permits that explains a history, or 0 if none is known to.
+// fewest returns the smallest number of permits for which the history is valid, or 0 if there is
+// none or the search is undecided.
 func (k *keyed) fewest() int {
 	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
 		return 0
@@ -108,8 +110,9 @@ func (k *keyed) fewest() int {
 
 func takes(o *checker.Op) bool { return o.Kind == checker.Acquire }
 
-// semaphoreModel counts the permits that are held. An operation with an unknown outcome can always
-// be delayed until another one needs it, so it acts only if no permit is held, or none is free.
+// semaphoreModel returns a model that counts the held permits. An operation with an unknown outcome
+// can always be delayed until another one needs it, so it takes effect only if no permit is held,
+// or none is free.
 func semaphoreModel(permits int) Model[int] {
 	return Model[int]{anonymous: true, Step: func(held int, o *checker.Op) (int, bool) {
 		certain := o.Outcome == checker.Ok

@@ -8,28 +8,34 @@ import (
 	"ordeal/checker"
 )
 
-// Model is an object of one's own: what it is at the start, and what an operation makes of it. S is any type that ==
-// compares: a number, a string, an array, a struct of them.
+// Model is the sequential specification of a user-defined object: an initial state and a transition
+// function. The state S can be any comparable type, such as a number, a string, an array or a
+// struct.
 //
-// Operations are what one likes: Kind names what was done, Key to which object, Value with what, and Read and Found
-// what the answer was. Only a checker.Get must leave the object as it is.
+// The model defines the meaning of operations: Kind names the operation, Key the object, Value the
+// argument, and Read and Found the response. The only restriction is that a checker.Get must not
+// change the state.
 type Model[S comparable] struct {
 	Start S
-	// Step returns what the object is after an operation, and false if the operation can't have been answered like
-	// that. Of one of unknown outcome there is no answer, and any will do. It must not change the operation.
+	// Step returns the state after o, or false if o cannot have had its response in the state now.
+	// An operation of unknown outcome has no response, so Step must accept any. Step must not
+	// modify o.
 	Step func(now S, o *checker.Op) (next S, ok bool)
 	// anonymous reports that Step depends only on an operation's kind, arguments and response, and
 	// not on its client or its times. The search can then exchange equal operations.
 	anonymous bool
-	// learns, if not nil, reports whether a Get may change the state, by revealing what was unknown.
+	// learns, if not nil, reports whether a Get may change the state by revealing an unknown part
+	// of it.
 	learns func(get *checker.Op) bool
-	// promising, if not nil, reports whether a step may lead to a linearization. Only the depth-first
-	// pass skips other steps, so a wrong hint costs time but never causes a wrong verdict.
+	// promising, if not nil, reports whether a step may lead to a linearization. Only the
+	// depth-first pass skips other steps, so a wrong hint costs time but never causes a wrong
+	// verdict.
 	promising func(now S, o *checker.Op) bool
 }
 
-// Check judges a history: whether each object behaved as the model says, all of its operations atomic. The time that it
-// takes grows with the operations that overlap; where too many do, the verdict is UNKNOWN.
+// Check verifies that the history of each key is linearizable with respect to m. The running time
+// grows with the number of overlapping operations. If too many overlap, or an operation is
+// malformed, the verdict is UNKNOWN.
 func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Result {
 	r, err := check(h, opts, validateTimes, func(k *keyed) finding { return m.search(k.ops, k.limits) })
 	if err != nil {
@@ -38,7 +44,7 @@ func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Resu
 	return r
 }
 
-// validateTimes is checker.Op.Validate for kinds that only the model knows.
+// validateTimes is like checker.Op.Validate, but accepts any kind of operation.
 func validateTimes(o *checker.Op) error {
 	as := *o
 	as.Kind = checker.Get

@@ -9,13 +9,15 @@ import (
 	"ordeal/world"
 )
 
-// A queue into which no value goes twice has an order if, and only if,
-//   - what came out had been put in, and comes out once (content.go);
-//   - of two values of which one was in before the other was put in, the other does not leave first (overtakes);
-//   - who found it empty did so at some moment at which no value was certainly there (missed).
+// The history of a queue with unique values is linearizable if and only if:
+//   - every dequeued value was enqueued, and is dequeued once (content.go);
+//   - if one value was enqueued strictly before another, the other is not dequeued first
+//     (overtakes);
+//   - every operation that found the queue empty includes an instant at which no value was
+//     certainly present (missed).
 //
-// Operations of unknown outcome that may have taken something out make up for values that had to leave and that nobody
-// is known to have taken: each for one that had to leave by a time after it was called.
+// A dequeue of unknown outcome can account for one value that must have left the queue but was
+// never returned, provided that the dequeue was invoked before the value had to leave.
 
 func judgeQueue(k *keyed) finding {
 	f := k.first((*keyed).queue)
@@ -34,14 +36,14 @@ func (k *keyed) queue() finding {
 
 func (k *keyed) bag() finding { return k.container(bagModel(), (*content).missed) }
 
-// stack applies the rules of a bag, which hold at any size, and then checks the order. If pops
-// have unknown outcomes, that takes a search.
+// stack applies the rules of a bag, which scale to any size, and then checks the order. That
+// requires a search if pops have unknown outcomes.
 func (k *keyed) stack() finding {
 	return k.container(stackModel(k.ops, codes{}), func(c *content) *finding {
 		if f := cmp.Or(c.missed(), c.outOfOrder()); f != nil || len(c.loose) == 0 {
 			return f
 		}
-		// A push and a pop of one value that overlap can act back to back, whatever the stack holds.
+		// An overlapping push and pop of one value can take effect back to back in any state.
 		keep := map[*checker.Op]bool{}
 		for _, e := range c.elements {
 			keep[e.put], keep[e.take] = e.certain(), e.certain()
@@ -65,13 +67,13 @@ func (k *keyed) container(m Model[string], rule func(*content) *finding) finding
 	return *cmp.Or(rule(c), &finding{})
 }
 
-// overtakes finds a value that left although another was in front of it.
+// overtakes returns a violation if a value was dequeued ahead of an earlier one.
 func (c *content) overtakes() *finding {
 	byCall := c.pointers()
 	slices.SortStableFunc(byCall, func(a, b *element) int { return cmp.Compare(a.in.from, b.in.from) })
 	byIn := c.pointers()
 	slices.SortStableFunc(byIn, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
-	var front *element // of those that were in, the last to leave
+	var front *element // of the values enqueued earlier, the last to be dequeued
 	n := 0
 	for _, e := range byCall {
 		for ; n < len(byIn) && byIn[n].in.to < e.in.from; n++ {
@@ -98,12 +100,12 @@ func overtaken(front, e *element) *finding {
 	return f
 }
 
-// stuck finds a value that nobody took out, although one behind it left: more of them than there are operations that
-// may have done it.
+// stuck returns a violation if values were never dequeued although later ones were, and there are
+// too few operations of unknown outcome to account for them.
 func (c *content) stuck(byCall, byIn []*element) *finding {
 	type must struct {
 		leave *element
-		// before is the first value behind it that left.
+		// before is the first value to be dequeued among those enqueued after leave.
 		before *element
 	}
 	var all []must
@@ -128,7 +130,8 @@ func (c *content) stuck(byCall, byIn []*element) *finding {
 	return nil
 }
 
-// mayHaveTaken is how many values may have been taken out by operations of unknown outcome that began by some time.
+// mayHaveTaken returns the maximum number of values removed by the operations of unknown outcome
+// that were invoked by the given time.
 func (c *content) mayHaveTaken(by world.Time) int {
 	if c.all <= by {
 		return len(c.elements)
@@ -145,12 +148,14 @@ func (c *content) pointers() []*element {
 	return all
 }
 
-// missed finds an operation that found nothing, although at each moment something was there.
+// missed returns a violation if an operation found the container empty although a value was present
+// at every instant.
 func (c *content) missed() *finding {
 	if len(c.empties) == 0 {
 		return nil
 	}
-	// came and left are of values that left, stayed of those that did not as far as anybody knows.
+	// came and left are the insertion and removal times of the removed values. stayed holds the
+	// insertion times of the values that are not known to have been removed.
 	var came, left, stayed []world.Time
 	for i := range c.elements {
 		switch e := &c.elements[i]; {
@@ -167,7 +172,7 @@ func (c *content) missed() *finding {
 	nothing := func(t world.Time) bool {
 		return before(came, t) == before(left, t+1) && before(stayed, t) <= c.mayHaveTaken(t)
 	}
-	// Only when a value leaves it may become empty.
+	// The container can become empty only when a value is removed.
 	var moments []world.Time
 	for _, t := range slices.Concat(left, c.loose, []world.Time{c.all}) {
 		if t != checker.Never && nothing(t) {
@@ -184,7 +189,8 @@ func (c *content) missed() *finding {
 	return nil
 }
 
-// notEmpty tells which values were there while an operation found none.
+// notEmpty returns the violation for o, listing the values that were present while o found the
+// container empty.
 func (c *content) notEmpty(o *checker.Op) *finding {
 	var there []*element
 	for _, e := range c.pointers() {

@@ -22,10 +22,11 @@ var (
 	historiesSeed = flag.Uint64("histories.seed", 5, "`seed` of random histories")
 )
 
-// refAccounts are the accounts of the referee's bank.
+// refAccounts are the accounts of the reference bank.
 var refAccounts = []string{"a", "b", "c"}
 
-// refStep is each object once more, for porcupine: its state is words, the first in front.
+// refStep is an independent model of each object, for porcupine. Its state is a space-separated
+// list of words, oldest first.
 func refStep(name string, state string, o checker.Op) (string, bool) {
 	has := strings.Fields(state)
 	unknown := o.Outcome == checker.Unknown
@@ -68,8 +69,9 @@ func refStep(name string, state string, o checker.Op) (string, bool) {
 	return strings.Join(has, " "), true
 }
 
-// refereed says whether porcupine has an order. Operations of unknown outcome may act, or never. Those that put in what
-// nobody took out need not, and porcupine would try for minutes where they could.
+// refereed reports whether porcupine finds a linearization. Operations of unknown outcome may or
+// may not take effect. Unknown insertions of values that were never removed are omitted, since they
+// are irrelevant and would take porcupine minutes.
 func refereed(name, start string, ops []checker.Op) bool {
 	var all []porcupine.Operation
 	for _, o := range ops {
@@ -107,12 +109,13 @@ func refereed(name, start string, ops []checker.Op) bool {
 	return porcupine.CheckOperations(model.ToModel(), all)
 }
 
-// compared are the objects that the referee plays. Ids, streams, work queues and collections have tests of their own.
+// compared lists the objects that refStep models. IDs, streams, work queues and collections have
+// their own tests.
 var compared = slices.DeleteFunc(slices.Clone(All), func(o Object) bool {
 	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.Collection()
 })
 
-// startOf is what the referee's object is at the start.
+// startOf returns the initial state of the reference model.
 func startOf(name string) string {
 	if name == "bank" {
 		return "10 10 10"
@@ -120,14 +123,14 @@ func startOf(name string) string {
 	return ""
 }
 
-// random plays operations on an object, of which each acts somewhere between its call and its return, and then may
-// change an answer.
+// random executes random operations on an object, each taking effect between its call and its
+// return, and then may mutate the history.
 func random(r *rand.Rand, name string, unique bool) *checker.History {
 	h := &checker.History{}
 	state := startOf(name)
 	gap, spread := []int{2, 5, 12}[r.IntN(3)], []int64{3, 9, 25}[r.IntN(3)]
 	most := 9
-	if name == "bag" { // of which unknown outcomes take porcupine very long
+	if name == "bag" { // porcupine is very slow on bags with unknown outcomes
 		most = 7
 	}
 	for i := range 2 + r.IntN(most) {
@@ -150,7 +153,7 @@ func random(r *rand.Rand, name string, unique bool) *checker.History {
 		h.Ops = append(h.Ops, o)
 	}
 	if i, j := r.IntN(len(h.Ops)+1), r.IntN(len(h.Ops)+1); r.IntN(3) == 0 && max(i, j) < len(h.Ops) && h.Ops[i].Outcome == checker.Ok && h.Ops[j].Outcome == checker.Ok {
-		h.Ops[i].Invoke, h.Ops[i].Return = h.Ops[j].Invoke, h.Ops[j].Return // which may become a drain
+		h.Ops[i].Invoke, h.Ops[i].Return = h.Ops[j].Invoke, h.Ops[j].Return // drained may merge the two
 	}
 	for range r.IntN(5) {
 		if len(h.Ops) > 0 {
@@ -160,7 +163,7 @@ func random(r *rand.Rand, name string, unique bool) *checker.History {
 	return h
 }
 
-// draw makes an operation that the state allows, mostly.
+// draw generates an operation that is usually valid in the given state.
 func draw(r *rand.Rand, o *checker.Op, name, state string, i int, unique bool) {
 	has := strings.Fields(state)
 	value := fmt.Sprint("v", i)
@@ -199,7 +202,7 @@ func draw(r *rand.Rand, o *checker.Op, name, state string, i int, unique bool) {
 	}
 }
 
-// mutate lets two operations change their times, or their answers.
+// mutate swaps the times or the responses of two operations.
 func mutate(r *rand.Rand, ops []checker.Op) {
 	a, b := &ops[r.IntN(len(ops))], &ops[r.IntN(len(ops))]
 	switch {
@@ -218,7 +221,8 @@ func listed(h *checker.History) string {
 	return b.String()
 }
 
-// TestAgreesWithPorcupine: the same verdict on random histories, of values that are written once and of others.
+// TestAgreesWithPorcupine compares the verdicts with porcupine's on random histories, with unique
+// and with repeated values.
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
 	for i := range compared {
@@ -255,7 +259,8 @@ func agreed(t *testing.T, object *Object, h *checker.History) bool {
 	return want
 }
 
-// drained makes one drain of operations at the same time that took something out and found it empty.
+// drained merges an empty dequeue and the successful dequeues with the same interval into one
+// drain.
 func drained(h *checker.History) {
 	for i := range h.Ops {
 		o := &h.Ops[i]
@@ -274,8 +279,8 @@ func drained(h *checker.History) {
 	}
 }
 
-// anyStart tries what accounts may have held at the start: the first read less any transfers that may have come before
-// it.
+// anyStart reports whether the history is linearizable for some initial balances. The candidates
+// are the first read minus any subset of the transfers that may precede it.
 func anyStart(ops []checker.Op) bool {
 	for _, read := range ops {
 		if read.Kind != checker.Get || read.Outcome != checker.Ok {

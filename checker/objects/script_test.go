@@ -16,14 +16,15 @@ import (
 	"ordeal/world"
 )
 
-// A script is a file of small histories of key x. Each begins with "accept" or "reject", the model and a title, and has
-// one operation a line, in milliseconds:
+// A script is one small history of key x in a test file. It starts with "accept" or "reject", the
+// model and a title, followed by one operation per line, with times in milliseconds:
 //
-//	c1 append a 10-20          c1 append a 10-? (unknown)      c1 append a 10-20 failed
-//	c1 add a 10-20             c1 remove a 10-20               c1 increment -2 10-20
-//	c2 get a b 10-20           c2 get 10-20 (absent)
+//	c1 append a 10-20    c1 append a 10-? (unknown)    c1 append a 10-20 failed
+//	c1 add a 10-20       c1 remove a 10-20             c1 increment -2 10-20
+//	c2 get a b 10-20     c2 get 10-20 (absent)
 //
-// A line "words …" says what the violation's message must contain, a line "ops N" how many operations it has.
+// A line "words …" gives text that the violation's message must contain, and a line "ops N" gives
+// the size of the counterexample.
 type script struct {
 	model, title string
 	reject       bool
@@ -98,7 +99,7 @@ func parseOp(model string, words []string) (checker.Op, error) {
 	return o, err
 }
 
-// scriptFiles are the histories made by hand, and those of generate_test.go.
+// scriptFiles lists the handwritten histories and those from generate_test.go.
 var scriptFiles = []string{"testdata/accept.txt", "testdata/reject.txt", "testdata/generated_accept.txt", "testdata/generated_reject.txt"}
 
 func allScripts(t *testing.T) []script {
@@ -109,15 +110,15 @@ func allScripts(t *testing.T) []script {
 	return all
 }
 
-// refereedCollection says whether porcupine has an order for operations. Those of unknown outcome may never have acted, so an
-// order without them will do; to look for it first spares porcupine, which has no such notion, all orders of appends
-// that nobody saw.
+// refereedCollection reports whether porcupine finds a linearization. Operations of unknown outcome
+// may never take effect, so it first tries without them. This spares porcupine from trying all
+// orders of the unobserved appends.
 func refereedCollection(model string, ops []checker.Op) bool {
 	known := slices.DeleteFunc(slices.Clone(ops), func(o checker.Op) bool { return o.Outcome == checker.Unknown })
 	return porcupine.CheckOperations(referee(model), events(known)) || porcupine.CheckOperations(referee(model), events(ops))
 }
 
-// loaded is the only key of a history.
+// loaded returns the only key of a history.
 func loaded(t *testing.T, m *Object, h *checker.History) *keyed {
 	var k *keyed
 	_, err := check(h, checker.Options{}, m.validate, func(only *keyed) finding { k = only; return finding{} })
@@ -126,8 +127,8 @@ func loaded(t *testing.T, m *Object, h *checker.History) *keyed {
 	return k
 }
 
-// TestScripts: what each history must come to, from the usual way, from the search alone, which decides about any
-// model, and from porcupine with models of its own.
+// TestScripts checks the verdict of each script in three ways: with Check, with the generic search
+// alone, and with porcupine and independent models.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	byChain := map[string]int{}
@@ -165,11 +166,12 @@ func TestScripts(t *testing.T) {
 	}
 }
 
-// scriptsMin is how many histories every model has at least to accept, and to reject: by hand and generated.
+// scriptsMin is the minimum number of valid histories, and of invalid histories, for each model.
+// Both handwritten and generated ones count.
 const scriptsMin = 60
 
-// TestScriptsAreEnough: there are as many of each as were promised, no two are alike, and none goes by the name of
-// another.
+// TestScriptsAreEnough checks that each model has at least scriptsMin scripts of each verdict, and
+// that no history or title is duplicated.
 func TestScriptsAreEnough(t *testing.T) {
 	t.Parallel()
 	count, names, histories := map[string]int{}, map[string]bool{}, map[string]string{}

@@ -9,8 +9,8 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// search looks for a linearization of ops. If there is none, it reports the first response that no
-// order explains.
+// search searches for a linearization of ops. If there is none, it reports the first response that
+// cannot be linearized.
 func (m Model[S]) search(ops []*checker.Op, limits frontier.Limits) finding {
 	s := frontier.Search[S]{Start: m.Start, Step: func(state S, i int32) (S, bool) { return m.Step(state, ops[i]) }}
 	if m.promising != nil {

@@ -10,11 +10,11 @@ import (
 	"ordeal/world"
 )
 
-// notLIFO decides whether unique values with known pushes and pops can form a stack, in any number.
-// It returns nil if they can, and otherwise a subset that cannot. It applies three reductions, none
-// of which changes the answer:
-//   - A value that need not have been present at any moment is dropped.
-//   - At a moment at which no value was certainly present, the stack splits into two stacks.
+// notLIFO decides whether unique values with known pushes and pops can form a stack. It returns nil
+// if they can, and otherwise a subset that cannot. It needs no search, but applies three
+// reductions, none of which changes the result:
+//   - A value that need not have been present at any instant is dropped.
+//   - At an instant at which no value was certainly present, the history splits in two.
 //   - A value that may have been pushed before all others and popped after them is dropped.
 //
 // If none applies, the stack was never empty, yet no value can have been at its bottom.
@@ -53,7 +53,8 @@ func notLIFO(elements []*element) []*element {
 func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
 	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.certain() })
 	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })
-	// gone returns the first time from t on at which no value pushed after since is certainly present.
+	// gone returns the first time from t on at which no value pushed after since is certainly
+	// present.
 	gone := func(values []*element, since, t world.Time) world.Time {
 		for i := 0; i < len(values) && values[i].in.to < t; i++ {
 			if values[i].in.from > since {
@@ -91,7 +92,8 @@ func (c *content) outOfOrder() *finding {
 	if bad == nil {
 		return nil
 	}
-	for size := len(bad) / 2; size > 0; size /= 2 { // drop the values that the violation does not need
+	for size := len(bad) / 2; size > 0; size /= 2 {
+		// drop the values that the violation does not need
 		for at := 0; at < len(bad); at += size {
 			if still := notLIFO(slices.Concat(bad[:at], bad[min(len(bad), at+size):])); still != nil {
 				bad, at = still, -size

@@ -8,7 +8,7 @@ import (
 	"ordeal/checker"
 )
 
-// judgeIDs judges ids: none is given out twice.
+// judgeIDs checks that no ID is generated twice.
 func judgeIDs(k *keyed) finding {
 	first := map[string]*checker.Op{}
 	for _, o := range completed(k.ops) {
@@ -23,14 +23,15 @@ func judgeIDs(k *keyed) finding {
 	return finding{}
 }
 
-// A stream is a log. It is as it should be if
-//   - each offset has one record, which somebody sent, and each record one offset;
-//   - offsets rise with time: what is sent after another record was acknowledged comes behind it;
-//   - who polls gets records in their order, goes on behind the last one, and skips none that is known to be there.
+// A stream is an append-only log. Its history is valid if:
+//   - each offset holds one record, which was sent, and each record has one offset;
+//   - offsets increase with time: a record sent after another was acknowledged has a higher offset;
+//   - a consumer receives records in order, resumes after its last record, and skips no known
+//     record.
 //
-// Offsets may have gaps, and what nobody has read so far is not lost.
+// Offsets may have gaps. A record that has not been read yet does not count as lost.
 
-// record is what is known to be at an offset, and by whom.
+// record is a value at an offset, and the operation that observed it.
 type record struct {
 	at    int64
 	value string
@@ -38,10 +39,11 @@ type record struct {
 }
 
 type stream struct {
-	// sent has who sent each value, or tried to, and how often.
+	// sent maps each value to its last send, which may have an unknown outcome. times counts its
+	// sends.
 	sent  map[string]*checker.Op
 	times map[string]int
-	// known are the records in the order of their offsets.
+	// known holds the observed records, sorted by offset.
 	known []record
 }
 
@@ -88,7 +90,7 @@ func judgeStream(k *keyed) finding {
 	return finding{}
 }
 
-// learn finds out which record is where.
+// learn collects the offsets of all records, and returns a violation if they conflict.
 func (s *stream) learn(ops []*checker.Op) finding {
 	at, of := map[int64]record{}, map[string]record{}
 	for _, o := range ops {
@@ -119,7 +121,7 @@ func (s *stream) learn(ops []*checker.Op) finding {
 	return finding{}
 }
 
-// follows says whether a consumer went from one record to the next.
+// follows returns a violation unless r is the next known record after before.
 func (s *stream) follows(before, r record) finding {
 	if r.at <= before.at {
 		return finding{Anomaly: "record out of order", Wrong: r.by, Ops: []*checker.Op{before.by, r.by}, Message: fmt.Sprintf("%s: offset %d came after offset %d", told(r.by), r.at, before.at)}

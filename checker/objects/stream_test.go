@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// sentAndPolled is what clients of a sound stream saw. Each operation acts at a moment of its own; some sends have no
-// answer, and some consumers begin anew anywhere.
+// sentAndPolled returns a history of a correct stream. Each operation takes effect at a distinct
+// instant. Some sends have no response, and some consumers seek to a random position.
 func sentAndPolled(r *rand.Rand) *checker.History {
 	h := &checker.History{}
 	var records []checker.KV
@@ -23,7 +23,7 @@ func sentAndPolled(r *rand.Rand) *checker.History {
 		o := checker.Op{ID: i + 1, Client: r.IntN(3), Outcome: checker.Ok, Invoke: at, Return: at + 1}
 		if r.IntN(2) == 0 {
 			offset += 1 + r.IntN(2)
-			o.Client += 3 // producers may be slow: they overlap with others
+			o.Client += 3 // producers may be slow and overlap other operations
 			o.Invoke, o.Return = at-world.Time(r.IntN(90)), at+world.Time(r.IntN(9))
 			o.Kind, o.Value, o.Found, o.Read = checker.Send, fmt.Sprint("v", i), true, fmt.Sprint(offset)
 			records = append(records, checker.KV{Key: o.Read, Value: o.Value})
@@ -46,7 +46,8 @@ func sentAndPolled(r *rand.Rand) *checker.History {
 	return h
 }
 
-// TestStreams: a sound stream is never blamed, and one that loses, doubles or swaps what somebody saw is.
+// TestStreams checks that a correct stream passes, and that one that loses, duplicates or reorders
+// observed records fails.
 func TestStreams(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(5, 5))
@@ -83,7 +84,7 @@ func TestStreams(t *testing.T) {
 	require.Greater(t, spoiled, 1_000)
 }
 
-// TestIDs: an id that two got is one too many.
+// TestIDs checks that a duplicate ID is a violation.
 func TestIDs(t *testing.T) {
 	t.Parallel()
 	for id, want := range map[string]checker.Verdict{"7": checker.FAIL, "8": checker.OK} {

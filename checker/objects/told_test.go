@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// op makes an operation of a client in milliseconds; a return of 0 is an unknown outcome.
+// op returns an operation with times in milliseconds. A return time of 0 means an unknown outcome.
 func op(client int, kind checker.OpKind, value string, from, to world.Time) checker.Op {
 	o := checker.Op{Client: client, Kind: kind, Invoke: from * 1e6, Return: to * 1e6, Outcome: checker.Ok}
 	if to == 0 {
@@ -24,7 +24,8 @@ func op(client int, kind checker.OpKind, value string, from, to world.Time) chec
 	return o
 }
 
-// TestTold: what is wrong is told in words, with the first wrong answer and the operations that it takes.
+// TestTold checks the message, the first wrong response and the size of the counterexample for each
+// kind of violation.
 func TestTold(t *testing.T) {
 	t.Parallel()
 	const (
@@ -65,7 +66,8 @@ func TestTold(t *testing.T) {
 	}
 }
 
-// TestStrangerReleases: a lock that somebody else gives back is right for some locks and wrong for others.
+// TestStrangerReleases checks that a release by another client passes with a note, since only some
+// locks forbid it.
 func TestStrangerReleases(t *testing.T) {
 	t.Parallel()
 	for client, notes := range []int{0, 1} {
@@ -80,7 +82,7 @@ func TestStrangerReleases(t *testing.T) {
 	require.Contains(t, r.Reasons[0], "c1 gave back at 0.004 s what it had not taken: that is wrong if a lock belongs to who took it")
 }
 
-// balances makes a read of two accounts.
+// balances returns a read of two accounts.
 func balances(client int, a, b string, from, to world.Time) checker.Op {
 	o := op(client, checker.Get, "", from, to)
 	o.Pairs = []checker.KV{{Key: "a", Value: a}, {Key: "b", Value: b}}
@@ -114,7 +116,8 @@ func TestBankTold(t *testing.T) {
 	require.ErrorContains(t, err, "want a transfer, whose pairs add up to 0")
 }
 
-// TestUnknownIsNotPassed: what is too wide is UNKNOWN, and a semaphore of nobody knows how many permits INCONCLUSIVE.
+// TestUnknownIsNotPassed checks that a search that reaches its limits yields UNKNOWN, and a
+// semaphore with an unknown number of permits INCONCLUSIVE.
 func TestUnknownIsNotPassed(t *testing.T) {
 	t.Parallel()
 	var h checker.History

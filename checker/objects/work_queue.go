@@ -6,11 +6,13 @@ import (
 	"ordeal/checker"
 )
 
-// A work queue delivers each message at least once, in any order. A dequeue removes nothing, and may find nothing at any
-// time. An ack removes a message. A drain says that no message is left. Values are enqueued once. So:
-//   - what is delivered or acknowledged was enqueued;
-//   - a message is not delivered to a dequeue that began after its ack had succeeded;
-//   - a message that was enqueued before a drain began has an ack that began before the drain ended.
+// judgeWorkQueue checks a work queue, which delivers each message at least once, in any order. A
+// dequeue removes nothing, and may return nothing at any time. An ack removes a message. A drain
+// asserts that no message is left. Values must be unique. The rules are:
+//   - a delivered message was enqueued;
+//   - a message is not delivered to a dequeue that was invoked after its ack had succeeded;
+//   - a message that was enqueued before a drain was invoked has an ack that was invoked before the
+//     drain returned.
 func judgeWorkQueue(k *keyed) finding {
 	enqueued, acked, tried := map[string]*checker.Op{}, map[string]*checker.Op{}, map[string]*checker.Op{}
 	var drains []*checker.Op

@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// TestWorkQueues: each history is a row of operations on one message, one after the other. A ? marks an unknown outcome, a !
-// a failure.
+// TestWorkQueues checks sequential histories of one message. The suffix ? marks an unknown outcome,
+// and ! a failure.
 func TestWorkQueues(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]checker.Verdict{

@@ -12,20 +12,21 @@ import (
 )
 
 const (
-	// aroundBefore is how long before a violation's operations something counts as having gone on around them.
+	// aroundBefore is how long before a violation an event still counts as context.
 	aroundBefore = 500 * time.Millisecond
-	// aroundMax bounds how much is told of each sort.
+	// aroundMax is the maximum number of context events of each kind.
 	aroundMax = 4
 )
 
-// Span is when what a violation is about came about; to is 0 if nobody knows.
+// Span returns the time range of a violation, including 500 ms of preceding context. to is 0 if the
+// time is unknown.
 func Span(v *checker.Violation) (from, to world.Time) {
 	from, to = span(v)
 	return max(0, from.Add(-aroundBefore)), to
 }
 
-// around says what was going on when a violation's operations ran: faults, changes of leader and of ranges of the
-// regions that answered them.
+// around describes the context of a violation: faults, and the leader and range changes of the
+// regions that served its operations.
 func around(d *Data, v *checker.Violation) []string {
 	from, to := Span(v)
 	if to == 0 {
@@ -38,7 +39,8 @@ func around(d *Data, v *checker.Violation) []string {
 			all = append(all, fmt.Sprintf(more, n))
 		}
 	}
-	if len(d.Violations) == 0 || v != &d.Violations[0] { // else the chain of causes has them
+	if len(d.Violations) == 0 || v != &d.Violations[0] {
+		// the causal chain lists the faults of the first violation
 		add(faultsAround(d, from, to), "and %d more faults")
 	}
 	regions := regionsOf(v)
@@ -47,10 +49,10 @@ func around(d *Data, v *checker.Violation) []string {
 	return all
 }
 
-// regionNamed and storeNamed find regions and stores in messages.
+// regionNamed and storeNamed match region and store IDs in messages.
 var regionNamed, storeNamed = regexp.MustCompile(`\bregion (\d+)`), regexp.MustCompile(`\bstore (\d+)`)
 
-// regionsOf are the regions that answered a violation's operations, or that its message names.
+// regionsOf returns the regions that served a violation's operations or that its message names.
 func regionsOf(v *checker.Violation) (all []uint64) {
 	for i := range v.Ops {
 		if id := v.Ops[i].Region; id != 0 && !slices.Contains(all, id) {
@@ -65,7 +67,7 @@ func regionsOf(v *checker.Violation) (all []uint64) {
 	return all
 }
 
-// regionsNamed are the regions that a text names.
+// regionsNamed returns the IDs of the regions that text names.
 func regionsNamed(text string) (all []uint64) {
 	for _, m := range regionNamed.FindAllStringSubmatch(text, -1) {
 		if id, err := strconv.ParseUint(m[1], 10, 64); err == nil {

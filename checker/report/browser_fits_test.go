@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/browsertest"
 )
 
-// brokenWords finds words that could stand on one line and are cut all the same: those of up to 24 letters.
+// brokenWords is a script that returns the words of up to 24 letters that are split across lines.
 const brokenWords = `(() => {
 	const broken = [], walk = document.createTreeWalker(document.querySelector('main'), NodeFilter.SHOW_TEXT);
 	while (walk.nextNode()) {
@@ -27,13 +27,13 @@ const brokenWords = `(() => {
 	return broken;
 })()`
 
-// cutDrawings counts drawings and canvases of which a part is out of sight.
+// cutDrawings is a script that counts the drawings and canvases that are clipped.
 const cutDrawings = `[...document.querySelectorAll('.drawn svg, canvas')].filter((n) => {
 	const box = n.getBoundingClientRect(), around = n.closest('.card, .bar').getBoundingClientRect();
 	return n.checkVisibility() && box.width > 0 && (box.right > around.right + 1 || box.left < around.left - 1);
 }).length`
 
-// requireFits: on no screen is a word broken or a drawing cut.
+// requireFits checks that no word is split and no drawing is clipped at any screen size.
 func (b *tab) requireFits(name string) {
 	b.t.Helper()
 	browsertest.OnScreens(b.t, b.ctx, name, func(s browsertest.Screen) {
@@ -42,7 +42,7 @@ func (b *tab) requireFits(name string) {
 	})
 }
 
-// TestBrowserFitsOtherReports looks at the reports of real runs that ORDEAL_REPORTS names.
+// TestBrowserFitsOtherReports checks the layout of the report files listed in ORDEAL_REPORTS.
 func TestBrowserFitsOtherReports(t *testing.T) {
 	t.Parallel()
 	for _, file := range filepath.SplitList(os.Getenv("ORDEAL_REPORTS")) {

@@ -34,11 +34,11 @@ type tab struct {
 	ctx context.Context
 
 	mu sync.Mutex
-	// console is what the browser complained about.
+	// console holds the errors that the browser logged.
 	console []string
 }
 
-// open shows a report in a headless browser.
+// open loads a report in a headless browser.
 func open(t *testing.T, page string) *tab {
 	t.Helper()
 	file := filepath.Join(t.TempDir(), "report.html")
@@ -62,7 +62,7 @@ func (b *tab) complain(text string) {
 	b.console = append(b.console, text)
 }
 
-// complaints is what the browser has complained about so far.
+// complaints returns the errors that the browser has logged so far.
 func (b *tab) complaints() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
@@ -74,7 +74,7 @@ func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	require.NoError(b.t, chromedp.Do(b.ctx, actions...), "%s", b.complaints())
 }
 
-// ask returns what an expression of JavaScript comes to.
+// ask evaluates a JavaScript expression and returns its value.
 func ask[T any](b *tab, expression string) T {
 	b.t.Helper()
 	answer, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
@@ -82,20 +82,20 @@ func ask[T any](b *tab, expression string) T {
 	return answer
 }
 
-// await waits until an expression is true, however long that takes; the test's own limit is the only one.
+// await waits until an expression is true. Only the test's own timeout applies.
 func (b *tab) await(expression string) {
 	b.t.Helper()
 	_, err := chromedp.Run(b.ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
 	require.NoError(b.t, err, "%s: %s", expression, b.complaints())
 }
 
-// drawn waits until the timeline is there.
+// drawn waits until the timeline has been drawn.
 func (b *tab) drawn() {
 	b.t.Helper()
 	b.await(`document.querySelector('#stretch')?.textContent.includes(' to ')`)
 }
 
-// parts are the parts of the page that are to be seen, from top to bottom.
+// parts returns the visible sections of the page, from top to bottom.
 func (b *tab) parts() []string {
 	return ask[[]string](b, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
 		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top).map((n) => n.id || n.tagName.toLowerCase())`)
@@ -105,7 +105,7 @@ func (b *tab) text(selector string) string {
 	return ask[string](b, fmt.Sprintf("document.querySelector(%q).textContent", selector))
 }
 
-// stretch is the time that is looked at, in seconds.
+// stretch returns the visible time range, in seconds.
 func (b *tab) stretch() (from, to float64) {
 	b.t.Helper()
 	_, err := fmt.Sscanf(b.text("#stretch"), "%f s to %f s", &from, &to)
@@ -113,7 +113,8 @@ func (b *tab) stretch() (from, to float64) {
 	return from, to
 }
 
-// shot takes a picture of the whole page, or of what a selector names, and keeps it where ORDEAL_SCREENSHOTS says.
+// shot takes a screenshot of the selected element, or of the whole page if selector is empty. It
+// saves the image in the directory ORDEAL_SCREENSHOTS, if that is set.
 func (b *tab) shot(name, selector string) image.Image {
 	b.t.Helper()
 	take := chromedp.FullScreenshot(100)
@@ -131,7 +132,7 @@ func (b *tab) shot(name, selector string) image.Image {
 	return picture
 }
 
-// drag moves the pressed mouse over an element, from one share of its width to another.
+// drag drags the mouse across an element. from and to are fractions of its width.
 func (b *tab) drag(selector string, from, to float64) {
 	b.t.Helper()
 	b.do(run(fmt.Sprintf("document.querySelector(%q).scrollIntoView({block: 'center'})", selector)))
@@ -147,7 +148,7 @@ func (b *tab) drag(selector string, from, to float64) {
 	)
 }
 
-// choose sets a filter as its list does.
+// choose selects a value in a filter's drop-down list.
 func choose(filter, value string) chromedp.Action[chromedp.Void] {
 	return run(fmt.Sprintf("{ const f = document.getElementById(%q); f.value = %q; f.dispatchEvent(new Event('input')); }", filter, value))
 }
@@ -160,7 +161,7 @@ func run(script string) chromedp.Action[chromedp.Void] {
 	})
 }
 
-// painted says how many colours a canvas has.
+// painted returns the number of distinct colors in a canvas.
 func (b *tab) painted(selector string) int {
 	return ask[int](b, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
 		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`, selector))
@@ -176,7 +177,8 @@ func TestBrowserShowsAnOKRun(t *testing.T) {
 	require.Empty(t, b.complaints())
 }
 
-// A failure shows what went wrong first, and everything that belongs to it.
+// TestBrowserShowsAFailure checks that the report of a failure shows the violations first, followed
+// by all other sections.
 func TestBrowserShowsAFailure(t *testing.T) {
 	t.Parallel()
 	d := sample(checker.FAIL)
@@ -243,7 +245,7 @@ func TestBrowserZooms(t *testing.T) {
 	b.drag("#overview", .25, .75)
 	requireStretch(5, 15)
 	b.drag("#panel-faults canvas", .5, .9)
-	// The gutter with the names takes some of the width.
+	// The label gutter takes up some of the width.
 	b.await(`(() => { const [a, b] = document.querySelector('#stretch').textContent.split(' to ').map(parseFloat); return a > 8 && b < 14.5 && b > a })()`)
 	b.do(run("scrollTo(0, document.querySelector('#timeline').offsetTop - 300)"), chromedp.DoubleClick(chromedp.CSS("#panel-faults canvas")))
 	requireStretch(0, 20)
@@ -334,7 +336,7 @@ func TestBrowserCopies(t *testing.T) {
 	b.drawn()
 	b.do(chromedp.Click(chromedp.CSS(".copy")))
 	b.await(`document.querySelector('.copy').textContent === 'Copied'`)
-	// What has been copied can be pasted.
+	// Paste the copied text.
 	b.do(chromedp.Click(chromedp.CSS("#fit")), chromedp.Focus(chromedp.CSS("#key")), chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, input.DispatchKeyEvent, input.DispatchKeyEventParams{Type: input.DispatchKeyEventTypeKeyDown, Key: "v",
 			Code: "KeyV", Modifiers: int64(chromedp.ModifierCtrl), Commands: []string{"paste"}})
@@ -344,7 +346,8 @@ func TestBrowserCopies(t *testing.T) {
 	require.Empty(t, b.complaints())
 }
 
-// A hundred thousand operations are drawn, none as an element of its own.
+// TestBrowserShowsALargeRun checks that 100,000 operations are drawn without a DOM element for
+// each.
 func TestBrowserShowsALargeRun(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -358,7 +361,8 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 	require.Empty(t, b.complaints())
 }
 
-// The other tests believe that a mistake in a page shows among the complaints.
+// TestBrowserTellsOfMistakes checks that page errors appear in the console log, which the other
+// tests rely on.
 func TestBrowserTellsOfMistakes(t *testing.T) {
 	t.Parallel()
 	page := strings.Replace(render(t, sample(checker.FAIL)), "</body>", `<script>mistakeInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
@@ -369,7 +373,8 @@ func TestBrowserTellsOfMistakes(t *testing.T) {
 	}
 }
 
-// A timeline that can't be read takes nothing else with it, and says so.
+// TestBrowserSaysThatATimelineIsDamaged checks that corrupt timeline data produces a message and
+// does not affect the rest of the page.
 func TestBrowserSaysThatATimelineIsDamaged(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -381,10 +386,11 @@ func TestBrowserSaysThatATimelineIsDamaged(t *testing.T) {
 	require.NotEmpty(t, b.complaints())
 }
 
-// porcupineBlue is the colour of operations in porcupine's picture; the rest of the page does not have it.
+// porcupineBlue is the color of operations in porcupine's visualization. The rest of the page does
+// not use it.
 var porcupineBlue = color.RGBA{0x42, 0xd1, 0xf5, 0xff}
 
-// count says how many pixels of a picture have a colour.
+// count returns the number of pixels of the given color.
 func count(picture image.Image, of color.Color) int {
 	r, g, b, a := of.RGBA()
 	n := 0

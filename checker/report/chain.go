@@ -13,15 +13,17 @@ import (
 )
 
 const (
-	// chainFaultsMax is how many faults the chain of causes names: those that struck last.
+	// chainFaultsMax is the maximum number of faults in the causal chain. The latest ones are kept.
 	chainFaultsMax = 2
-	// evidenceMax bounds the evidence of each, in bytes. The table of faults has all of it.
+	// evidenceMax bounds the evidence of each fault in the chain, in bytes. The fault table has the
+	// full text.
 	evidenceMax = 120
-	// outageMin is for how long no operation must have succeeded for the chain to say so.
+	// outageMin is the minimum time without a successful operation that the chain reports as an
+	// outage.
 	outageMin = time.Second
 )
 
-// Kinds of links in the chain of causes.
+// Kinds of links in the causal chain.
 const (
 	linkFault     = "fault"
 	linkInvariant = "invariant"
@@ -29,14 +31,14 @@ const (
 	linkFailure   = "failure"
 )
 
-// link is a step on the way from a fault to the failure.
+// link is one step in the causal chain from a fault to the failure.
 type link struct {
 	at             world.Time
 	At, Kind, What string
 }
 
-// chain tells how the first violation came about: the faults at that time, the invariant that a node had broken
-// before, and what broke the promise.
+// chain returns the causal chain of the first violation: the faults active at the time, any
+// invariant that a node violated earlier, and the events of the violation.
 func chain(d *Data) []link {
 	if len(d.Violations) == 0 {
 		return nil
@@ -64,7 +66,8 @@ func chain(d *Data) []link {
 	return all
 }
 
-// insertByTime puts a link in front of the first one that is not known to be earlier, at the latest in front of the failure.
+// insertByTime inserts l before the first link that is not known to be earlier, but never after the
+// failure.
 func insertByTime(all []link, l link) []link {
 	at := 0
 	for at < len(all)-1 && all[at].at != 0 && all[at].at < l.at {
@@ -73,7 +76,7 @@ func insertByTime(all []link, l link) []link {
 	return slices.Insert(all, at, l)
 }
 
-// lastSuccess is when the last operation returned that was ok, 0 for none.
+// lastSuccess returns the latest return time of a successful operation, or 0 if there is none.
 func lastSuccess(h *checker.History) (last world.Time) {
 	for i := 0; h != nil && i < len(h.Ops); i++ {
 		if o := &h.Ops[i]; o.Outcome == checker.Ok {
@@ -83,10 +86,10 @@ func lastSuccess(h *checker.History) (last world.Time) {
 	return last
 }
 
-// failsAfter says whether clients went on trying after their last success.
+// failsAfter reports whether clients invoked operations after the last success.
 func failsAfter(h *checker.History, last world.Time) bool { return h.Ops[len(h.Ops)-1].Invoke > last }
 
-// eventLinks are the events of a violation, of which the last is the failure.
+// eventLinks returns a link for each event of a violation. The last one is the failure.
 func eventLinks(v *checker.Violation) (all []link) {
 	for i, e := range v.Events {
 		kind := linkEvent
@@ -98,7 +101,8 @@ func eventLinks(v *checker.Violation) (all []link) {
 	return all
 }
 
-// faultLinks are the latest faults that were active when the rest of the chain began, without those of other regions.
+// faultLinks returns the latest faults that were active during the rest of the chain, excluding
+// faults in other regions.
 func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 	begin, end := checker.Never, world.Time(0)
 	for _, l := range rest {
@@ -117,7 +121,7 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 		all = append(all, link{at: f.From(), Kind: linkFault, What: fmt.Sprintf("%s: %s", f.Fault, clipTo(f.Evidence, evidenceMax))})
 	}
 	slices.SortStableFunc(all, func(a, b link) int { return cmp.Compare(a.at, b.at) })
-	// Faults that came after the node's wrong step can't have led to it.
+	// A fault that started after the invariant was violated cannot have caused the violation.
 	if i := slices.IndexFunc(rest, func(l link) bool { return l.Kind == linkInvariant }); i >= 0 {
 		all = slices.DeleteFunc(all, func(l link) bool { return l.at > rest[i].at })
 	}
@@ -126,8 +130,8 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 
 var besideViolations = regexp.MustCompile(`( in all|nothing to judge|nothing was tried|of any client succeeded)$`)
 
-// toldBelow says whether a reason is one of the violations, only counts them, or says that the run ended before it
-// had tried anything.
+// toldBelow reports whether a reason is redundant with the list of violations: it repeats one,
+// counts them, or reports that the run ended before exercising anything.
 func toldBelow(d *Data, reason string) bool {
 	if len(d.Violations) > 0 && besideViolations.MatchString(reason) {
 		return true

@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestChain: the latest faults come first, but none of another region, then the invariant that was broken before, then
-// what clients saw.
+// TestChain checks the order of the causal chain: the latest faults, excluding those in other
+// regions, then the violated invariant, then the events that clients observed.
 func TestChain(t *testing.T) {
 	t.Parallel()
 	fault := func(name string, at int, evidence string, effect bool) world.FaultRecord {

@@ -2,8 +2,8 @@ package report
 
 import "slices"
 
-// looked lists what was checked: what was broken first, then what never had anything to look at, which is not the same
-// as what held.
+// looked lists the checked properties: first the violated ones, then those that were never
+// exercised, and finally those that held.
 func (v *view) looked(d *Data) {
 	var broken, idle, held []checkRow
 	for _, l := range d.Looked {

@@ -10,24 +10,24 @@ import (
 	"ordeal/world"
 )
 
-// Sizes of a drawing, in pixels.
+// Dimensions of a drawing, in pixels.
 const (
-	drawnLeft  = 52 // room for the clients' names
+	drawnLeft  = 52 // margin for the client names
 	drawnLane  = 78 // the height of a client's lane
 	drawnBox   = 60
-	drawnGap   = 16  // the least distance between two moments
-	drawnChar  = 7.3 // the width of a letter
-	drawnSmall = 6.2 // and of a small one
+	drawnGap   = 16  // the minimum distance between two instants
+	drawnChar  = 7.3 // the width of a character
+	drawnSmall = 6.2 // the width of a small character
 	drawnPad   = 22
 	// drawnTextMax bounds a line of text in a box, in bytes.
 	drawnTextMax = 43
 )
 
-// drawing is a counter-example as clients over time. Moments are in their order and as far apart as the text needs:
-// what matters is what came before what, and the times are written down.
+// drawing is a counterexample drawn as one lane per client. The time axis is not to scale: instants
+// keep their order and are spaced as the text requires, and each box is labeled with its times.
 type drawing struct {
 	Width, Height int
-	// Class says how wide a page must be for it.
+	// Class is the CSS class for the page width that the drawing needs.
 	Class  string
 	Lanes  []drawnClient
 	Boxes  []drawnOp
@@ -39,7 +39,7 @@ type drawnClient struct {
 	Y, Text int
 }
 
-// drawnOp is an operation; Open says that it ends nowhere.
+// drawnOp is the box of an operation. Open reports that it has no end.
 type drawnOp struct {
 	X, Y, W              int
 	Call, Answer, Clock  string
@@ -48,15 +48,16 @@ type drawnOp struct {
 	TextX, Y1, Y2, Y3, H int
 }
 
-// drawnArrow says what must come before what. Its line is that of an SVG path.
+// drawnArrow is an ordering constraint between two operations. Line is SVG path data.
 type drawnArrow struct {
 	Line string
-	// TextX and TextY are where Why is written.
+	// TextX and TextY are the position of the label Why.
 	TextX, TextY int
 	Why          string
 }
 
-// newDrawing draws a violation, or returns nil if it has no operations, or more than anybody could look at.
+// newDrawing lays out a violation. It returns nil if the violation has no operations or more than
+// opsMax.
 func newDrawing(v *checker.Violation) *drawing {
 	if len(v.Ops) == 0 || len(v.Ops) > opsMax {
 		return nil
@@ -89,8 +90,8 @@ func newDrawing(v *checker.Violation) *drawing {
 	return g
 }
 
-// widthClass says on which pages a drawing of this width can be read: it may be scaled down a little. On narrower ones
-// the table below it has to do.
+// widthClass returns the CSS class of the pages on which a drawing of this width is legible,
+// allowing for slight scaling. Narrower pages show only the table.
 func widthClass(width int) string {
 	switch {
 	case width <= 440:
@@ -102,8 +103,9 @@ func widthClass(width int) string {
 	}
 }
 
-// lanesOf gives each operation a row. Those of a client share one unless they overlap, as the operations of one
-// transaction do. Clients come in the order of their first operations, so that time goes down as well as to the right.
+// lanesOf assigns each operation a row. A client's operations share a row unless they overlap, as
+// those of one transaction do. Clients are ordered by their first operation, so that time runs down
+// as well as to the right.
 func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 	var clients []int
 	for i := range v.Ops {
@@ -112,7 +114,7 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 		}
 	}
 	rows = make([]int, len(v.Ops))
-	var last []*checker.Op // of each row
+	var last []*checker.Op // the last operation in each row
 	for _, c := range clients {
 		first := len(last)
 		for i := range v.Ops {
@@ -134,8 +136,8 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 	return rows, lanes
 }
 
-// newArrow leads to a box that begins later straight on, and else around on the right, each further out than the one
-// before.
+// newArrow returns the i-th arrow. It runs directly to a box that starts later, and otherwise loops
+// around on the right, further out for larger i.
 func newArrow(from, to *drawnOp, i int, why string) drawnArrow {
 	x1, y1, x2, y2 := from.X+from.W, from.Y+from.H/2, to.X, to.Y+to.H/2
 	bend1, bend2 := x1+drawnGap, x2-drawnGap
@@ -144,14 +146,14 @@ func newArrow(from, to *drawnOp, i int, why string) drawnArrow {
 		x2 = to.X + to.W
 		bend1 = max(x1, x2) + drawnLane*(i+1)
 		bend2 = bend1
-		a.TextX = (x1+x2)/8 + bend1*3/4 + 4 // there the curve is
+		a.TextX = (x1+x2)/8 + bend1*3/4 + 4 // the apex of the curve
 	}
 	a.Line = fmt.Sprintf("M%d %dC%d %d %d %d %d %d", x1, y1, bend1, y1, bend2, y2, x2, y2)
 	return a
 }
 
-// placeMoments gives each moment the least place at which everything that ends there has room for its text, and says
-// where the last one is.
+// placeMoments assigns each instant the smallest x at which the text of all operations that end
+// there fits. It also returns the right edge.
 func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
 	var moments []world.Time
 	for i := range v.Ops {
@@ -181,10 +183,10 @@ func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
 	return x, right
 }
 
-// endless says that an operation may take effect at any later time.
+// endless reports whether an operation may take effect at any later time.
 func endless(o *checker.Op) bool { return o.Outcome == checker.Unknown || o.Return == checker.Never }
 
-// roomOf is the width that an operation's text takes.
+// roomOf returns the width of an operation's text.
 func roomOf(o *checker.Op) int {
 	letters := max(utf8.RuneCountInString(clipTo(o.Call(), drawnTextMax)), 2+utf8.RuneCountInString(clipTo(o.Answer(), drawnTextMax)))
 	return int(max(float64(letters)*drawnChar, float64(utf8.RuneCountInString(drawnClock(o)))*drawnSmall)) + drawnPad

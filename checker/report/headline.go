@@ -2,7 +2,7 @@ package report
 
 import "ordeal/checker"
 
-// headline says in one line what a run came to.
+// headline returns a one-line summary of the outcome of a run.
 func headline(d *Data) string {
 	switch d.Verdict {
 	case checker.OK:
@@ -14,7 +14,8 @@ func headline(d *Data) string {
 		switch v := &d.Violations[0]; {
 		case v.Headline != "":
 			return clip(v.Headline)
-		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0: // the chain of causes has the rest
+		// the causal chain has the details
+		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0:
 			return checker.Sentence(v.Check)
 		case len(v.Ops) > 0:
 			return clip(v.Title())

@@ -8,7 +8,7 @@ import (
 	"ordeal/checker"
 )
 
-// TestHeadlines: a failure is named as far as it is known what it is.
+// TestHeadlines checks that the headline of a failure names the anomaly if it is known.
 func TestHeadlines(t *testing.T) {
 	t.Parallel()
 	put := func(value string, at int) checker.Op {

@@ -13,42 +13,43 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// Bounds on the lines that one page holds. Those nearest to a violation come first, whatever their number.
+// Limits on the log lines in one page. The lines nearest to a violation have priority.
 const (
 	logLinesMax = 20_000
-	// logBytesMax bounds the text of all lines, before it is packed.
+	// logBytesMax bounds the total text of all lines before compression.
 	logBytesMax = 3 << 20
-	// logLineMax bounds the text of one, in bytes.
+	// logLineMax bounds the text of one line, in bytes.
 	logLineMax = 300
-	// logAroundMax is how many are listed with a violation, logAround how far from it they may be.
+	// logAroundMax is the maximum number of lines listed with a violation, and logAround their
+	// maximum distance from it.
 	logAroundMax = 25
 	logAround    = 5 * time.Second
 )
 
-// logRow is a line that is listed with a violation.
+// logRow is a log line that is listed with a violation.
 type logRow struct{ At, Node, Region, Text string }
 
-// logColumns are the lines on the timeline, in the order of time.
+// logColumns holds the log lines of the timeline, sorted by time.
 type logColumns struct {
-	// All is how many there were.
+	// All is the number of lines before any were omitted.
 	All int `json:"all"`
-	// Nodes are the names that Node has places of.
+	// Nodes holds the names that Node indexes.
 	Nodes []string `json:"nodes"`
 	At    []int64  `json:"at"`
 	Node  []int    `json:"node"`
-	// Region is a place in packed.Regions, -1 for none.
+	// Region is an index into packed.Regions, or -1 for none.
 	Region []int `json:"region"`
-	// Text has a line for each.
+	// Text holds the messages, one per line.
 	Text string `json:"text"`
 }
 
-// stretch is when something took place.
+// stretch is a time range.
 type stretch struct{ from, to world.Time }
 
-// distance is how far a moment is from it, 0 within it.
+// distance returns the distance of t from the range, or 0 if t is inside it.
 func (s stretch) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
 
-// stretchOf is when a violation took place; known is false if nobody knows.
+// stretchOf returns the time range of a violation. known is false if the violation has no time.
 func stretchOf(v *checker.Violation) (s stretch, known bool) {
 	if len(v.Ops) > 0 {
 		s.from, s.to = span(v)
@@ -57,8 +58,9 @@ func stretchOf(v *checker.Violation) (s stretch, known bool) {
 	return stretch{v.At, v.At}, v.At > 0
 }
 
-// logsAround are the lines nearest to a violation, in the order of time: those of its regions, or of its stores if it is
-// of no region, and those that are of no region themselves. If there are none, any will do.
+// logsAround returns the log lines nearest to a violation, sorted by time. It selects the lines of
+// the violation's regions (or of its stores, if it has no region) and lines without a region. If
+// there are none, it uses all nearby lines.
 func logsAround(d *Data, v *checker.Violation) []logRow {
 	when, known := stretchOf(v)
 	if !known {
@@ -95,7 +97,8 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 	return rows
 }
 
-// nearest picks so many of some lines, those that are nearest to any of the stretches, in the order of time.
+// nearest returns at most limit of the given line indexes, preferring those nearest to any of the
+// ranges, sorted by time.
 func nearest(all []nodelog.Line, of []int, stretches []stretch, limit int) []int {
 	if len(of) > limit {
 		distance := make([]time.Duration, len(all))
@@ -117,7 +120,8 @@ func logText(l *nodelog.Line) string {
 	return clipTo(strings.Join(strings.Fields(l.Message()), " "), logLineMax)
 }
 
-// logs fills the columns with at most limit lines. If nothing went wrong, the last ones are kept.
+// logs fills the columns with at most limit lines. If there is no violation, the last lines are
+// kept.
 func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	c := &p.Logs
 	*c = logColumns{All: len(d.Logs), Nodes: []string{}, At: []int64{}, Node: []int{}, Region: []int{}}
@@ -155,7 +159,7 @@ func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	c.Text = text.String()
 }
 
-// logsLeftOut says how many lines the page does not have.
+// logsLeftOut returns a note on the omitted lines, or "" if none were omitted.
 func logsLeftOut(all, kept int) string {
 	if all == kept {
 		return ""

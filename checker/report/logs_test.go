@@ -14,7 +14,7 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// chatty is a run whose three nodes log a line a millisecond between them.
+// chatty returns a run whose three nodes together log one line per millisecond.
 func chatty(verdict checker.Verdict) Data {
 	d := sample(verdict)
 	for at := world.Time(0); at < 20*second; at += world.Time(time.Millisecond) {
@@ -46,7 +46,8 @@ func TestLogsAroundAViolation(t *testing.T) {
 	require.Empty(t, logsAround(&d, &broken), "nobody knows when it was")
 }
 
-// However much was logged, the page has room for the lines around what went wrong.
+// TestLogsAreBounded checks that the page keeps the lines around a violation, regardless of the log
+// volume.
 func TestLogsAreBounded(t *testing.T) {
 	t.Parallel()
 	d := large(testutil.Size(10_000, 100_000))

@@ -13,7 +13,7 @@ import (
 	"ordeal/world"
 )
 
-// unpacked reads the timeline as the page's script does.
+// unpacked packs the timeline and decodes it as the page's script does.
 func unpacked(t *testing.T, d Data, operations int) packed {
 	t.Helper()
 	text, _, _, err := pack(&d, sizes{operations: operations, logs: logLinesMax})
@@ -48,7 +48,8 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 	}
 }
 
-// What is thinned out is neither what went wrong nor what was not ok, and the page says how much it was.
+// TestPackThinsOutWhatWasOk checks that sampling keeps counterexamples and unsuccessful operations,
+// and that the page reports the sampling.
 func TestPackThinsOutWhatWasOk(t *testing.T) {
 	t.Parallel()
 	d := sample(checker.FAIL)
@@ -70,7 +71,8 @@ func TestPackThinsOutWhatWasOk(t *testing.T) {
 	require.Contains(t, v.Drawn, "operations are drawn: all that were not ok")
 }
 
-// TestRiver: region 1 is cut at m, its child 2 is led by nobody at first, changes its leader, and goes back into 1.
+// TestRiver checks the leader map of a split and a merge. Region 1 splits at m; region 2 starts
+// without a leader, changes its leader, and merges back into region 1.
 func TestRiver(t *testing.T) {
 	t.Parallel()
 	d := Data{Virtual: 10e9,
@@ -95,7 +97,7 @@ func TestRiver(t *testing.T) {
 	require.Equal(t, []bool{true, false, true, true, false, false, true}, r.First)
 }
 
-// Every region of a large cluster has its piece.
+// TestRiverOfManyRegions checks that the leader map includes every region of a large cluster.
 func TestRiverOfManyRegions(t *testing.T) {
 	t.Parallel()
 	d := sample(checker.OK)
@@ -110,7 +112,8 @@ func TestRiverOfManyRegions(t *testing.T) {
 	require.Less(t, len(render(t, d)), 2<<20)
 }
 
-// The report shows the faults around a counterexample, and that an older state responded later.
+// TestAroundTellsOfOlderStates checks that the report lists the faults around a counterexample, and
+// identifies a later response from an older state.
 func TestAroundTellsOfOlderStates(t *testing.T) {
 	t.Parallel()
 	put := checker.Op{Client: 1, Kind: checker.Put, Key: "x", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 9}

@@ -7,10 +7,11 @@ import (
 	"ordeal/world"
 )
 
-// spanMin is how long a history from elsewhere must have taken to be drawn over time: the axis is in microseconds.
+// spanMin is the minimum duration of an imported history for which a timeline is drawn. The time
+// axis has microsecond resolution.
 const spanMin = 100 * time.Microsecond
 
-// recorded says of a history from elsewhere what there is to say.
+// recorded fills in the summary of an imported history.
 func (v *view) recorded(d *Data) {
 	v.Chips = []pair{{"history", clip(d.Source)}, {"judged as", d.Workload}}
 	if d.History != nil {
@@ -20,7 +21,7 @@ func (v *view) recorded(d *Data) {
 	v.Run = []pair{{"history", clip(d.Source)}, {"judged as", d.Workload}}
 }
 
-// timed says whether somebody kept the time of a history.
+// timed reports whether h has timestamps that span at least spanMin.
 func timed(h *checker.History) bool {
 	if h == nil || len(h.Ops) == 0 {
 		return false
@@ -36,7 +37,8 @@ func timed(h *checker.History) bool {
 	return last.Sub(first) >= spanMin
 }
 
-// beginning is where the timeline begins. Clocks elsewhere may have begun long before the history.
+// beginning returns the start of the timeline. The clock of an imported history may have started
+// long before its first operation.
 func beginning(d *Data) world.Time {
 	if d.Source == "" || d.History == nil || len(d.History.Ops) == 0 {
 		return 0

@@ -10,14 +10,14 @@ import (
 	"ordeal/checker"
 )
 
-// bucket counts operations.
+// bucket aggregates operations.
 type bucket struct {
 	checker.Counts
-	// took is how long the operations took that succeeded, in seconds.
+	// took holds the latencies of the successful operations, in seconds.
 	took []float64
 }
 
-// percentile of ascending values, 0 if there are none.
+// percentile returns the p-quantile (0 to 1) of sorted values, or 0 if there are none.
 func percentile(sorted []float64, p float64) float64 {
 	if len(sorted) == 0 {
 		return 0
@@ -25,7 +25,7 @@ func percentile(sorted []float64, p float64) float64 {
 	return sorted[min(int(p*float64(len(sorted))), len(sorted)-1)]
 }
 
-// seconds prints a duration given in seconds with the unit that suits it.
+// seconds formats a duration given in seconds, choosing a suitable unit.
 func seconds(s float64) string {
 	switch {
 	case s == 0:

@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 )
 
-// skew is what two transactions did that did not see each other's appends.
+// skew returns a violation in which two transactions miss each other's appends.
 func skew() checker.Violation {
 	op := func(client int, kind checker.OpKind, key, value string) checker.Op {
 		return checker.Op{ID: client, Client: client, Kind: kind, Key: key, Value: value, Invoke: 1e9, Return: 2e9 + 1e8, Outcome: checker.Ok}
@@ -20,8 +20,8 @@ func skew() checker.Violation {
 	}, Arrows: []checker.Arrow{{From: 1, To: 2, Why: "did not see"}, {From: 3, To: 0, Why: "did not see"}}}
 }
 
-// TestTransactionsAreDrawn: the operations of a transaction stand below each other, and arrows lead from one box to
-// another.
+// TestTransactionsAreDrawn checks that each operation of a transaction has its own row, and that
+// arrows connect the boxes.
 func TestTransactionsAreDrawn(t *testing.T) {
 	t.Parallel()
 	v := skew()

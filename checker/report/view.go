@@ -12,10 +12,10 @@ import (
 	"ordeal/world"
 )
 
-// Bounds on what one page shows. Each list says how much it left out.
+// Limits on the contents of a page. Each list reports how many entries it omits.
 const (
 	violationsMax = 10
-	// opsMax is how many operations of one violation are listed.
+	// opsMax is the maximum number of operations listed for one violation.
 	opsMax        = 60
 	picturesMax   = 3
 	pictureMax    = 384 << 10 // bytes
@@ -23,22 +23,23 @@ const (
 	regionRowsMax = 400
 	reasonsMax    = 20
 	moveRowsMax   = 30
-	// regionChoicesMax is how many regions the filter names.
+	// regionChoicesMax is the maximum number of regions in the filter.
 	regionChoicesMax = 500
-	// colours is how many colours the style sheet has for stores and for kinds of faults.
+	// colours is the number of colors that the style sheet defines for stores and fault kinds.
 	colours = 9
-	// wordsMax bounds any text that comes from outside, in bytes.
+	// wordsMax bounds any caller-supplied text, in bytes.
 	wordsMax = 600
 )
 
-// view is what the template shows: everything decided, formatted and capped.
+// view is the input of the template. All its contents are already selected, formatted and
+// truncated.
 type view struct {
 	CSS     template.CSS
 	Library template.JS
 	JS      template.JS
 
 	Title, Class, Verdict, Headline, Lead string
-	// Chain tells how a failure came about, and DetectedBy names the check that found it.
+	// Chain is the causal chain of a failure, and DetectedBy names the check that found it.
 	Chain      []link
 	DetectedBy string
 	Reasons    []string
@@ -46,16 +47,17 @@ type view struct {
 	Failed     bool
 	Chips      []pair
 	Violations []violation
-	// Further are the violations after the first.
+	// Further holds the violations after the first.
 	Further  []violation
 	MoreViol int
 
-	// Timeline is empty where nothing happened. Drawn says how many of the operations it has, if not all.
+	// Timeline is the packed timeline, or "" if there is nothing to draw. Drawn is a note on
+	// sampling, if operations were omitted.
 	Timeline, Drawn string
 	Clients         []int
 	Regions         []uint64
 	HasOps          bool
-	// HasLogs says that nodes logged something, LogsKept how much of it the page has, if not all.
+	// HasLogs reports that the page has log lines. LogsKept is a note on the omitted lines, if any.
 	HasLogs  bool
 	LogsKept string
 
@@ -67,42 +69,43 @@ type view struct {
 	Ends       []regionRow
 	MoreEnds   int
 	Run        []pair
-	// Checks are the promises that were checked, Idle how many of them never had anything to look at.
+	// Checks lists the checked properties. Idle is the number of them that were never exercised.
 	Checks []checkRow
 	Idle   int
-	// Order has operations in an order that explains them, MoreOrder counts those left out.
+	// Order is a sample linearization. MoreOrder counts the operations omitted from it.
 	Order     []opRow
 	MoreOrder int
-	// Recorded says that the history is from elsewhere.
+	// Recorded reports that the history was imported.
 	Recorded bool
 }
 
 type pair struct{ Name, Text string }
 
-// violation is one broken promise.
+// violation is the view of one violated property.
 type violation struct {
 	Check, Message string
-	// Times is how many violations of the same promise there are, "" for one.
+	// Times is the number of violations of this property, or "" if there is only one.
 	Times string
-	// Promise says what should have held.
+	// Promise states the violated property.
 	Promise       string
 	Drawing       *drawing
 	Rows          []opRow
 	More          int
 	Noted, Traced bool
-	// Around says what else was going on.
+	// Around describes concurrent faults and cluster changes.
 	Around []string
 	Logs   []logRow
-	// Mark is the violation's place among the marks of the timeline, -1 if it has none.
+	// Mark is the index of the violation's timeline mark, or -1 if it has none.
 	Mark    int
 	Picture string
-	// PictureHeight has room for a lane each client, in pixels.
+	// PictureHeight is the height of the visualization in pixels, with one lane per client.
 	PictureHeight int
-	// Lost says why there is no picture though there was one.
+	// Lost explains why an existing visualization was omitted.
 	Lost string
 }
 
-// opRow is an operation of a counter-example; ServedAt is who answered it.
+// opRow is an operation of a counterexample. ServedAt identifies the replica and log position that
+// served it.
 type opRow struct {
 	Who, Call, Answer, From, To, ServedAt, Note, Class string
 }
@@ -112,12 +115,12 @@ type faultRow struct {
 	TookEffect                      bool
 }
 
-// moveRow counts PD's operators of a kind.
+// moveRow summarizes PD's operators of one kind.
 type moveRow struct {
 	Kind, Total, Finished, Other, Median, Example string
 }
 
-// checkRow is a promise with how often there was something to look at, "" for never.
+// checkRow is a property and the number of times it was checked, or "" if it never was.
 type checkRow struct {
 	Promise, Name, Times string
 	Broken               bool
@@ -153,7 +156,8 @@ func newView(d *Data, size sizes) (*view, error) {
 	return v, v.timeline(d, size)
 }
 
-// failure tells at the top of the page how the first violation came about, and which check detected it.
+// failure fills in the top of the page: the causal chain of the first violation, and the check that
+// detected it.
 func (v *view) failure(d *Data) {
 	v.Replay, v.Failed = strings.TrimSpace(d.Replay), d.Verdict == checker.FAIL
 	if len(d.Violations) == 0 {
@@ -167,7 +171,7 @@ func (v *view) failure(d *Data) {
 	v.DetectedBy = cmp.Or(d.DetectedBy, first.Check)
 }
 
-// violations shows the first violation of each promise, and how many there are.
+// violations adds the first violation of each property, with the number of occurrences.
 func (v *view) violations(d *Data, size sizes) {
 	mark, times := -1, map[string]int{}
 	for i := range d.Violations {
@@ -177,7 +181,8 @@ func (v *view) violations(d *Data, size sizes) {
 			mark++
 		}
 		name := cmp.Or(from.Anomaly, from.Check)
-		if len(from.Ops) == 0 && from.Count > times[name] { // the first has the number of all
+		if len(from.Ops) == 0 && from.Count > times[name] {
+			// the first violation carries the total count
 			times[name] = from.Count
 		} else if len(from.Ops) > 0 || from.Count == 0 {
 			times[name]++
@@ -200,7 +205,7 @@ func (v *view) violations(d *Data, size sizes) {
 	v.Further = v.Violations[min(1, len(v.Violations)):]
 }
 
-// timeline packs what the script draws, if there is anything.
+// timeline packs the timeline data, if there is any.
 func (v *view) timeline(d *Data, size sizes) error {
 	all := 0
 	if d.History != nil {
@@ -328,7 +333,7 @@ func (v *view) run(d *Data) {
 	}
 	clock := "virtual time"
 	if d.Events == 0 {
-		clock = "time" // nothing was simulated
+		clock = "time" // the run was not simulated
 	}
 	v.Chips = []pair{{"workload", d.Workload}, {"seed", strconv.FormatUint(d.Seed, 10)},
 		{clock, fmt.Sprintf("%.1f s", d.Virtual.Seconds())}}
@@ -351,7 +356,7 @@ func (v *view) run(d *Data) {
 	}
 }
 
-// bound prints a key that bounds a region.
+// bound formats a region boundary, or returns none if it is empty.
 func bound(key []byte, none string) string {
 	if len(key) == 0 {
 		return none
@@ -361,7 +366,7 @@ func bound(key []byte, none string) string {
 
 func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
 
-// clip cuts a long text, at a place where UTF-8 allows it.
+// clip truncates s to wordsMax bytes at a rune boundary.
 func clip(s string) string { return clipTo(s, wordsMax) }
 
 func clipTo(s string, limit int) string {
@@ -371,7 +376,7 @@ func clipTo(s string, limit int) string {
 	return strings.ToValidUTF8(s[:limit], "") + "…"
 }
 
-// grouped prints a count with its thousands apart.
+// grouped formats n with thousands separators.
 func grouped(n int) string {
 	s := strconv.Itoa(n)
 	for i := len(s) - 3; i > 0; i -= 3 {
@@ -380,7 +385,7 @@ func grouped(n int) string {
 	return s
 }
 
-// keyRange prints the keys of a region.
+// keyRange formats the key range of a region.
 func keyRange(start, end []byte) string {
 	return "[" + bound(start, "start") + ", " + bound(end, "end") + ")"
 }

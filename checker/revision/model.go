@@ -35,7 +35,7 @@ func (s *state) modifiedAt(revision int64) bool {
 	return ok
 }
 
-// satisfies reports whether the condition of o can have had the given result.
+// satisfies reports whether the condition of o can have evaluated to result.
 func (s *state) satisfies(o *Op, result bool) bool {
 	switch c := o.If; {
 	case !s.found:
@@ -48,12 +48,12 @@ func (s *state) satisfies(o *Op, result bool) bool {
 	return !s.exact || s.modified != o.base+o.If.Modified
 }
 
-// A key has the operations on one key. Those with a revision come first, in the order in which
+// A key holds the operations on one key. Those with a revision come first, in the order in which
 // they must take effect.
 type key struct {
 	*clock
 	name string
-	// writes are those of ops that change the key or may, in the same order.
+	// writes is the subsequence of ops that may change the key.
 	ops, writes []*Op
 	// counted is set if a condition depends on the number of puts.
 	counted bool
@@ -68,8 +68,8 @@ func (k *key) step(s state, i int) (state, bool) {
 		conditional && o.writes() != (s.found == (o.Expect != nil) && (!s.found || s.value == *o.Expect)) {
 		return s, false
 	}
-	// A write of unknown outcome that is overwritten unseen may as well not have happened. Rejecting
-	// that order keeps the search narrow.
+	// A write of unknown outcome that is overwritten without being observed is equivalent to one
+	// that never happened. Rejecting that order keeps the search narrow.
 	blind := o.If == nil && (o.Kind == checker.Put || o.Kind == checker.Delete && s.found && !o.Found && o.Lease == 0)
 	ok := !s.unobserved || !blind || k.counted
 	if o.writes() {
@@ -87,7 +87,8 @@ func (k *key) step(s state, i int) (state, bool) {
 func (k *key) write(s *state, o *Op) bool {
 	put := o.Kind == checker.Put || o.Kind == checker.CAS
 	if !put && (!s.found || o.Lease != 0 && o.Lease != s.lease) {
-		return o.Outcome == checker.Ok && !o.Found // no change; one of unknown outcome need not be tried
+		// no change; one of unknown outcome need not be tried
+		return o.Outcome == checker.Ok && !o.Found
 	}
 	next := state{found: put, exact: o.known, done: s.done, now: s.now + 1}
 	if next.modified = o.at; !o.known {
@@ -97,7 +98,8 @@ func (k *key) write(s *state, o *Op) bool {
 	if put {
 		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
 	}
-	// Unless the key is counted, the search omits writes that were overwritten unseen.
+	// Unless the key is counted, the search omits writes that were overwritten without being
+	// observed.
 	omitted := !k.counted && (!o.known || !k.writes[len(k.writes)-1].known && k.free(s.modified+1) < o.at)
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
@@ -121,8 +123,8 @@ func (k *key) seen(s *state, o *Op) bool {
 	return ok && s.modifiedAt(seen.Modified)
 }
 
-// stateAt returns the state that the writes with a revision leave at the revision of o. It reports
-// whether that state is certain, which it is unless another write can have come after them.
+// stateAt returns the state at the revision of o, as determined by the writes with a known
+// revision. The state is certain unless another write can have followed them.
 func (k *key) stateAt(o *Op) (s state, certain bool) {
 	var since int64
 	for _, w := range k.writes {
@@ -172,7 +174,7 @@ func (k *key) greedy() bool {
 			return false
 		}
 	}
-	open = append(open, puts...) // a put fits anywhere, so it is used last
+	open = append(open, puts...) // a put applies in any state, so it is tried last
 	// reach applies operation i after at most n writes that were invoked by the deadline.
 	var reach func(from state, i, n int, deadline world.Time) bool
 	reach = func(from state, i, n int, deadline world.Time) (ok bool) {
@@ -243,7 +245,8 @@ func (k *key) search(limits frontier.Limits) (answer frontier.Answer, wrong int)
 		passed[i] = true
 		return ids[next], true
 	}, 0, limits)
-	// Blame the first operation with a revision that never passed, or one without that ended earlier.
+	// Blame the first operation with a revision that never passed, or one without a revision that
+	// returned earlier.
 	wrong = len(k.ops) - 1
 	for i, o := range slices.Backward(k.ops) {
 		if w := k.ops[wrong]; o.Outcome == checker.Ok && (w.Outcome != checker.Ok ||

@@ -44,8 +44,8 @@ type Op struct {
 	// Count is the number of keys in the range of a read regardless of its limit, or nil. For a
 	// delete that removed its key, Found is set.
 	Count *int64
-	// If is the condition of a write or of a Compare, or nil. A Compare with Several instead reports
-	// that at least one of their conditions was false.
+	// If is the condition of a write or of a Compare, or nil. A Compare with Several instead
+	// reports that at least one of their conditions was false.
 	If      *Condition
 	Several []Op
 	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
@@ -83,7 +83,7 @@ func (o *Op) creates() bool {
 	return o.known && o.writes() && (o.Kind != checker.Delete || o.If != nil || o.Found)
 }
 
-// Scope selects what a revision counts.
+// Scope selects the changes that a revision counts.
 type Scope string
 
 // The scopes. Their values are the terms that messages use.
@@ -107,13 +107,15 @@ func FromHistory(h checker.Operations) []Op {
 		o := h.At(i, nil)
 		ops = append(ops, Op{Op: *o, HasRevision: o.Revision != 0})
 		if o.Kind.Historical() {
-			ops[i].AsOf, _ = strconv.ParseInt(o.Value, 10, 64) // without one, it is the current revision
+			// an invalid value yields 0, the current revision
+			ops[i].AsOf, _ = strconv.ParseInt(o.Value, 10, 64)
 		}
 	}
 	return ops
 }
 
-// Check checks ops against the model. It does not check the form of scans, as [checker.Check] does.
+// Check checks ops against the model. Unlike [checker.Check], it does not check that scans are well
+// formed.
 func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	r := checker.Result{Verdict: checker.OK}
 	groups := map[string][]*Op{}
@@ -171,11 +173,11 @@ type clock struct {
 	scope Scope
 	// unused maps each revision that a known write created to the next one that none created.
 	unused map[int64]int64
-	// violation is the first violation, with the number of all.
+	// violation is the first violation. Its Count is the total number of violations.
 	violation *checker.Violation
 }
 
-// free returns the first revision from the given one on that no known write created.
+// free returns the first revision, at or after the given one, that no known write created.
 func (c *clock) free(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
 // fail records a violation by wrong, whose description begins the message.
@@ -212,7 +214,7 @@ func (k *key) explain(i int) *checker.Violation {
 	return k.newViolation(wrong, nil, text)
 }
 
-// position returns the revision of an operation in words, or "" if it has none.
+// position formats the revision of an operation, or returns "" if it has none.
 func (c *clock) position(o *Op) string {
 	switch {
 	case o.AsOf != 0:
@@ -349,7 +351,8 @@ func (c *clock) acrossKeys(ops []*Op, keys []*key) {
 	}
 }
 
-// split groups the operations by key. A scan becomes a read of each key in the range that it covered.
+// split groups the operations by key. A scan becomes a read of each key in the range that it
+// covered.
 func (c *clock) split(ops []*Op) (keys []*key) {
 	byKey := map[string][]*Op{}
 	for _, o := range ops {

@@ -15,7 +15,7 @@ import (
 // anyVersion is the version of an operation whose response has none.
 const anyVersion = -1
 
-// content is the value of a register, if it has one.
+// content is the optional value of a register.
 type content struct {
 	some bool
 	text string
@@ -47,7 +47,7 @@ func (v *vOp) op(i int) Op {
 	return o
 }
 
-// versionsMax is more than any version in randomVersions.
+// versionsMax exceeds every version in randomVersions.
 const versionsMax = 8
 
 // heldVersion is a state of a register that counts its changes.
@@ -89,7 +89,7 @@ var versionModel = porcupine.NondeterministicModel{
 	Equal: func(a, b any) bool { return a == b },
 }
 
-// randomVersions is what some clients did to a register, and then a little of it wrong.
+// randomVersions returns a random history of a versioned register, with occasional wrong responses.
 func randomVersions(r *rand.Rand) (ops []vOp) {
 	state := heldVersion{}
 	for i := range 2 + r.IntN(6) {

@@ -13,14 +13,14 @@ import (
 	"ordeal/world"
 )
 
-// played is what clients see of a store that does one transaction after the other: a history that is strictly
-// serializable. Each client has one open, of 1 to 4 operations on 10 keys; a key is left for a new one after some
-// writes. One in 20 has an unknown outcome.
+// played generates a strictly serializable history by executing transactions serially. Each client
+// has one open transaction of 1 to 4 operations on 10 active keys. A key is retired after a number
+// of writes. About one transaction in 20 has an unknown outcome.
 type played struct {
 	r       *rand.Rand
 	h       *History
 	clients int
-	// most is how often a key is written.
+	// most is the number of writes after which a key is retired.
 	most   int
 	keys   []int
 	next   int
@@ -44,7 +44,7 @@ func newPlayed(clients, most int, lists bool, seed uint64) *played {
 }
 
 func (p *played) run(txns int) {
-	open := make([]int, p.clients) // from 1
+	open := make([]int, p.clients) // 1-based transaction indexes
 	done := make([]bool, p.clients)
 	for at, left := 0, 0; len(p.h.Txns) < txns || left > 0; {
 		c := p.r.IntN(p.clients)
@@ -117,7 +117,7 @@ func (p *played) end(t int, done bool, at int) {
 	}
 }
 
-// cpuTime is what this process has used, whoever else is on the machine.
+// cpuTime returns the CPU time of this process in nanoseconds, which other processes do not affect.
 func cpuTime() int64 {
 	var used syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &used) != nil {

@@ -6,12 +6,14 @@ import (
 	"slices"
 )
 
-// Causal consistency and read atomic ask for less than one order for all: who has seen a transaction must see all that it
-// did, and to be causal, all that it had seen and all that its client had done before. Both are decided without a
-// search. What a transaction has to see and did not is newer than what it read, which either can't be, or says in which
-// order two writes came; there is an order of writes for all if these, together, have no cycle (Biswas and Enea).
+// Causal consistency and read atomic do not require a total order. Under read atomic, a transaction
+// that observes another must observe all its writes. Under causal consistency, it must also observe
+// everything that the other transaction observed, and its client's earlier transactions. Both
+// levels are decided without a search. A write that must be visible but was not read has to precede
+// the version that was read. That is either impossible or orders two writes, and the level holds if
+// these constraints are acyclic (Biswas and Enea, 2019).
 
-// visible says whether a history has one of the two levels.
+// visible decides whether the history satisfies l, which is Causal or ReadAtomic.
 func (j *analysis) visible(l Level) (answer, *proof) {
 	g := j.graphFor(l)
 	order := g.order(nil)
@@ -49,7 +51,7 @@ func (j *analysis) visible(l Level) (answer, *proof) {
 	}
 	for i := range j.uses {
 		u := &j.uses[i]
-		if v := j.versionsOf(u.key); u.wrote && len(v) > 0 { // nobody read what it appended
+		if v := j.versionsOf(u.key); u.wrote && len(v) > 0 { // the append was never read
 			s.newer = append(s.newer, inferred{arc{from: v[len(v)-1].txn, to: u.txn, key: u.key}, none})
 		}
 	}
@@ -66,37 +68,39 @@ func (j *analysis) visible(l Level) (answer, *proof) {
 	return yes, nil
 }
 
-// sight is who has to see whom.
+// sight holds the visibility relation between transactions.
 type sight struct {
 	*analysis
 	*graph
 	order []int32
-	// Transactions of one client that followed each other are a chain, so that to have seen one is to have seen all before
-	// it. chain is that of each transaction, and place where it is there, from 1.
+	// Consecutive transactions of one client form a chain, so that observing one implies observing
+	// all its predecessors. chain is the chain of each transaction, and place is its 1-based
+	// position in it.
 	chain, place []int32
 	chains       int
-	// seen is, for each node, up to which place of each chain it has seen.
+	// seen holds a vector clock for each node: the last visible position in each chain.
 	seen  [][]int32
 	newer []inferred
 }
 
-// inferred is an edge between two who wrote a key: by read what the second wrote and had to see the first. Of lists it is
-// none, since they show their order.
+// inferred is an edge between two writers of a key: transaction by read the second write, and the
+// first was visible to it. For lists, by is none, since reads show their order.
 type inferred struct {
 	arc
 	by int32
 }
 
-// sightMax bounds what is remembered, in numbers of 4 bytes.
+// sightMax bounds the total size of the vector clocks, in 4-byte entries.
 const sightMax = 1 << 28
 
-// missed finds a read that lacks what its transaction had to see. known is false if there is too much to remember.
+// missed returns a read that lacks a write that had to be visible to it. known is false if the
+// vector clocks would exceed sightMax.
 func (s *sight) missed() (missed arc, known bool) {
 	if s.chainUp(); int(s.nodes)*s.chains > sightMax {
 		return missed, false
 	}
 	s.look()
-	writers := make([][]int32, len(s.keys)) // by chain and place
+	writers := make([][]int32, len(s.keys)) // sorted by chain and position
 	for t, counts := range s.counts {
 		for _, key := range s.written(int32(t)) {
 			if counts {
@@ -131,10 +135,10 @@ func (s *sight) missed() (missed arc, known bool) {
 	return arc{from: none}, true
 }
 
-// chainUp puts transactions into chains.
+// chainUp partitions the transactions into chains.
 func (s *sight) chainUp() {
 	s.chain, s.place = make([]int32, s.txns), make([]int32, s.txns)
-	last := map[string][]int32{} // of each client, the last transaction of its chains
+	last := map[string][]int32{} // for each client, the last transaction of each of its chains
 	begins, _ := s.byTime()
 	for _, t := range begins {
 		of := last[s.h.Txns[t].Client]
@@ -150,7 +154,7 @@ func (s *sight) chainUp() {
 	}
 }
 
-// look finds out who has seen whom.
+// look computes the vector clocks.
 func (s *sight) look() {
 	s.seen = make([][]int32, s.nodes)
 	for _, v := range s.order {
@@ -172,7 +176,8 @@ func (s *sight) look() {
 	}
 }
 
-// isNewer says whether what t wrote is certainly newer than what somebody read. Of registers that may only follow.
+// isNewer reports whether t's write is certainly newer than the version that u read. For registers,
+// it also records the inferred order of the two writes.
 func (s *sight) isNewer(t int32, u *use) bool {
 	if s.h.Lists {
 		v := s.versionOf(u.key, t)
@@ -186,7 +191,7 @@ func (s *sight) isNewer(t int32, u *use) bool {
 	return read == none
 }
 
-// written are the keys that a transaction wrote, each once.
+// written returns the distinct keys that a transaction wrote.
 func (j *analysis) written(t int32) []int32 {
 	var keys []int32
 	for _, o := range j.of(t) {
@@ -197,7 +202,7 @@ func (j *analysis) written(t int32) []int32 {
 	return keys
 }
 
-// versionsOf are those of a list, or none of a register.
+// versionsOf returns the versions of a list, or nil for a register.
 func (j *analysis) versionsOf(key int32) []version {
 	if !j.h.Lists {
 		return nil
@@ -205,7 +210,8 @@ func (j *analysis) versionsOf(key int32) []version {
 	return j.lists[key].versions
 }
 
-// versionOf is the place of the version that a transaction left in a list, from 0, or none if nobody read that.
+// versionOf returns the index of the version that transaction t created in a list, or none if that
+// version was never read.
 func (j *analysis) versionOf(key, t int32) int32 {
 	for _, o := range j.of(t) {
 		if o.key == key && o.write != none && j.writes[o.write].at > 0 {
@@ -215,7 +221,8 @@ func (j *analysis) versionOf(key, t int32) int32 {
 	return none
 }
 
-// fracturedRegisters finds a transaction that read one write of another one and not the other.
+// fracturedRegisters finds a fractured read: a transaction that observed one write of another
+// transaction but missed a second.
 func (s *sight) fracturedRegisters() arc {
 	reads := make([]*use, len(s.keys))
 	for t := range s.counts {
@@ -240,11 +247,12 @@ func (s *sight) fracturedRegisters() arc {
 	return arc{from: none}
 }
 
-// fracturedLists is the same of lists, of which a read shows all transactions that appended to it so far.
+// fracturedLists is like fracturedRegisters for lists, where a read observes all transactions that
+// have appended so far.
 func (s *sight) fracturedLists() arc {
 	type pair struct{ seen, other int32 }
-	// both are who appended to two lists, by the version of the first, with the one whose version of the second is the
-	// latest so far.
+	// both describes a transaction that appended to two lists. Entries are sorted by the version of
+	// the first list; latest and txn then hold the running maximum of the versions of the second.
 	type both struct{ version, latest, txn int32 }
 	all := map[pair][]both{}
 	for t, counts := range s.counts {
@@ -254,14 +262,14 @@ func (s *sight) fracturedLists() arc {
 			for _, b := range keys {
 				if latest := s.versionOf(b, int32(t)); counts && a != b && v != none {
 					if latest == none {
-						latest = math.MaxInt32 // behind all that were read
+						latest = math.MaxInt32 // after all versions that were read
 					}
 					all[pair{a, b}] = append(all[pair{a, b}], both{v, latest, int32(t)})
 				}
 			}
 		}
 	}
-	//tidy:maporder each is sorted by itself
+	// tidy:maporder each entry is sorted independently
 	for _, of := range all {
 		slices.SortFunc(of, func(a, b both) int { return cmp.Compare(a.version, b.version) })
 		for i := 1; i < len(of); i++ {

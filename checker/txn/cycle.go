@@ -5,10 +5,11 @@ import (
 	"slices"
 )
 
-// cycleSteps bounds the search for a short cycle. The first one that is found is there within it or not.
+// cycleSteps bounds the search for a shorter cycle. The first cycle is found regardless of the
+// bound.
 const cycleSteps = 20_000_000
 
-// cycle finds a short one in a graph whose order is not complete, as nodes.
+// cycle returns the nodes of a short cycle in a graph whose topological order is incomplete.
 func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	left := make([]bool, g.nodes)
 	for v := range left {
@@ -54,8 +55,8 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	return best
 }
 
-// againstTime finds the first transaction that must come before one that had ended before it began. Any moment stands
-// for those between the two.
+// againstTime returns a cycle for the first transaction that must precede one that ended before it
+// began, or nil. One time node represents the whole path between the two.
 func (j *analysis) againstTime(g *graph, left []bool) []int32 {
 	steps := 0
 	for _, t := range j.begins {
@@ -82,20 +83,21 @@ func (j *analysis) againstTime(g *graph, left []bool) []int32 {
 	return nil
 }
 
-// ended says whether a had ended when b began.
+// ended reports whether a ended before b began.
 func (j *analysis) ended(a, b int32) bool {
 	return j.endOf(a) < j.h.Txns[b].Invoke
 }
 
-// walk looks for cycles through one node.
+// walk searches for cycles through one node.
 type walk struct {
 	*graph
-	// seen is by whose walk a node was seen last, via from where, and length after how many transactions.
+	// For each node, seen is the stamp of the last walk that reached it, via is its predecessor,
+	// and length is its distance in transactions.
 	seen, via, length []int32
 	steps             int
 }
 
-// around finds the cycle through start with the fewest transactions, if there are less than most.
+// around returns the cycle through start with the fewest transactions, if it has fewer than most.
 func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
 	now, later := []int32{start}, []int32(nil)
 	w.seen[start], w.via[start], w.length[start] = stamp, none, 0
@@ -108,7 +110,7 @@ func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
 				if x == start {
 					return w.back(v), length
 				}
-				// What is no other transaction adds nothing to the length.
+				// Only a node of another transaction adds to the length.
 				u, far := w.txnOf(x), length
 				if u == none || u == w.txnOf(v) {
 					far--
@@ -129,7 +131,7 @@ func (w *walk) around(start, stamp, most int32) ([]int32, int32) {
 	return nil, 0
 }
 
-// back is the way from the start to a node.
+// back returns the path from the start to v.
 func (w *walk) back(v int32) []int32 {
 	var way []int32
 	for ; v != none; v = w.via[v] {

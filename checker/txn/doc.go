@@ -1,59 +1,62 @@
-// Package txn judges transactions of several operations: whether an order of them explains what they read, at a level
-// of isolation.
+// Package txn checks histories of multi-operation transactions against isolation levels.
 //
-// A History is a list of transactions over lists (append, read) or over registers (write, read). Check says which
-// levels it has:
+// A [History] is a list of transactions over lists (append, read) or registers (write, read).
+// [Check] determines which of these levels it satisfies:
 //
-//	strict-serializable        one transaction after the other, in an order that fits time
-//	serializable               one after the other, in any order
-//	strong-snapshot-isolation  each reads from one moment, not before it began, and writes at a later one; two that
-//	                           overlap don't write the same key
-//	snapshot-isolation         the same, but that moment may be long ago
-//	causal                     who sees a transaction sees all of it, all that it had seen, and all that its client and
-//	                           one's own had done before
-//	read-atomic                who sees a transaction sees all of it
-//	read-committed             each read by itself sees what a transaction before it had left
-//	read-uncommitted           the writes of committed transactions have one order (no G0); reads may see
-//	                           aborted and intermediate writes (uncommitted.go)
+//   - strict-serializable: transactions execute serially, in an order consistent with real time.
+//   - serializable: transactions execute serially, in any order.
+//   - strong-snapshot-isolation: each transaction reads from a snapshot no older than its start and
+//     commits later. Concurrent transactions do not write the same key.
+//   - snapshot-isolation: the same, but the snapshot may be arbitrarily old.
+//   - causal: a transaction that observes another observes all its writes and everything that it
+//     observed. Earlier transactions of the same client count as observed.
+//   - read-atomic: a transaction that observes another observes all its writes.
+//   - read-committed: each read observes the final write of an earlier committed transaction.
+//   - read-uncommitted: the writes of committed transactions have no cycle (G0). Reads may observe
+//     aborted and intermediate writes (uncommitted.go).
 //
-// strong-session-serializable and strong-session-snapshot-isolation are the second and the fourth, in an order that fits
-// what each client did one after the other (Daudjee and Salem). weaker in level.go says which levels have which others.
+// strong-session-serializable and strong-session-snapshot-isolation add session order to
+// serializable and snapshot-isolation (Daudjee and Salem). [Level.Implies] defines the hierarchy.
 //
-// A transaction that failed never
-// had an effect; one of unknown outcome may take effect whole at any time since it began, or never, so it counts once a
-// read of somebody who counts saw it. Then what it read itself counts as well, where that is known.
+// A failed transaction has no effect. A transaction of unknown outcome may commit atomically at any
+// time after its invocation, or never. It counts as committed once a committed transaction observes
+// it, and its own reads are then checked too, if their results are known.
 //
 // # Lists
 //
-// They are judged exactly, in time and memory linear in the history. The longest read of a key says in which order
-// elements came, and every other read must be a beginning of it (lists.go). So it is known who wrote each version, who
-// read it and who replaced it, which makes a graph of what must come before what, with edges between neighbouring
-// versions only and time as a line of moments (edges.go). There is an order if and only if the graph has no cycle.
-// With snapshots a transaction has two nodes, its begin and its commit: who replaced what it read comes after the
-// begin, who read what it wrote after the commit. Snapshot isolation also asks in which order two appends came that
-// nobody read; for those, and those alone, a search is needed.
+// Lists are checked exactly, in linear time and memory. The longest read of a key gives the order
+// of its elements, and every other read must be a prefix of it (lists.go). The writer, the readers
+// and the successor of each version are therefore known. They form a dependency graph with edges
+// only between adjacent versions, and with real time represented as a chain of nodes (edges.go). A
+// valid order exists if and only if the graph is acyclic. Under snapshot isolation, a transaction
+// has two nodes, its begin and its commit: anti-dependencies start at the begin, and other
+// dependencies at the commit. Snapshot isolation also depends on the order of appends that were
+// never read; only these require a search.
 //
 // # Registers
 //
-// Reads say who wrote a value, but not in which order values came, and to find one is NP-complete. A search (search.go)
-// replays an order that fits what is known, and moves what does not fit. It ends after Options.Steps; the answer is
-// UNKNOWN then, never OK. Mostly it takes some twenty steps a transaction; with hundreds of clients at work on ten
-// keys, thousands. Causal
-// consistency and what is weaker need no search (causal.go), and what causal consistency implies about the order of
-// values makes the others shorter.
+// Reads identify the writer of a value but not the version order, and finding one is NP-complete. A
+// search (search.go) replays an order that satisfies the known constraints, and repairs it at each
+// inconsistent read. It stops after Options.Steps, with the verdict UNKNOWN. It typically takes
+// about twenty steps per transaction, but thousands if hundreds of clients contend for ten keys.
+// Causal consistency and weaker levels need no search (causal.go), and the version order that
+// causal consistency implies shortens the other searches.
 //
-// A value that was written to a key twice and read does not say whose it is. Then transactions are played one after the
-// other (repeats.go), which decides where few of them overlap; else the answer is UNKNOWN at best.
+// If a value was written to a key twice, a read does not identify its writer. The transactions are
+// then executed against a sequential model (repeats.go), which decides the history if few of them
+// overlap. Otherwise the verdict is at best UNKNOWN.
 //
-// # What is wrong
+// # Anomalies
 //
-// An anomaly has the name that people know, and that of Elle. Where it takes a cycle, a short one is found and told
-// edge by edge; a contradiction between registers is first reduced to the transactions that it needs (core.go).
+// Each anomaly is reported with its common name and Elle's name. A cycle is shortened and described
+// edge by edge. A conflict between registers is first minimized to the transactions that it needs
+// (core.go).
 //
 // # Sources
 //
-// That lists show the order of their versions, and the names of anomalies, are from Kingsbury and Alvaro, "Elle:
-// Inferring Isolation anomalies from Experimental Observations" (arXiv 2003.10554); the levels and their cycles from
-// Adya's thesis ("Weak Consistency", MIT 1999). What is hard to judge and what is not is shown by Biswas and Enea, "On
-// the Complexity of Checking Transactional Consistency" (arXiv 1908.04509).
+// The inference of version order from lists and the names of anomalies are from Kingsbury and
+// Alvaro, "Elle: Inferring Isolation Anomalies from Experimental Observations" (arXiv 2003.10554).
+// The levels and their cycles are from Adya's thesis, "Weak Consistency" (MIT, 1999). The
+// complexity results are from Biswas and Enea, "On the Complexity of Checking Transactional
+// Consistency" (arXiv 1908.04509).
 package txn

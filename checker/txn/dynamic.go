@@ -2,41 +2,44 @@ package txn
 
 import "slices"
 
-// arc is an edge with what it is about. key is none where that can be seen from its ends.
+// arc is an edge between nodes, labeled with a key. key is none if it can be derived from the
+// endpoints.
 type arc struct {
 	from, to int32
 	key      int32
-	// rw says that the first read what the second replaced; otherwise both wrote.
+	// rw marks an anti-dependency. Otherwise both transactions wrote the key.
 	rw bool
 }
 
-// dynamic is a graph to which edges are added, and taken away again from the last one back, while its nodes are kept in
-// an order that all edges follow.
+// dynamic is a graph that maintains a topological order while edges are added, and removed in
+// reverse order.
 type dynamic struct {
 	*graph
 	order, place []int32
-	// added are the edges beside those of the graph; last is the last of them that begins at each node, from 1.
+	// added holds the edges added to the base graph. last is the 1-based index of the latest added
+	// edge from each node.
 	added []addedEdge
 	last  []int32
-	// seen marks, with the number of the search, what a search came to, and via and by how: the node before, and the
-	// added edge, from 1, that led there.
+	// seen holds, for each node, the number of the last search that reached it. via is its
+	// predecessor in that search, and by is the 1-based index of the added edge that was used, or
+	// 0.
 	seen, via, by []int32
 	searches      int32
 	queue         []int32
 	steps         int
 }
 
-// addedEdge is an edge that a search for an order put there.
+// addedEdge is an edge that the search added.
 type addedEdge struct {
 	arc
-	// before is the one before it in the list of those that begin at the same node.
+	// before is the previous added edge from the same node.
 	before int32
-	// guess says that it could have been other instead; otherwise it follows from those in why, which are numbers in
-	// added.
+	// guess reports that the edge was chosen over the alternative other. Otherwise it is implied by
+	// the edges in why, which are indexes into added.
 	guess bool
 	other arc
 	why   []int32
-	// near are the transactions on the ways that it follows from.
+	// near holds the transactions on the paths that imply the edge.
 	near []int32
 }
 
@@ -49,8 +52,8 @@ func newDynamic(g *graph, order []int32) *dynamic {
 	return d
 }
 
-// reaches looks for a shortest way from one node to another. If there is none, seen marks all that can be reached from
-// the first and stands in front of the second.
+// reaches reports whether there is a path between two nodes, and records a shortest one. If there
+// is none, seen marks the nodes that are reachable from the first and precede the second.
 func (d *dynamic) reaches(from, to int32) bool {
 	d.searches++
 	end := d.place[to]
@@ -79,7 +82,8 @@ func (d *dynamic) visit(v, w, by, end int32) {
 	}
 }
 
-// way is the one that reaches has just found, which added edges are on it, and which transactions.
+// way returns the path that reaches has just found, with the added edges and the transactions on
+// it.
 func (d *dynamic) way(to int32) (arcs []arc, added, txns []int32) {
 	for v := to; ; v = d.via[v] {
 		if t := d.txnOf(v); t != none {
@@ -99,8 +103,8 @@ func (d *dynamic) way(to int32) (arcs []arc, added, txns []int32) {
 	return arcs, added, txns
 }
 
-// put adds an edge that closes no cycle. What must now come after its beginning moves behind that; rewind is told
-// first from which place on the order changes.
+// put adds an edge, which must not close a cycle, and repairs the order by moving the affected
+// nodes after its source. It first calls rewind with the earliest position that changes.
 func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 	if first, last := d.place[e.to], d.place[e.from]; first < last {
 		d.reaches(e.to, e.from)
@@ -125,7 +129,7 @@ func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 	d.last[e.from] = int32(len(d.added))
 }
 
-// takeBack takes away the added edges from the one of that number on.
+// takeBack removes the added edges at index first and later.
 func (d *dynamic) takeBack(first int32) {
 	for i := int32(len(d.added)) - 1; i >= first; i-- {
 		d.last[d.added[i].from] = d.added[i].before
@@ -134,8 +138,8 @@ func (d *dynamic) takeBack(first int32) {
 	d.added = d.added[:first]
 }
 
-// behind is what the given added edges follow from: the guesses among them, in their order, and all transactions on the
-// way.
+// behind returns the transitive causes of the given added edges: the guesses among them, in order,
+// and all transactions involved.
 func (d *dynamic) behind(edges, near []int32) (guesses, txns []int32) {
 	known := map[int32]bool{}
 	txns = near

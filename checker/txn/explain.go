@@ -7,7 +7,7 @@ import (
 	"ordeal/checker"
 )
 
-// explain makes an anomaly of the proof that a history does not have a level.
+// explain converts the proof of a violation of level l into an anomaly.
 func (j *analysis) explain(l Level, p *proof) anomaly {
 	if p.clash != nil {
 		return j.explainClash(l, p)
@@ -45,7 +45,7 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 	return a
 }
 
-// way is one from node to node, which is there.
+// way returns a path between two nodes. One must exist.
 func (p *proof) way(from, to int32) []arc {
 	d := newDynamic(p.graph, p.order)
 	d.reaches(from, to)
@@ -53,12 +53,12 @@ func (p *proof) way(from, to int32) []arc {
 	return way
 }
 
-// explainClash tells a contradiction between two orders of writes.
+// explainClash describes a conflict in which both possible orders of two writes form a cycle.
 func (j *analysis) explainClash(l Level, p *proof) anomaly {
 	c := p.clash
 	a := anomaly{Cycle: j.edges(p.graph, append([]arc{c.or}, c.orWay...))}
 	if j.nameCycle(&a); a.Breaks != l {
-		// What followed from the level is in the cycle, too.
+		// The cycle includes edges that were inferred from the level.
 		a.Name, a.Elle, a.Breaks = clashNames[l][0], clashNames[l][1], l
 	}
 	for _, txn := range c.txns {
@@ -89,7 +89,7 @@ var clashNames = [levels][2]string{
 	SnapshotIsolation:              {"read skew", "G-single-item"},
 }
 
-// explainCore finds a small part of a history of registers that does not have a level either, and tells that.
+// explainCore minimizes a register history that violates level l, and describes the result.
 func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := j.shrink(l, txns)
 	if c == nil {
@@ -102,7 +102,8 @@ func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 	}
 	a := c.explain(l, c.proof)
 	a.Txns = nil
-	for _, t := range c.from { // some may only have seen one of unknown outcome
+	for _, t := range c.from {
+		// includes transactions that only witness a commit of unknown outcome
 		a.Txns = append(a.Txns, int(t))
 	}
 	for i := range a.Cycle {
@@ -112,10 +113,10 @@ func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 	return a
 }
 
-// edges are those between transactions on a way from node to node. Where it is a cycle the last one ends where the
-// first begins.
+// edges converts a path between nodes into edges between transactions. If the path is a cycle, the
+// last edge ends where the first starts.
 func (j *analysis) edges(g *graph, way []arc) []edge {
-	// A cycle begins where a transaction does, so that none is split.
+	// Rotate a cycle to start at a transaction boundary, so that no transaction is split.
 	if way[0].from == way[len(way)-1].to {
 		for range way {
 			if t := g.txnOf(way[0].from); t != none && t != g.txnOf(way[len(way)-1].from) {
@@ -145,10 +146,11 @@ func (j *analysis) edges(g *graph, way []arc) []edge {
 	return all
 }
 
-// edge finds out what an edge between two transactions is about. moment says that it goes through a moment in time.
+// edge determines the kind and key of the dependency between two nodes. moment reports that the
+// path between them passes through a time node.
 func (j *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	a, b := g.txnOf(from), g.txnOf(to)
-	// With snapshots, only what a reader did not see has an edge from the begin of a transaction.
+	// With snapshots, only anti-dependencies start at the begin of a transaction.
 	readsOnly := g.two && from == g.begin(a)
 	for _, e := range []edge{{Kind: writeRead}, {Kind: writeWrite}, {Kind: readWrite, apart: true}, {Kind: readWrite}} {
 		if e.readsOnly() && moment || !e.readsOnly() && readsOnly {
@@ -167,7 +169,7 @@ func (j *analysis) edge(g *graph, from, to int32, moment bool) edge {
 	return edge{From: int(a), To: int(b), Kind: realTime}
 }
 
-// follows says whether two uses of a key have an edge of that kind from the first to the second.
+// follows reports whether there is a dependency of the given kind from a to b, two uses of one key.
 func (j *analysis) follows(kind edgeKind, a, b *use) bool {
 	if !j.h.Lists {
 		return kind == writeRead && b.saw == a.txn+1
@@ -184,8 +186,8 @@ func (j *analysis) follows(kind edgeKind, a, b *use) bool {
 	return i >= 0 && (i+1 < len(v) && v[i+1].txn == b.txn || i+1 == len(v) && b.wrote)
 }
 
-// shorten leaves out who only stands between two others in a list: who read it without the one's append read it without
-// the next one's, too, and who saw the next one's saw both.
+// shorten removes intermediate appenders from a cycle: a read that misses one append also misses
+// the next, and a read that observes the next observes both.
 func (j *analysis) shorten(cycle []edge) []edge {
 	for i := 0; j.h.Lists && len(cycle) > 2 && i < len(cycle); i++ {
 		next := (i + 1) % len(cycle)
@@ -195,7 +197,9 @@ func (j *analysis) shorten(cycle []edge) []edge {
 			continue
 		}
 		if a.readsOnly() && cycle[(next+1)%len(cycle)].readsOnly() {
-			continue // that the one between had ended before the second read is what snapshot isolation forbids here
+			// keep the transaction that separates two anti-dependencies, without which snapshot
+			// isolation would allow the cycle
+			continue
 		}
 		a.To = b.To
 		if b.Kind == writeRead {
@@ -207,7 +211,8 @@ func (j *analysis) shorten(cycle []edge) []edge {
 	return cycle
 }
 
-// witness is who saw that one of unknown outcome took effect, and by which key.
+// witness returns the transaction and the key whose read proves that t, of unknown outcome,
+// committed.
 func (j *analysis) witness(t int) (by int, key int32) {
 	op := j.seenBy[t]
 	after, _ := slices.BinarySearch(j.first, op+1)

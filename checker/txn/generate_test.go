@@ -16,8 +16,8 @@ import (
 
 var rewrite = flag.Bool("rewrite-generated", false, "write testdata/generated.txt again")
 
-// classes are the sets of strongest levels that a history can have, with how many histories of each there are in the
-// file, half of them of lists.
+// classes lists the possible sets of strongest levels, with the number of histories to generate for
+// each. Half of them use lists.
 var classes = []struct {
 	holds []Level
 	many  int
@@ -36,7 +36,7 @@ var classes = []struct {
 	{nil, 60},
 }
 
-// strongest are the strongest levels that the referee finds.
+// strongest returns the strongest levels that the oracle accepts.
 func strongest(h *History) (holds []Level) {
 	for l := range levels {
 		if !slices.ContainsFunc(holds, func(s Level) bool { return s.Implies(l) }) && referee(h, l) {
@@ -46,8 +46,8 @@ func strongest(h *History) (holds []Level) {
 	return holds
 }
 
-// TestGenerated writes the file of generated histories, if it is told to. What they are is for the referee to say, not
-// for the checker.
+// TestGenerated regenerates the file of histories if -rewrite-generated is set. The oracle, not the
+// checker, determines their levels.
 func TestGenerated(t *testing.T) {
 	if !*rewrite {
 		t.Skip("run with -rewrite-generated")
@@ -64,7 +64,7 @@ func TestGenerated(t *testing.T) {
 				}
 				least := 2 + int(seed%3)
 				if len(c.holds) == 1 && c.holds[0] == StrictSerializable {
-					least = 6 // less would say nothing
+					least = 6 // smaller valid histories are trivial
 				}
 				h = smaller(h, c.holds, least)
 				if text := asScript(h); !known[text] && strings.Count(text, "\n") > 1 {
@@ -91,8 +91,8 @@ func head(lists bool, holds []Level) string {
 	return kind + " " + strings.Join(names, " and ")
 }
 
-// smaller leaves out operations, and transactions without any, as long as the levels stay the same and so many
-// operations are left.
+// smaller removes operations and empty transactions while the levels stay the same and at least
+// least operations remain.
 func smaller(h *History, holds []Level, least int) *History {
 	for t := 0; t < len(h.Txns); t++ {
 		for i := 0; i < len(h.Txns[t].Ops); i++ {

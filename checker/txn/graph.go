@@ -2,18 +2,20 @@ package txn
 
 import "ordeal/world/heap"
 
-// graph has an edge from each node to those that come after it. The nodes are transactions, in levels of snapshots the
-// begin and the commit of each, and behind them what keeps edges few: moments in time, and places between readers and
+// graph is a dependency graph, with an edge from each node to those that must follow it. The first
+// nodes are the transactions or, at snapshot levels, their begins and commits. They are followed by
+// auxiliary nodes that reduce the number of edges: time nodes, and nodes between readers and
 // writers.
 type graph struct {
 	txns int32
-	// two says that a transaction has two nodes.
+	// two reports that each transaction has two nodes.
 	two   bool
 	nodes int32
-	// moments is the first node that is a moment in time.
+	// moments is the first time node.
 	moments  int32
 	from, to []int32
-	// out are the ends of edges by where they begin: those of node v are out[head[v]:head[v+1]].
+	// out holds the edge targets grouped by source: the successors of node v are
+	// out[head[v]:head[v+1]].
 	head, out []int32
 }
 
@@ -26,10 +28,10 @@ func newGraph(txns int, two bool, room int) *graph {
 	return g
 }
 
-// begin is the node at which a transaction reads.
+// begin returns the node at which a transaction reads.
 func (g *graph) begin(t int32) int32 { return t }
 
-// commit is the node at which a transaction writes.
+// commit returns the node at which a transaction writes.
 func (g *graph) commit(t int32) int32 {
 	if g.two {
 		return g.txns + t
@@ -37,7 +39,7 @@ func (g *graph) commit(t int32) int32 {
 	return t
 }
 
-// txnOf is the transaction of a node, or none.
+// txnOf returns the transaction of a node, or none.
 func (g *graph) txnOf(v int32) int32 {
 	switch {
 	case v < g.txns:
@@ -48,7 +50,7 @@ func (g *graph) txnOf(v int32) int32 {
 	return none
 }
 
-// node makes one that is no transaction.
+// node adds an auxiliary node.
 func (g *graph) node() int32 {
 	g.nodes++
 	return g.nodes - 1
@@ -61,7 +63,7 @@ func (g *graph) add(from, to int32) {
 	}
 }
 
-// close sorts the edges by where they begin. None is added afterwards.
+// close groups the edges by source. No edge may be added afterward.
 func (g *graph) close() {
 	g.head = make([]int32, g.nodes+2)
 	for _, v := range g.from {
@@ -81,9 +83,9 @@ func (g *graph) close() {
 
 func (g *graph) next(v int32) []int32 { return g.out[g.head[v]:g.head[v+1]] }
 
-// order puts every node behind those that have an edge to it. What is in or behind a cycle is left out, so that there
-// is a cycle if and only if the order is shorter than nodes. Of what could come next, that of the lowest rank comes
-// first; without ranks, any.
+// order returns a topological order. It omits the nodes in or reachable from a cycle, so the graph
+// has a cycle if and only if the order is shorter than nodes. If rank is not nil, the ready node
+// with the lowest rank comes first.
 func (g *graph) order(rank []int32) []int32 {
 	before := make([]int32, g.nodes)
 	for _, v := range g.out {

@@ -6,10 +6,10 @@ import (
 	"strings"
 )
 
-// Level is a level of isolation: which orders of transactions explain what they saw.
+// Level is an isolation level. The zero value is StrictSerializable.
 type Level uint8
 
-// The levels. The table in the package's documentation says what each of them forbids.
+// The isolation levels. The package documentation describes them.
 const (
 	StrictSerializable Level = iota
 	StrongSessionSerializable
@@ -29,19 +29,19 @@ var levelNames = [levels]string{
 	"strong-session-snapshot-isolation", "snapshot-isolation", "causal", "read-atomic", "read-committed", "read-uncommitted",
 }
 
-// String is the name that ParseLevel takes.
+// String returns the name of the level, as accepted by [ParseLevel].
 func (l Level) String() string { return levelNames[l] }
 
-// MarshalText is for JSON.
+// MarshalText implements encoding.TextMarshaler.
 func (l Level) MarshalText() ([]byte, error) { return []byte(l.String()), nil }
 
-// LevelNames lists the names of all levels, the strongest first, for messages.
+// LevelNames returns the names of all levels, strongest first, for use in messages.
 func LevelNames() string {
 	last := len(levelNames) - 1
 	return strings.Join(levelNames[:last], ", ") + " or " + levelNames[last]
 }
 
-// ParseLevel returns the level of that name.
+// ParseLevel returns the level with the given name, or an error that lists the valid names.
 func ParseLevel(name string) (Level, error) {
 	for l, n := range levelNames {
 		if n == name {
@@ -69,18 +69,21 @@ func (l Level) Implies(o Level) bool {
 	return l == o || slices.ContainsFunc(weaker[l], func(w Level) bool { return w.Implies(o) })
 }
 
-// inTime says whether the level demands that a transaction sees what had ended before it began.
+// inTime reports whether the level requires a transaction to observe those that ended before it
+// began.
 func (l Level) inTime() bool { return l == StrictSerializable || l == StrongSnapshotIsolation }
 
-// InTime says whether nobody can judge the level who does not know when transactions began and ended.
+// InTime reports whether the level depends on real time, so that checking it requires the start and
+// end times of transactions.
 func (l Level) InTime() bool { return l.inTime() }
 
-// inSessions says whether the level demands that a transaction sees what its client had done before.
+// inSessions reports whether the level requires a transaction to observe its client's earlier
+// transactions.
 func (l Level) inSessions() bool {
 	return l == StrongSessionSerializable || l == StrongSessionSnapshotIsolation || l == Causal
 }
 
-// snapshots says whether a transaction may read at one moment and write at a later one.
+// snapshots reports whether a transaction may read at one time and commit at a later one.
 func (l Level) snapshots() bool {
 	return l == StrongSnapshotIsolation || l == StrongSessionSnapshotIsolation || l == SnapshotIsolation
 }

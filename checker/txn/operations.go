@@ -6,8 +6,8 @@ import (
 	"ordeal/checker"
 )
 
-// FromOperations makes transactions on lists of operations that say to which they belong. Those that say nothing are one
-// each.
+// FromOperations groups list operations into transactions by their Client and Txn. An operation
+// whose Txn is 0 forms its own transaction.
 func FromOperations(h checker.Operations) *History {
 	all := &History{Lists: true}
 	type name struct{ client, number int }
@@ -23,7 +23,8 @@ func FromOperations(h checker.Operations) *History {
 		}
 		t := &all.Txns[place]
 		if o.Outcome == checker.Unknown {
-			t.Outcome, t.Return = checker.Unknown, o.Return // of a read that is not known it only says that it has no answer
+			// any unknown operation makes the whole transaction unknown
+			t.Outcome, t.Return = checker.Unknown, o.Return
 		}
 		op := Op{Kind: Read, Key: o.Key, Known: o.Outcome == checker.Ok, Saw: o.Items}
 		if o.Kind == checker.Append {

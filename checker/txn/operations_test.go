@@ -8,7 +8,7 @@ import (
 	"ordeal/checker"
 )
 
-// TestFromOperations: operations of one transaction are judged together.
+// TestFromOperations checks that the operations of one transaction are checked together.
 func TestFromOperations(t *testing.T) {
 	t.Parallel()
 	half := func(number int) *checker.History {
@@ -32,7 +32,8 @@ func TestFromOperations(t *testing.T) {
 	require.Equal(t, checker.OK, Check(h, Options{}).Verdict)
 }
 
-// TestUnknownTransaction: reads of it have no answer, but its appends may be seen.
+// TestUnknownTransaction checks that a transaction with an open append has an unknown outcome, and
+// that its failed read has no result.
 func TestUnknownTransaction(t *testing.T) {
 	t.Parallel()
 	r := checker.NewRecorder(0)

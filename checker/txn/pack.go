@@ -8,39 +8,40 @@ import (
 	"ordeal/checker"
 )
 
-// none is no transaction, no write, no version.
+// none is the invalid index of a transaction, write or version.
 const none int32 = -1
 
 // write is one append to a list or write to a register.
 type write struct {
 	txn int32
-	// op is its place among the operations of the transaction.
+	// op is the index of the write among the operations of its transaction.
 	op int32
-	// at is its place in the list, from 1, once a read showed it; 0 before.
+	// at is the 1-based position in the list once a read has observed the write, and 0 before. For
+	// a register, it is 1 if the transaction overwrote the value.
 	at int32
-	// twice says that others that did not fail wrote the same value to the same key, so that a read does not tell whose
-	// it was.
+	// twice reports that another transaction that did not fail wrote the same value to the same
+	// key, so that a read does not identify the writer.
 	twice bool
 }
 
-// packed is a history in numbers: those of keys and of writes stand for texts.
+// packed is a history in which keys and writes are interned as numbers.
 type packed struct {
 	h    *History
 	keys []string
-	// first is where the operations of each transaction begin in ops, and one more for the end.
+	// The operations of transaction t are ops[first[t]:first[t+1]].
 	first []int32
 	ops   []packedOp
-	// writes are in the order of the history.
+	// writes is in history order.
 	writes []write
-	// slots is a table of writes by key and value: the upper half of a hash above the number of the write, from 1; 0 is
-	// free.
+	// slots is a hash table of writes by key and value. Each entry has 32 bits of the hash,
+	// followed by the 1-based index of the write. 0 marks a free slot.
 	slots []uint64
 }
 
-// packedOp is an operation.
+// packedOp is an interned operation.
 type packedOp struct {
 	key int32
-	// write is its number in writes, or none for a read.
+	// write is the index in writes, or none for a read.
 	write int32
 }
 
@@ -82,10 +83,10 @@ func pack(h *History) *packed {
 	return p
 }
 
-// of are the operations of a transaction.
+// of returns the operations of a transaction.
 func (p *packed) of(t int32) []packedOp { return p.ops[p.first[t]:p.first[t+1]] }
 
-// source is what stands in the history for a write.
+// source returns the operation in the history for a write.
 func (p *packed) source(id int32) *Op {
 	w := &p.writes[id]
 	return &p.h.Txns[w.txn].Ops[w.op]
@@ -97,7 +98,7 @@ func hash(key int32, value string) uint64 {
 	return (xxhash.Sum64String(value) ^ uint64(key)) * 0x9e3779b97f4a7c15
 }
 
-// slot finds where a write stands in the table, or could.
+// slot returns the slot of a write in the table, or the free slot where it belongs, and its hash.
 func (p *packed) slot(key int32, value string) (slot, h uint64) {
 	h = hash(key, value)
 	mask := uint64(len(p.slots) - 1)
@@ -117,8 +118,8 @@ func (p *packed) slot(key int32, value string) (slot, h uint64) {
 	}
 }
 
-// enter puts a write into the table. Where several wrote the same, one that did not fail goes first: what failed has no
-// effect, so it can't be what a read saw.
+// enter adds a write to the table. Among writes of the same value, one that did not fail takes
+// precedence, since a failed write cannot be the source of a read.
 func (p *packed) enter(id, key int32, value string) {
 	slot, h := p.slot(key, value)
 	if e := p.slots[slot]; e != 0 {
@@ -134,7 +135,7 @@ func (p *packed) enter(id, key int32, value string) {
 	p.slots[slot] = uint64(uint32(h))<<32 | uint64(id+1)
 }
 
-// find is the write of a value to a key, or none.
+// find returns the write of a value to a key, or none.
 func (p *packed) find(key int32, value string) int32 {
 	slot, _ := p.slot(key, value)
 	return int32(uint32(p.slots[slot])) - 1

@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// plantedMistakes switch one rule of the checker off each.
+// plantedMistakes lists bugs that each disable one rule of the checker.
 var plantedMistakes = []testutil.PlantedMistake{
 	{"pack.go", "if p.failed(p.writes[id].txn) {", "if planted(N, p.failed(p.writes[id].txn), false) {"},
 	{"judge.go", "if !j.counts[w] {", "if planted(N, !j.counts[w], !j.counts[w] && j.h.Txns[w].Outcome == checker.Ok) {"},
@@ -53,8 +53,8 @@ var plantedMistakes = []testutil.PlantedMistake{
 	{"causal.go", "if n > 0 && of[n-1].latest >= b.saw {", "if n > 0 && planted(N, of[n-1].latest >= b.saw, false) {"},
 }
 
-// TestPlantedMistakes checks that TestReferee finds every bug of the list. The short form tries a
-// sample.
+// TestPlantedMistakes checks that the comparison with the oracle finds every planted bug. The short
+// form tries a sample.
 func TestPlantedMistakes(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
@@ -69,7 +69,8 @@ func TestPlantedMistakes(t *testing.T) {
 	for n := 0; n < len(plantedMistakes); n += testutil.Size(5, 1) {
 		m := plantedMistakes[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
-			out, err := run(n, "-histories=60000", "-test.timeout=1m") // a bug may cause an endless loop
+			// a bug may cause an endless loop
+			out, err := run(n, "-histories=60000", "-test.timeout=1m")
 			require.Error(t, err, "not found: in %s, %s", m.File, m.Planted)
 			_, what, _ := strings.Cut(out, "history ")
 			t.Logf("in %s, %s\nis found by history %s", m.File, m.Planted, what)

@@ -22,20 +22,21 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "the seed of the first of them")
 )
 
-// invented makes a small history of a store that is wrong in one of many ways, or in none.
+// invented generates small histories of a store that may have any of several bugs.
 type invented struct {
 	r *rand.Rand
-	// past are the states after each commit. Who begins takes one of the last.
+	// past holds the state after each commit. A new transaction takes one of the last lag states as
+	// its snapshot.
 	past []state
 	lag  int
-	// odd is one of how many reads of lists is garbled; 0 is none.
+	// On average, one in odd reads is corrupted; 0 means none.
 	odd     int
 	written [refereeKeys]int
-	// repeats says that values may be written twice.
+	// repeats allows values to be written twice.
 	repeats bool
 }
 
-// value is what is written next to a key.
+// value returns the next value to write to a key.
 func (g *invented) value(k int) string {
 	if g.repeats && g.r.IntN(4) == 0 {
 		return strconv.Itoa(1 + g.r.IntN(g.written[k]+1))
@@ -46,7 +47,7 @@ func (g *invented) value(k int) string {
 
 func invent(r *rand.Rand, lists bool) *History { return inventSome(r, lists, 2+r.IntN(4)) }
 
-// inventSome makes one of n transactions.
+// inventSome returns a random history of n transactions.
 func inventSome(r *rand.Rand, lists bool, n int) *History {
 	g := &invented{r: r, past: []state{{}}, lag: 1 + r.IntN(4), repeats: r.IntN(8) == 0}
 	if r.IntN(2) == 0 {
@@ -69,7 +70,7 @@ func inventSome(r *rand.Rand, lists bool, n int) *History {
 		g.run(h, t, snapshots[i], keys)
 	}
 	slices.SortFunc(h.Txns, func(a, b Txn) int { return int(a.Invoke - b.Invoke) })
-	if r.IntN(4) == 0 { // several things happen at once
+	if r.IntN(4) == 0 { // create ties
 		for i := range h.Txns {
 			h.Txns[i].Invoke, h.Txns[i].Return = h.Txns[i].Invoke/2, h.Txns[i].Return/2
 		}
@@ -77,7 +78,8 @@ func inventSome(r *rand.Rand, lists bool, n int) *History {
 	return h
 }
 
-// moments has each transaction twice, for its begin and its end. In a third of all histories they hardly overlap.
+// moments returns a schedule that lists each transaction twice, for its begin and its end. In a
+// third of the schedules, transactions rarely overlap.
 func moments(r *rand.Rand, n int) []int {
 	var all []int
 	for i := range n {
@@ -94,7 +96,7 @@ func moments(r *rand.Rand, n int) []int {
 	return all
 }
 
-// run does what a transaction does when it ends.
+// run generates and executes the operations of a transaction at its end.
 func (g *invented) run(h *History, t *Txn, snapshot, keys int) {
 	r, now := g.r, g.past[len(g.past)-1]
 	view := g.past[snapshot]
@@ -132,7 +134,7 @@ func (g *invented) garble(saw, now []string, k int) []string {
 	if g.odd == 0 || g.r.IntN(g.odd) > 0 {
 		return saw
 	}
-	any := strconv.Itoa(1 + g.r.IntN(g.written[k]+1)) // one that is there, or the next one
+	any := strconv.Itoa(1 + g.r.IntN(g.written[k]+1)) // an existing value, or the next one
 	switch n := len(saw); g.r.IntN(5) {
 	case 0:
 		return saw[:n/2]
@@ -149,12 +151,13 @@ func (g *invented) garble(saw, now []string, k int) []string {
 	return slices.Clone(now)
 }
 
-// disagreement says at which level the checker and the referee differ, or "", and which levels the referee finds.
+// disagreement describes how the checker differs from the oracle, or returns "". It also returns
+// the levels that the oracle accepts.
 func disagreement(h *History) (text string, has [levels]bool) {
 	r := Check(h, Options{})
 	for l := range levels {
 		if has[l] = referee(h, l); (l == Causal || l == ReadAtomic) && repeated(h) {
-			continue // the referee takes the first who wrote a value for the one who was seen
+			continue // the oracle assumes that a read observed the first writer of a value
 		}
 		found := slices.ContainsFunc(r.Holds, func(s Level) bool { return s.Implies(l) })
 		switch {
@@ -176,7 +179,7 @@ func disagreement(h *History) (text string, has [levels]bool) {
 	return text, has
 }
 
-// repeated says whether a value was written to a key twice by transactions that did not fail.
+// repeated reports whether transactions that did not fail wrote a value to a key twice.
 func repeated(h *History) bool { return repeatedAmong(h, false) }
 
 // repeatedAmong is like repeated, and includes failed transactions if failed is set.
@@ -196,7 +199,7 @@ func repeatedAmong(h *History, failed bool) bool {
 	return false
 }
 
-// mistold says what can't be right with an anomaly.
+// mistold returns a description of an inconsistency in an anomaly, or "".
 func mistold(h *History, r *Result, a *anomaly) string {
 	for _, l := range r.Holds {
 		if l.Implies(a.Breaks) {
@@ -224,7 +227,8 @@ func uses(t *Txn, key string) bool {
 	return slices.ContainsFunc(t.Ops, func(o Op) bool { return o.Key == key })
 }
 
-// TestReferee: the checker agrees with the referee about random small histories at every level.
+// TestReferee checks that the checker agrees with the brute-force oracle on small random histories
+// at every level.
 func TestReferee(t *testing.T) {
 	t.Parallel()
 	var failed atomic.Bool
@@ -256,8 +260,8 @@ func TestReferee(t *testing.T) {
 	}
 }
 
-// TestRegistersOfLists: where an order explains lists, it explains what registers would have shown, which hold what was
-// appended last. So histories that are too large for the referee are judged, too.
+// TestRegistersOfLists checks that a level that holds for lists also holds for registers that
+// contain the last appended element. This covers histories that are too large for the oracle.
 func TestRegistersOfLists(t *testing.T) {
 	t.Parallel()
 	held, told := 0, 0
@@ -297,7 +301,7 @@ func TestRegistersOfLists(t *testing.T) {
 	require.Greater(t, told, *histories/100)
 }
 
-// only is a part of a history of registers. What nobody there wrote was not read.
+// only returns a sub-history of registers. Reads of values that it does not write become unknown.
 func only(h *History, txns []int) *History {
 	part := &History{}
 	written := map[string]bool{}
@@ -319,7 +323,7 @@ func only(h *History, txns []int) *History {
 	return part
 }
 
-// asScript prints a history as readScripts reads it.
+// asScript formats a history in the syntax of readScripts.
 func asScript(h *History) string {
 	var b strings.Builder
 	for i := range h.Txns {

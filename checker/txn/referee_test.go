@@ -8,17 +8,18 @@ import (
 	"ordeal/world"
 )
 
-// The referee judges small histories by trying every order of every choice of transactions whose outcome is unknown. It
-// shares nothing with the checker but the form of a history. Keys are "a", "b" and so on.
+// The oracle checks small histories by brute force: it tries every order, with every subset of the
+// transactions of unknown outcome. It shares only the history types with the checker. Keys are "a",
+// "b" and so on.
 
 const refereeKeys = 4
 
-// state is what each key holds: a list, or the value of a register alone.
+// state holds the content of each key: a list, or the single value of a register.
 type state [refereeKeys][]string
 
 func keyOf(o *Op) int { return int(o.Key[0] - 'a') }
 
-// apply does all operations of a transaction at once, and is false if its reads saw something else.
+// apply executes a transaction atomically. It returns false if a read has a different result.
 func (s state) apply(h *History, t *Txn) (state, bool) {
 	for i := range t.Ops {
 		o := &t.Ops[i]
@@ -34,7 +35,7 @@ func (s state) apply(h *History, t *Txn) (state, bool) {
 	return s, true
 }
 
-// lettered is a history with the names of keys that the referee knows.
+// lettered returns a copy of h with its keys renamed to the letters that the oracle expects.
 func lettered(h *History) *History {
 	letters := map[string]string{}
 	l := &History{Lists: h.Lists, Txns: slices.Clone(h.Txns)}
@@ -67,7 +68,7 @@ func endOf(t *Txn) world.Time {
 	return math.MaxInt64
 }
 
-// referee says whether a history has a level.
+// referee reports whether a history satisfies a level.
 func referee(h *History, l Level) bool {
 	must, may := 0, 0
 	for i := range h.Txns {
@@ -92,14 +93,16 @@ func referee(h *History, l Level) bool {
 	}
 }
 
-// trial is one order in the making.
+// trial is a partial commit order.
 type trial struct {
 	h     *History
 	level Level
-	// states are those after each commit, and the empty one before all; done are who committed.
+	// states holds the empty initial state and the state after each commit. done holds the
+	// committed transactions.
 	states []state
 	done   []*Txn
-	// from has, of causal levels, for each who committed the state that each of his keys was read from, or none.
+	// At causal levels, from holds for each committed transaction the state from which it read each
+	// key, or -1.
 	from [][refereeKeys]int
 }
 
@@ -137,12 +140,12 @@ func (r *trial) next(left int) bool {
 	return false
 }
 
-// follows says whether the level demands that b comes after a.
+// follows reports whether the level requires b to follow a.
 func (r *trial) follows(a, b *Txn) bool {
 	return endOf(a) < b.Invoke && (r.level.inTime() || r.level.inSessions() && a.Client == b.Client)
 }
 
-// tooEarly says that somebody who has not had a turn ended before t began.
+// tooEarly reports whether t must follow a transaction that has not been ordered yet.
 func (r *trial) tooEarly(t *Txn, left int) bool {
 	for i := range r.h.Txns {
 		if left>>i&1 == 1 && r.follows(&r.h.Txns[i], t) {
@@ -152,7 +155,7 @@ func (r *trial) tooEarly(t *Txn, left int) bool {
 	return false
 }
 
-// explained says whether t can commit next.
+// explained reports whether t can commit next.
 func (r *trial) explained(t *Txn) bool {
 	last := len(r.states) - 1
 	switch r.level {
@@ -178,14 +181,14 @@ func (r *trial) explained(t *Txn) bool {
 			return true
 		}
 		if s > 0 && writes(r.done[s-1])&writes(t) != 0 {
-			return false // from an older snapshot t must not write what that one wrote
+			return false // an older snapshot would cause a write conflict
 		}
 	}
 	return false
 }
 
-// committed says whether each read of t by itself saw what some commit before t had left, or what t had written itself,
-// or the beginning of that. Appends of t stand behind the last commit, from the first of them on.
+// committed reports whether each read of t observed the state after some earlier commit, or a
+// prefix of t's own writes. The appends of t follow the last commit.
 func (r *trial) committed(t *Txn) bool {
 	for i := range t.Ops {
 		o := &t.Ops[i]
@@ -223,7 +226,7 @@ func (r *trial) readable(o *Op, own []string) bool {
 	return false
 }
 
-// writesOrdered reports whether the order of commits explains every read at read uncommitted.
+// writesOrdered reports whether the commit order is consistent with every read at read uncommitted.
 func (r *trial) writesOrdered() bool {
 	for n, t := range r.done {
 		for i := range t.Ops {
@@ -239,7 +242,8 @@ func (r *trial) writesOrdered() bool {
 	return true
 }
 
-// wroteValue reports whether t wrote a value to a key, and whether it wrote the key again afterwards.
+// wroteValue reports whether t wrote a value to a key, and whether it wrote the key again
+// afterwards.
 func wroteValue(t *Txn, key, value string) (wrote, replaced bool) {
 	for _, o := range t.Ops {
 		if o.Kind != Read && o.Key == key {
@@ -274,7 +278,8 @@ func (r *trial) dirtyRead(n, i int) bool {
 	return false
 }
 
-// readsEach says whether each key that t read could have been read from some state, and remembers the first such.
+// readsEach reports whether each key that t read matches some state, and records the first such
+// state.
 func (r *trial) readsEach(t *Txn) bool {
 	var from [refereeKeys]int
 	for k := range refereeKeys {
@@ -291,7 +296,7 @@ func (r *trial) readsEach(t *Txn) bool {
 		own := slices.IndexFunc(only.Ops, func(o Op) bool { return o.Kind != Read })
 		first := 0
 		if own >= 0 && r.h.Lists && slices.ContainsFunc(only.Ops[own:], func(o Op) bool { return o.Kind == Read && o.Known }) {
-			first = len(r.states) - 1 // its own appends stand behind the last commit
+			first = len(r.states) - 1 // its own appends follow the last commit
 		}
 		from[k] = slices.IndexFunc(r.states[first:], func(s state) bool { _, ok := s.apply(r.h, &only); return ok })
 		if from[k] < 0 {
@@ -299,15 +304,15 @@ func (r *trial) readsEach(t *Txn) bool {
 		}
 		from[k] += first
 		if own >= 0 && !r.h.Lists && !slices.ContainsFunc(only.Ops[:own], func(o Op) bool { return o.Known }) {
-			from[k] = -1 // it read only what it had written itself
+			from[k] = -1 // it read only its own write
 		}
 	}
 	r.from = append(r.from[:len(r.done)], from)
 	return true
 }
 
-// allVisible says whether everybody saw, of what others wrote, all that whoever he saw had written, and to be causal,
-// all that those had seen.
+// allVisible reports whether each transaction observed all writes of the transactions that it
+// observed and, for causal consistency, everything that those observed.
 func (r *trial) allVisible() bool {
 	saw := make([]int, len(r.done))
 	for t := range r.done {

@@ -9,14 +9,15 @@ import (
 	"ordeal/checker/internal/frontier"
 )
 
-// Where values repeat, a read does not say whose it saw. Then all that clients may have seen is played, one transaction
-// after the other, as for a single object. That decides about serializable histories in which few transactions overlap.
+// If values repeat, a read does not identify its writer. The transactions are then checked as
+// operations on a single sequential object. This decides serializability if few transactions
+// overlap.
 
-// repeated decides about levels that keys with such values left open.
+// repeated decides the levels that keys with repeated values left open.
 func (j *analysis) repeated(answers *[levels]answer) {
 	for l, a := range answers {
 		if a == yes {
-			answers[l] = unknown // what was judged has the level
+			answers[l] = unknown // the level holds only for the checked keys
 		}
 	}
 	strongest := [...]Level{StrictSerializable, Serializable}
@@ -52,7 +53,8 @@ func (j *analysis) keysOf(t int) []string {
 	return keys
 }
 
-// play looks for an order, in time or any. Where there is none, at is the transaction at whose end that was certain.
+// play searches for a serial order, which must respect real time if inTime is set. If there is
+// none, at is the transaction at whose return the search failed.
 func (j *analysis) play(inTime bool) (a answer, at int) {
 	p := player{analysis: j, values: map[string]uint32{}, lists: map[uint64]uint32{}, ids: map[string]uint64{}}
 	search := frontier.Search[uint64]{Start: p.id(make([]byte, 4*len(j.keys)))}
@@ -79,7 +81,7 @@ func (j *analysis) play(inTime bool) (a answer, at int) {
 	return yes, 0
 }
 
-// player numbers what all keys hold together: of each the number of its value, or of its list.
+// player interns the states of the whole store. A state holds the ID of each key's value or list.
 type player struct {
 	*analysis
 	values map[string]uint32
@@ -98,7 +100,7 @@ func (p *player) id(state []byte) uint64 {
 	return id
 }
 
-// next is the number of what a key holds after a value was written, or appended.
+// next returns the ID of a key's content after a write or append of value.
 func (p *player) next(held uint32, value string) uint32 {
 	v, known := p.values[value]
 	if !known {
@@ -115,7 +117,7 @@ func (p *player) next(held uint32, value string) uint32 {
 	return p.lists[list]
 }
 
-// step does all operations of a transaction at once, and is false if its reads saw something else.
+// step executes a transaction atomically. It returns false if a read has a different result.
 func (p *player) step(state uint64, t int32) (uint64, bool) {
 	now := slices.Clone(p.states[state])
 	for i, o := range p.of(t) {

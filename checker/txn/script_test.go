@@ -14,16 +14,17 @@ import (
 	"ordeal/world"
 )
 
-// A script is a file of small histories. Each begins with "lists" or "registers", the strongest levels that it has
-// ("none" for no level, "a and b" for two), a colon and a title. Then it has one transaction a line: its client, when
-// it ran, its outcome if that is not ok, and its operations.
+// A script is one small history in a test file. It starts with "lists" or "registers", its
+// strongest levels ("none" for no level, "a and b" for two), a colon and a title. Each following
+// line is a transaction: its client, its interval, its outcome unless that is ok, and its
+// operations.
 //
-//	c1 10-20 x+1 y=1,2 z=          appended (or wrote) 1 to x, read [1 2] in y and nothing in z
-//	c1 10-20 unknown x+1 y?        nobody knows what it read in y
-//	c1 10-? x+1                    it has no end, and so an unknown outcome
+//	c1 10-20 x+1 y=1,2 z=      appended (or wrote) 1 to x, read [1 2] in y and nothing in z
+//	c1 10-20 unknown x+1 y?    the result of the read of y is unknown
+//	c1 10-? x+1                never returned, so its outcome is unknown
 //
-// Lines "name …" and "words …" say what the violations are called if strict serializability is demanded, and how they
-// are told.
+// Lines "name …" and "words …" give the expected names and messages of the violations of strict
+// serializability.
 type script struct {
 	title string
 	holds []Level
@@ -107,15 +108,16 @@ func parseMillis(s string) (world.Time, error) {
 	return world.Time(n * 1e6), err
 }
 
-// golden are the histories of all files.
+// golden returns the scripts of all test files.
 func golden(t *testing.T) []script {
 	return append(readScripts(t, "testdata/known.txt"), readScripts(t, "testdata/generated.txt")...)
 }
 
-// goldenMin is how many histories there must be to accept at each level, and how many to reject.
+// goldenMin is the minimum number of valid histories, and of invalid histories, for each level.
 const goldenMin = 60
 
-// TestEnoughScripts: there are enough histories of both kinds at every level, and no two have the same title.
+// TestEnoughScripts checks that each level has enough scripts of each verdict, and that their
+// titles are unique.
 func TestEnoughScripts(t *testing.T) {
 	t.Parallel()
 	titles := map[string]bool{}
@@ -141,7 +143,8 @@ func (s *script) has(l Level) bool {
 	return slices.ContainsFunc(s.holds, func(h Level) bool { return h.Implies(l) })
 }
 
-// TestScripts: every history has the levels that its file says, whichever is demanded, and the referee agrees.
+// TestScripts checks that the checker finds the listed levels of each script, regardless of the
+// required level, and that the oracle agrees.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	for _, s := range golden(t) {

@@ -8,7 +8,7 @@ import (
 
 // uncommitted decides read uncommitted, Adya's PL-1: the writes of committed transactions have no
 // cycle (G0). It checks read committed on a copy of the history that keeps only the reads, or the
-// parts of reads, that show the order of those writes or a value that was never written.
+// parts of reads, that reveal the order of those writes or a value that was never written.
 func (j *analysis) uncommitted() answer {
 	h := &History{Lists: j.h.Lists, Txns: slices.Clone(j.h.Txns)}
 	for t := range h.Txns {

@@ -2,9 +2,10 @@
 // tries to remove halves, then quarters, and so on down to single items.
 package ddmin
 
-// Minimize removes ever smaller chunks from items while fails reports true, and returns the rest.
-// without returns a copy of its argument that lacks the chunk [from, to). It may keep items of the
-// chunk that others depend on, or remove their dependents too; it returns nil to skip the chunk.
+// Minimize removes successively smaller chunks from items while fails reports true, and returns the
+// remaining items. without returns a copy of its argument without the chunk [from, to). It may keep
+// items of the chunk that others depend on, or remove their dependents too; it returns nil to skip
+// the chunk.
 func Minimize[T any](items []T, without func(items []T, from, to int) []T, fails func([]T) bool) []T {
 	for size := (len(items) + 1) / 2; size >= 1; size /= 2 {
 		for again := true; again; {

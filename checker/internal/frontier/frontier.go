@@ -20,7 +20,7 @@ import (
 	"ordeal/world"
 )
 
-// Mode describes the effect of an operation.
+// Mode describes whether and how an operation takes effect.
 type Mode uint8
 
 const (
@@ -58,7 +58,7 @@ type Limits struct {
 	Work int
 }
 
-// Usual limits a search to some seconds.
+// Usual holds the default limits, which correspond to a few seconds of search.
 var Usual = Limits{Width: 200_000, Work: 50_000_000}
 
 // Answer is the result of a search.
@@ -67,7 +67,7 @@ type Answer uint8
 const (
 	// Explained means that the history is linearizable.
 	Explained Answer = iota + 1
-	// Unexplained means that it is not.
+	// Unexplained means that the history is not linearizable.
 	Unexplained
 	// TooWide means that the search reached a limit.
 	TooWide
@@ -85,17 +85,18 @@ type Search[S comparable] struct {
 	Hint func(state S, op int32) bool
 }
 
-// Check reports whether the history is linearizable, starting in the given state.
+// Check searches for a linearization of the history, starting in the given state.
 func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Answer {
 	answer, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
 	return answer
 }
 
-// Run searches for a linearization. If there is none, op is the first operation whose response no
-// order explains. If the answer is TooWide, op is the operation at which the search gave up.
+// Run searches for a linearization. If there is none, op is the first operation whose response
+// cannot be linearized. If the result is TooWide, op is the operation at which the search stopped.
 //
-// A depth-first pass comes first, because it finds one of very many linearizations quickly. If it
-// does not decide, a breadth-first pass follows, which needs memory for one response at a time.
+// A depth-first pass runs first, because it quickly finds a linearization if there are many. If
+// that pass reaches a limit, a breadth-first pass follows, which needs memory for only one response
+// at a time.
 func (s Search[S]) Run(limits Limits) (answer Answer, op int32) {
 	if i := slices.IndexFunc(s.Spans, func(p Span) bool { return p.Mode <= Reader && p.Ret < p.Call }); i >= 0 {
 		return Unexplained, int32(i)

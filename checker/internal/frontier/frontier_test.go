@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-// spansOf are the steps as they are.
+// spansOf returns the spans of the steps, without any reduction.
 func spansOf(steps []register.Step) []frontier.Span {
 	spans := make([]frontier.Span, len(steps))
 	for i := range steps {
@@ -40,7 +40,7 @@ func check(steps []register.Step, limits frontier.Limits) frontier.Answer {
 	return frontier.Check(spansOf(steps), modelOf(steps), 0, limits)
 }
 
-// random makes a history, two in three of them mutated.
+// random returns the n-th random history. Two out of three histories are mutated.
 func random(r *rand.Rand, n, opsMax int) registertest.Steps {
 	h := registertest.Random(r, registertest.Small(r, opsMax))
 	for range n % 3 {
@@ -56,7 +56,7 @@ func answer(legal bool) frontier.Answer {
 	return frontier.Unexplained
 }
 
-// TestAgreesWithPorcupine: both judge the history as it is.
+// TestAgreesWithPorcupine compares the search with porcupine on unmodified histories.
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 2))
@@ -67,8 +67,8 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	}
 }
 
-// TestEndsAtTheShortestPrefix checks that each pass fails at the first response that no order
-// explains. Operations that have not returned by then may or may not have taken effect.
+// TestEndsAtTheShortestPrefix checks that each pass fails at the first response that cannot be
+// linearized. Operations that have not returned by then may or may not have taken effect.
 func TestEndsAtTheShortestPrefix(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 3))
@@ -99,8 +99,8 @@ func TestEndsAtTheShortestPrefix(t *testing.T) {
 	require.Greater(t, failed, 200)
 }
 
-// TestPassesAgree covers classes of interchangeable operations: both passes must have the result
-// that the search has without classes.
+// TestPassesAgree checks that, with classes of interchangeable operations, both passes return the
+// same result as a search without classes.
 func TestPassesAgree(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 4))
@@ -125,7 +125,7 @@ func TestPassesAgree(t *testing.T) {
 	}
 }
 
-// known is what is known when some steps have returned.
+// known returns the history as it is known at time now, when only the given steps have returned.
 func known(steps []register.Step, returned []int32, now world.Time) []register.Step {
 	var cut []register.Step
 	for i := range steps {
@@ -163,14 +163,15 @@ func TestLimits(t *testing.T) {
 	require.Equal(t, frontier.TooWide, check(wide(30), frontier.Usual))
 }
 
-// TestReturnBeforeCall: an operation that returns before it is called can't have acted.
+// TestReturnBeforeCall checks that an operation that returns before its call is not linearizable.
 func TestReturnBeforeCall(t *testing.T) {
 	t.Parallel()
 	s := register.Step{Kind: register.Read, Expect: register.Anything, Sure: true, Call: 5, Ret: 4}
 	require.Equal(t, frontier.Unexplained, check([]register.Step{s}, frontier.Usual))
 }
 
-// TestAnyModel: the model need not be a register: here it is a counter that says what it has become.
+// TestAnyModel checks a model other than a register: a counter whose increments return the new
+// value.
 func TestAnyModel(t *testing.T) {
 	t.Parallel()
 	spans := []frontier.Span{{Call: 0, Ret: 10}, {Call: 0, Ret: 10}, {Call: 20, Ret: 30}}

@@ -15,7 +15,7 @@ const (
 	// another unknown operation. If a hint selects those operations, the number is 1.
 	patience = 16
 	// stepCost is the work of one step, in units of Limits.Work. A depth-first pass gives up when
-	// it has spent 1/stallShare of that limit without explaining another response.
+	// it has spent 1/stallShare of that limit without linearizing another response.
 	stepCost, stallShare = 5, 20
 )
 
@@ -52,8 +52,8 @@ type walk[S comparable] struct {
 	memory, work, reached int
 }
 
-// pass visits configurations until one explains all responses, none is left, or a limit is reached.
-// op is the first operation whose response it did not explain.
+// pass visits configurations until one covers all responses, none is left, or a limit is reached.
+// op is the first operation whose response it could not linearize.
 func (s Search[S]) pass(plan *schedule, limits Limits, depthFirst bool) (answer Answer, op int32) {
 	open := plan.open
 	if !depthFirst {
@@ -131,7 +131,7 @@ func (w *walk[S]) extend(c *config[S]) {
 	}
 }
 
-// add moves c past the responses that it explains, and enqueues it unless it is dominated.
+// add advances c past the responses that it satisfies, and enqueues it unless it is dominated.
 func (w *walk[S]) add(c config[S]) {
 	for w.work += stepCost; c.at < len(w.open) && len(w.open[c.at]) <= OverlapMax; c.at++ {
 		for _, op := range w.open[c.at] {

@@ -23,8 +23,8 @@ func mustExplain(b *testing.B, c *Checker, h registertest.Steps) {
 	}
 }
 
-// BenchmarkHotKey judges one key on one core, certificate included. Scratch is what a Checker that has judged nothing
-// yet allocates for a step.
+// BenchmarkHotKey checks one key on one core, including verification of the certificate. The
+// scratch metric is the memory per step that a new Checker allocates.
 func BenchmarkHotKey(b *testing.B) {
 	for _, s := range []struct {
 		ops, clients int
@@ -40,7 +40,7 @@ func BenchmarkHotKey(b *testing.B) {
 			runtime.ReadMemStats(&before)
 			mustExplain(b, &c, h)
 			runtime.ReadMemStats(&after)
-			runtime.GC() // what made the history is no part of it
+			runtime.GC() // exclude the garbage from generating the history
 			meter := registertest.StartMeter(b)
 			for b.Loop() {
 				mustExplain(b, &c, h)
@@ -51,7 +51,7 @@ func BenchmarkHotKey(b *testing.B) {
 	}
 }
 
-// BenchmarkThousandKeys judges 1,000 keys of 10,000 operations each on all cores.
+// BenchmarkThousandKeys checks 1,000 keys of 10,000 operations each on all cores.
 func BenchmarkThousandKeys(b *testing.B) {
 	const keys, ops = 1000, 10_000
 	histories := make([]registertest.Steps, keys)
@@ -79,7 +79,8 @@ func BenchmarkThousandKeys(b *testing.B) {
 	b.ReportMetric(float64(undecided.Load())/float64(b.N), "undecided-keys")
 }
 
-// BenchmarkAgainstPorcupine judges the same history by both, so that the ratio is of one machine at one time.
+// BenchmarkAgainstPorcupine checks the same history with this package and with porcupine, so that
+// the ratio is measured under the same conditions.
 func BenchmarkAgainstPorcupine(b *testing.B) {
 	h := hotKey(20_000, 10, 0, 1)
 	var c Checker

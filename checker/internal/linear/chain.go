@@ -7,51 +7,55 @@ import (
 	"ordeal/world"
 )
 
-// zone is a chain that is current throughout [from, to].
+// zone is a chain that must occupy the register throughout [from, to].
 type zone struct {
 	from, to world.Time
-	// head is the step that it begins with.
+	// head is the first step of the chain.
 	head int32
-	// way is the value that it leaves, if there is an exit from it, else Absent.
+	// way is the final value of the chain if that value has an exit, and Absent otherwise.
 	way register.Value
-	// needsNil says that it begins with a swap from absent, leavesNil that it ends with a conditional delete.
+	// needsNil reports that the chain starts with a swap from absent, and leavesNil that it ends
+	// with a conditional delete.
 	needsNil, leavesNil bool
 }
 
-// class is a kind of item.
+// class categorizes an item by the state that it requires and the state that it leaves.
 type class uint8
 
 const (
-	// absentRead needs absent and leaves it: a read of absent, or a chain from absent to absent.
+	// absentRead requires and leaves an absent key: a read of absent, or a chain from absent to
+	// absent.
 	absentRead class = iota
-	// maker leaves absent, whatever was there: a delete, or a chain that ends with a conditional one.
+	// maker leaves the key absent in any state: a delete, or a chain that ends with a conditional
+	// delete.
 	maker
-	// creator needs absent and leaves a value.
+	// creator requires an absent key and leaves a value.
 	creator
-	// definer leaves a value, whatever was there.
+	// definer leaves a value in any state.
 	definer
 	classes = iota
 )
 
-// item is something that can be done at one instant of [from, to], both included.
+// item is a step or chain that can be linearized at a single instant in the window [from, to].
 type item struct {
 	from, to world.Time
-	// ref is a step, or -1 minus the first step of a chain.
+	// ref is the index of a step, or -1 minus the index of the first step of a chain.
 	ref int32
-	// way is the value that a chain leaves, if there is an exit from it, else Absent.
+	// way is the final value of a chain if that value has an exit, and Absent otherwise.
 	way   register.Value
 	class class
 }
 
-// stretch is what is known of the steps of a chain so far: the least return, and the greatest call, which is that of
-// the step at.
+// stretch summarizes the steps of a chain so far: first is the earliest return, and last is the
+// latest call, which belongs to step at.
 type stretch struct {
 	first, last world.Time
 	at          int32
 }
 
-// add adds steps by the least of their returns and the greatest of their calls, that of the step at. It is false if one
-// of them returned before all that go before were invoked.
+// add extends the stretch by a group of steps, given their earliest return and their latest call,
+// which belongs to step at. It returns false if one of them returned before a preceding step was
+// invoked.
 func (s *stretch) add(ret, call world.Time, at int32) bool {
 	in := ret >= s.last
 	s.first = min(s.first, ret)
@@ -61,8 +65,9 @@ func (s *stretch) add(ret, call world.Time, at int32) bool {
 	return in
 }
 
-// chains makes zones and items of all chains. It is false if a step of a chain returned before one was invoked that
-// goes before it, or if swaps expect each other's values in a circle that nothing leads into.
+// chains converts all chains to zones and items. It returns false if a step of a chain returned
+// before a preceding step was invoked, or if swaps expect each other's values in an unreachable
+// cycle.
 func (c *Checker) chains() bool {
 	walked := 0
 	for k := len(c.heads) - 1; k >= 0; k-- {
@@ -78,7 +83,7 @@ func (c *Checker) chains() bool {
 	return walked == c.happened
 }
 
-// chain adds the chain that begins with a step, whose links it makes, and returns how many values it goes through.
+// chain links and adds the chain that starts at step head, and returns the number of values in it.
 func (c *Checker) chain(head int32) (values int, ok bool) {
 	w := &c.steps[head]
 	all := stretch{w.Ret, w.Call, head}
@@ -132,14 +137,14 @@ func (c *Checker) chain(head int32) (values int, ok bool) {
 	return values, true
 }
 
-// add adds an item whose window begins with the call of the step at, which is no other's.
+// add adds an item whose window starts with the call of step at. No other item may use that step.
 func (c *Checker) add(at int32, it item) {
 	c.items = append(c.items, it)
 	c.slots[at] = int32(len(c.items))
 }
 
-// arrange sorts zones and items and cuts the items' windows at the zones. It is false if two zones overlap, or if
-// nothing is left of a window.
+// arrange sorts zones and items, and clips the windows of the items to exclude the zones. It
+// returns false if two zones overlap or a window becomes empty.
 func (c *Checker) arrange() bool {
 	c.sort()
 	for i := 1; i < len(c.zones); i++ {
@@ -168,9 +173,9 @@ func (c *Checker) arrange() bool {
 	return true
 }
 
-// sort puts items into the order in which their windows begin, and zones into that in which they end, which is also
-// that in which they begin if none overlap. Nothing need be compared for that: windows begin and zones end with the
-// call of a step that is in nothing else, and the steps are sorted by call.
+// sort orders items by the start of their windows, and zones by their end, which is also the order
+// of their starts if none overlap. No comparisons are needed: each window starts, and each zone
+// ends, with the call of a distinct step, and the steps are sorted by call.
 func (c *Checker) sort() {
 	items, zones := slices.Grow(c.spareItems[:0], len(c.items)), slices.Grow(c.spareZones[:0], len(c.zones))
 	for _, n := range c.slots {
@@ -186,7 +191,8 @@ func (c *Checker) sort() {
 	c.mergeLate()
 }
 
-// mergeLate puts the late items, whose windows begin otherwise than all others', where they belong.
+// mergeLate merges the late items, whose windows need not start with a call of their own, into the
+// sorted items.
 func (c *Checker) mergeLate() {
 	if len(c.late) == 0 {
 		return
@@ -215,7 +221,8 @@ func (c *Checker) mergeLate() {
 	c.late = c.late[:0]
 }
 
-// outside is t, or if that is inside a zone, from z on, its end (+1) or its beginning (-1).
+// outside returns t, unless t lies inside a zone at index z or later. In that case it returns the
+// end (direction +1) or the start (direction -1) of that zone.
 func (c *Checker) outside(z int, t world.Time, direction int) world.Time {
 	k := c.zoneAfter(z, t)
 	switch {
@@ -228,7 +235,8 @@ func (c *Checker) outside(z int, t world.Time, direction int) world.Time {
 	}
 }
 
-// zoneAfter is the first zone from z on that ends after t. It looks near z first, since most windows are short.
+// zoneAfter returns the index of the first zone at z or later that ends after t. It checks the
+// zones near z first, since most windows are short.
 func (c *Checker) zoneAfter(z int, t world.Time) int {
 	for near := min(z+4, len(c.zones)); z < near; z++ {
 		if c.zones[z].to > t {

@@ -7,25 +7,28 @@ import (
 	"ordeal/world"
 )
 
-// none is no place in the steps.
+// none is the invalid step index.
 const none = -1
 
-// cell is what is known about one value.
+// cell holds the steps that concern one value.
 type cell struct {
-	// writer wrote it and consumer replaced it: steps, or none.
+	// writer is the step that wrote the value, and consumer the step that replaced it. Either may
+	// be none.
 	writer, consumer int32
-	// reads is the first of its reads by call, and Checker.next leads from each to the next; lastRead is the last.
+	// reads and lastRead are the first and last reads of the value by call. Checker.next links each
+	// read to the next.
 	reads, lastRead int32
-	// readRet is the least return of its reads.
+	// readRet is the earliest return of the reads.
 	readRet world.Time
-	// happened says that the writer certainly acted.
+	// happened reports that the writer certainly took effect.
 	happened bool
-	// taken says that a write that may not have happened has become a maker.
+	// taken reports that the writer, whose outcome is unknown, has been added as a maker.
 	taken bool
 }
 
-// collect fills in cells and the items that are no chains. It says whether nothing contradicts itself yet, and whether
-// every value is written once, without which nothing else counts.
+// collect fills in the cells and adds the items that are not chains. sound reports that it found no
+// contradiction. unique reports that no value is written twice; if it is false, sound is
+// meaningless.
 func (c *Checker) collect(values int) (sound, unique bool) {
 	c.reset(values)
 	sound = true
@@ -64,7 +67,8 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 	return sound, true
 }
 
-// reset makes room at once for all that there may be, since lists that grow would leave behind as much again.
+// reset preallocates the buffers at their maximum size, since growing them would produce as much
+// garbage again.
 func (c *Checker) reset(values int) {
 	c.happened = 0
 	c.cells = slices.Grow(c.cells[:0], values)[:values]
@@ -89,7 +93,8 @@ func (c *Checker) reset(values int) {
 	c.late, c.zones, c.loose = c.late[:0], c.zones[:0], c.loose[:0]
 }
 
-// read adds a read. A conditional step that did not swap although it saw what it expected is unsound.
+// read adds a read. It returns false for a conditional step that observed its expected value but
+// did not swap.
 func (c *Checker) read(i int32, s *register.Step) bool {
 	if s.Value == register.Absent {
 		c.add(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
@@ -104,8 +109,9 @@ func (c *Checker) read(i int32, s *register.Step) bool {
 	return s.Expect != s.Value
 }
 
-// follow decides which writes of unknown outcome happened: those whose value somebody saw. A swap among them saw what
-// it expected, so it goes on from value to value. It is false if a value was seen that nobody wrote, or replaced twice.
+// follow marks the writes of unknown outcome whose value was observed as having taken effect. A
+// swap among them observed its expected value, so the marking propagates backward. It returns false
+// if an observed value was never written, or if a value was replaced twice.
 func (c *Checker) follow() bool {
 	for v := range c.cells {
 		cl := &c.cells[v]

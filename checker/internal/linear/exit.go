@@ -7,18 +7,18 @@ import (
 	"ordeal/world"
 )
 
-// exit is a way from a value to absent that may have been gone: a conditional delete of unknown outcome, or a swap of
-// unknown outcome whose value nobody is known to have seen, to a value from which there is an exit.
+// exit is a possible path from a value to absent: a conditional delete of unknown outcome, or a
+// swap of unknown outcome to an unobserved value that itself has an exit.
 type exit struct {
-	// from is the greatest call on the way.
+	// from is the latest call on the path.
 	from world.Time
-	// step is the first one; it leads to next.
+	// step is the first step of the path. It writes the value next.
 	step int32
 	next register.Value
 }
 
-// findExits finds for each value the exit that is open first. Writes that may not have happened, and from whose value
-// there is an exit, become makers.
+// findExits finds the earliest available exit of each value. Writes of unknown outcome whose value
+// has an exit become makers.
 func (c *Checker) findExits() {
 	clear(c.exits)
 	if len(c.loose) > 0 && c.exits == nil {
@@ -41,7 +41,8 @@ func (c *Checker) findExits() {
 	}
 }
 
-// addExit adds a way, unless there is one that is open earlier, or the value was not written or certainly replaced.
+// addExit records an exit from v and returns true, unless v has an earlier exit, was never written
+// or was certainly replaced.
 func (c *Checker) addExit(v register.Value, way exit) bool {
 	if cl := &c.cells[v]; cl.writer == none || cl.consumer != none {
 		return false
@@ -53,8 +54,8 @@ func (c *Checker) addExit(v register.Value, way exit) bool {
 	return true
 }
 
-// addMakers makes a maker of the write that a conditional delete of unknown outcome goes back to, if that may not have
-// happened either, and has not become one yet.
+// addMakers traces a conditional delete of unknown outcome back to an unconditional write. If that
+// write may not have taken effect either, it is added as a maker, at most once.
 func (c *Checker) addMakers(loose int32) {
 	v := c.steps[loose].Expect
 	for hops := 0; hops < len(c.exits); hops++ {
@@ -75,8 +76,8 @@ func (c *Checker) addMakers(loose int32) {
 	}
 }
 
-// takeExits makes makers of those that could define a value, if there is an exit in time: done with it they leave
-// absent, which is never worse.
+// takeExits turns definers into makers if an exit from their value is available within their
+// window. Taking the exit leaves the key absent, which is never worse.
 func (c *Checker) takeExits() {
 	if len(c.exits) == 0 {
 		return
@@ -96,7 +97,7 @@ func (c *Checker) takeExits() {
 	c.mergeLate()
 }
 
-// takeExit puts the way from a value to absent into the order. From Absent there is none to go.
+// takeExit appends the steps of the exit from v to the order. It does nothing if v is Absent.
 func (c *Checker) takeExit(v register.Value) {
 	for v != register.Absent {
 		way := c.exits[v]
@@ -105,8 +106,9 @@ func (c *Checker) takeExit(v register.Value) {
 	}
 }
 
-// looseMatters says whether a conditional delete of unknown outcome that was left out may have happened: somebody wrote
-// what it expects, nobody else replaced it, and it was invoked before the last step had returned that found absent.
+// looseMatters reports whether an omitted conditional delete of unknown outcome could affect the
+// result: its expected value was written and not replaced by another step, and it was invoked
+// before the last observation of absent returned.
 func (c *Checker) looseMatters() bool {
 	var until world.Time
 	for i := range c.steps {

@@ -1,29 +1,35 @@
-// Package linear decides in time O(n log n) whether an order explains the steps of one key.
+// Package linear decides in O(n log n) time whether the history of one register is linearizable.
 //
-// In general that question is NP-complete (Gibbons and Korach, Testing shared memories, 1997). It is easy where every
-// value is written once and whoever fails to swap says what he saw: then it is known which write each read saw and
-// which value each swap replaced, so the steps fall apart into chains that a register goes through without a break.
+// The general problem is NP-complete (Gibbons and Korach, Testing shared memories, 1997). It is
+// easy if every value is written once and every failed swap returns the value that it observed. The
+// source of each read and the value replaced by each swap are then known, so the steps decompose
+// into chains, each of which is contiguous in any linearization.
 //
-//  1. collect.go: who wrote, read and replaced each value. A write of unknown outcome whose value somebody saw has
-//     happened; any other can come last, where nobody sees it, and is left out.
-//  2. chain.go: a chain is a write that depends on no value, its reads, the swap of its value, the reads of what that
-//     wrote, and so on. Let first be the least return of its steps and last the greatest call. If first < last the chain
-//     is current throughout [first, last], wherever it begins and ends: a zone. Zones must not overlap, and nothing else
-//     happens inside. Any other chain can be done at one instant, anywhere in its window [last, first]: an item. So can
-//     reads of absent and deletes, in their own windows. A window that begins or ends inside a zone is cut at its border.
-//  3. sweep.go: what is left is a word over four kinds of items around zones of four kinds, of which only matters
-//     whether the key is absent before and after. A sweep over time puts each item as late as it may be, and earlier
-//     where that costs nothing.
-//  4. exit.go: a conditional delete of unknown outcome may have made the key absent, if it was still what it expected.
-//     Where one is needed the sweep supposes so, but not in all ways that there are: if that is not enough, and it could
-//     matter, the history is undecided.
+//  1. collect.go finds the steps that wrote, read and replaced each value. A write of unknown
+//     outcome whose value was observed took effect. Any other such write can be ordered last, and
+//     is omitted.
+//  2. chain.go builds the chains. A chain consists of a write that depends on no value, its reads,
+//     the swap of its value, the reads of the new value, and so on. Let first be the earliest
+//     return of its steps and last the latest call. If first < last, the chain occupies the
+//     register throughout [first, last] and is called a zone. Zones must not overlap, and no other
+//     step can take effect inside one. Any other chain can be linearized at one instant in its
+//     window [last, first] and is called an item. Reads of absent and deletes are also items. A
+//     window that starts or ends inside a zone is clipped at the zone's boundary.
+//  3. sweep.go orders the four kinds of items around the four kinds of zones. Only whether the key
+//     is absent before and after each of them matters. A sweep over time places each item as late
+//     as possible, or earlier if that excludes no linearization.
+//  4. exit.go handles conditional deletes of unknown outcome, which may have deleted the key if it
+//     held the expected value. The sweep assumes such a delete where it needs one, but does not try
+//     every combination. If the sweep fails and such a delete could matter, the history is
+//     undecided.
 //
-// Zones are those of Gibbons and Korach. Chains of swaps are how Rystsov's and Redpanda's checkers follow a register.
-// Deletes and unknown outcomes are this package's own; docs/decisions/0019-checkers.md says why it is right.
+// Zones are due to Gibbons and Korach. Chains of swaps are used by Rystsov's and Redpanda's
+// checkers. The treatment of deletes and unknown outcomes is specific to this package.
 //
-// No answer rests on that reasoning alone. Explained is given only for an order that register.Verifier, which knows
-// nothing of it, has accepted; and package checker lets porcupine confirm what is left of every history that is
-// Unexplained. What this package can't decide is Undecided, never Explained.
+// No result depends on this reasoning alone. Linearizable is returned only for an order that the
+// independent register.Verifier has accepted, and package checker has porcupine confirm the
+// counterexample of every NotLinearizable history. A history that this package cannot decide is
+// Undecided, never Linearizable.
 package linear
 
 import (
@@ -33,16 +39,16 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// Answer is what Check found.
+// Answer is the result of Check.
 type Answer uint8
 
-// The answers.
+// The possible results.
 const (
-	// Explained: Order explains the steps.
+	// Explained means that the steps are linearizable. Checker.Order returns the linearization.
 	Explained Answer = iota + 1
-	// Unexplained: no order does.
+	// Unexplained means that the steps have no linearization.
 	Unexplained
-	// Undecided: this package can't say.
+	// Undecided means that this algorithm cannot decide the history.
 	Undecided
 )
 
@@ -57,44 +63,50 @@ func (a Answer) String() string {
 	}
 }
 
-// Why a history is undecided.
+// Errors that accompany the result Undecided.
 var (
-	// ErrValueTwice: two steps write the same value, so a read does not name its writer.
+	// ErrValueTwice means that two steps write the same value, so a read does not identify its
+	// writer.
 	ErrValueTwice = errors.New("a value is written twice")
-	// ErrLooseDelete: a conditional delete of unknown outcome may have made the key absent, and whether it did matters.
+	// ErrLooseDelete means that the result depends on whether a conditional delete of unknown
+	// outcome took effect.
 	ErrLooseDelete = errors.New("it matters whether a conditional delete of unknown outcome has happened")
 )
 
-// Checker judges keys one after the other. It keeps its memory from one to the next; its zero value is ready.
-// A step takes 70 to 90 bytes of it.
+// Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
+// zero value is ready to use.
 type Checker struct {
 	steps []register.Step
 	cells []cell
-	// heads are the writes that follow no value, those that may not have happened included; the last in steps is first.
+	// heads holds the writes that depend on no value, including those of unknown outcome, in
+	// reverse step order.
 	heads []int32
-	// happened is how many values were certainly written.
+	// happened is the number of values that were certainly written.
 	happened int
-	// next leads from each read of a value to the next one, and later from each step of a chain.
+	// next links each read of a value to the next read, and later each step of a chain to the next
+	// step.
 	next  []int32
 	zones []zone
 	items []item
-	// slots says of each step which item's window begins, or which zone ends, with its call: 1 and its place in items,
-	// or -1 less its place in zones; 0 is none.
+	// slots maps each step to the item whose window starts, or the zone that ends, with its call: 1
+	// plus the index in items, -1 minus the index in zones, or 0 for neither.
 	slots []int32
-	// late are items that slots has no room for.
+	// late holds the items that have no entry in slots.
 	late       []item
 	spareZones []zone
 	spareItems []item
 	order      []int32
 	verifier   register.Verifier
-	// loose are the conditional deletes of unknown outcome, and exits what they may have done.
+	// loose holds the conditional deletes of unknown outcome, and exits the paths to absent that
+	// they enable.
 	loose []int32
 	exits map[register.Value]exit
 	sweep
 }
 
-// Check judges steps, which must be sorted by call (register.Sort), with values below the given number. It does not
-// change them. The error says why an answer is Undecided, and is nil otherwise.
+// Check decides whether steps are linearizable. The steps must be sorted by call (see
+// register.Sort) and use only values less than values. Check does not modify them. The error is
+// non-nil if and only if the result is Undecided.
 func (c *Checker) Check(steps []register.Step, values int) (Answer, error) {
 	c.steps = steps
 	defer func() { c.steps = nil }()
@@ -111,11 +123,11 @@ func (c *Checker) Check(steps []register.Step, values int) (Answer, error) {
 	return Explained, nil
 }
 
-// Order is the order that explains the steps of the last Check, if it was Explained, as places in them; steps that did
-// not act are not in it. It is good until the next Check.
+// Order returns the linearization found by the last successful Check, as indexes into its steps.
+// Steps that did not take effect are omitted. The slice is valid until the next Check.
 func (c *Checker) Order() []int32 { return c.order }
 
-// search puts an order that should explain the steps into c.order, or says that there is none.
+// search stores a candidate linearization in c.order, or reports that none exists.
 func (c *Checker) search(values int) (found bool, err error) {
 	sound, unique := c.collect(values)
 	if !unique {

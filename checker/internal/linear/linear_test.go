@@ -9,7 +9,8 @@ import (
 	"ordeal/checker/internal/register/registertest"
 )
 
-// TestAgreesWithPorcupine: whatever this package decides, porcupine decides alike on the history as it is.
+// TestAgreesWithPorcupine checks that porcupine agrees, on the unmodified history, with every
+// decision of this package.
 func TestAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
 	const histories = 30_000

@@ -6,9 +6,10 @@ import (
 	"sync/atomic"
 )
 
-// Parallel does n pieces of work, as checker.Options.Parallel asks: each once, in any order and several at a time. Every
-// goroutine that takes part calls worker once and does its pieces with what that returns.
-// It is for histories of runs that are over: code that may be part of a run starts no goroutines.
+// Parallel implements checker.Options.Parallel. It runs the tasks 0 to n-1 once each, in any order,
+// on up to GOMAXPROCS goroutines. Each goroutine calls worker once and runs its tasks with the
+// returned function. Parallel must not be called during a run, since simulated code may not start
+// goroutines.
 func Parallel(n int, worker func() (do func(i int))) {
 	var next atomic.Int64
 	var all sync.WaitGroup

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSpread: every piece is done once, by no more workers than there are processors or pieces.
+// TestSpread checks that every task runs once, and that there are no more workers than processors
+// or tasks.
 func TestSpread(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 2, 1000} {

@@ -6,7 +6,7 @@ import (
 	"ordeal/world/heap"
 )
 
-// entry is an item that waits to be put into the order.
+// entry is an item that has not been ordered yet.
 type entry struct {
 	ref int32
 	way register.Value
@@ -14,17 +14,17 @@ type entry struct {
 
 // sweep is the state of the sweep over time.
 type sweep struct {
-	// pending holds the items whose window has begun, by class, keyed by the end of the window.
+	// pending holds the items whose window has started, by class, keyed by the end of the window.
 	pending [classes]heap.Heap[world.Time, entry]
-	// absent says that the key is.
+	// absent reports whether the key is currently absent.
 	absent bool
-	// way is the value that the key holds, if there is an exit from it, else Absent.
+	// way is the current value of the key if that value has an exit, and Absent otherwise.
 	way register.Value
 }
 
-// place puts items and zones into an order. It is false if it finds none.
+// place orders the items and zones. It returns false if it finds no valid order.
 //
-// At one instant windows begin first, then those end whose last instant it is, then a zone begins.
+// Events at the same instant are processed in this order: window starts, window ends, zone start.
 func (c *Checker) place() bool {
 	for k := range c.pending {
 		c.pending[k] = c.pending[k][:0]
@@ -48,14 +48,14 @@ func (c *Checker) place() bool {
 			}
 			zones = zones[1:]
 		case due == classes:
-			return true // deletes of unknown outcome that nobody needs are left
+			return true // only unneeded deletes of unknown outcome remain
 		case !c.deadline(class(due), when):
 			return false
 		}
 	}
 }
 
-// begin is called at the first instant of an item's window.
+// begin handles the start of an item's window.
 func (c *Checker) begin(it item) {
 	e := entry{it.ref, it.way}
 	if it.class == absentRead && c.absent {
@@ -65,7 +65,8 @@ func (c *Checker) begin(it item) {
 	c.pending[it.class].Push(it.to, 0, e)
 }
 
-// deadline is called at the last instant of the window of the first pending item of a class, which must be done now.
+// deadline handles the end of the window of the first pending item of class k, which must be
+// ordered now.
 func (c *Checker) deadline(k class, now world.Time) bool {
 	switch k {
 	case absentRead: // pending only while the key is not absent
@@ -87,7 +88,8 @@ func (c *Checker) deadline(k class, now world.Time) bool {
 	return true
 }
 
-// enter does a zone.
+// enter appends a zone to the order. It returns false if the zone requires an absent key and the
+// key cannot be made absent.
 func (c *Checker) enter(z zone) bool {
 	if z.needsNil {
 		if !c.absent && !c.makeNil(z.from) {
@@ -106,8 +108,9 @@ func (c *Checker) enter(z zone) bool {
 	return true
 }
 
-// makeNil makes the key absent, by an exit from what it holds if there is one, since that costs nothing. Otherwise what
-// was waiting to define a value goes right before a maker, where nobody sees it.
+// makeNil makes the key absent, or returns false. It prefers an exit from the current value, which
+// consumes no item. Otherwise it uses a maker, preceded by all pending definers, whose values are
+// then never observed.
 func (c *Checker) makeNil(now world.Time) bool {
 	switch {
 	case c.exit(now):
@@ -125,17 +128,18 @@ func (c *Checker) make() {
 	c.becomeNil()
 }
 
-// becomeNil is called when the key has become absent: all who were waiting for that are served.
+// becomeNil records that the key is absent and emits all pending reads of absent.
 func (c *Checker) becomeNil() {
 	c.absent, c.way = true, register.Absent
 	c.emitAll(absentRead)
 }
 
-// leave is called when the key has come to hold a value, from which there is an exit if way is it.
+// leave records that the key holds a value. way is that value if it has an exit, and Absent
+// otherwise.
 func (c *Checker) leave(way register.Value) { c.absent, c.way = false, way }
 
-// useNil is called where absent, or a value that can become absent for nothing, is about to go: one of those that
-// wait to create something can have it.
+// useNil is called before the current state is overwritten. If the key is absent or can take an
+// exit, a pending creator uses that opportunity.
 func (c *Checker) useNil(now world.Time) {
 	c.exit(now)
 	for c.absent && len(c.pending[creator]) > 0 {
@@ -143,13 +147,14 @@ func (c *Checker) useNil(now world.Time) {
 	}
 }
 
-// create lets the first pending creator have absent, which comes back if there is an exit from what it leaves.
+// create emits the first pending creator, and takes the exit from its value if one is available.
 func (c *Checker) create(now world.Time) {
 	c.leave(c.emit(c.pending[creator].Pop()))
 	c.exit(now)
 }
 
-// exit makes the key absent if there is an exit from what it holds.
+// exit makes the key absent if an exit from its current value is available, and reports whether it
+// did.
 func (c *Checker) exit(now world.Time) bool {
 	if c.absent || c.way == register.Absent || c.exits[c.way].from > now {
 		return false
@@ -168,7 +173,7 @@ func (c *Checker) emitAll(k class) {
 	c.pending[k] = c.pending[k][:0]
 }
 
-// emit puts an item into the order, and returns its way.
+// emit appends an item to the order and returns its way field.
 func (c *Checker) emit(e entry) (way register.Value) {
 	if e.ref >= 0 {
 		c.order = append(c.order, e.ref)

@@ -9,29 +9,34 @@ import (
 	"ordeal/world/heap"
 )
 
-// arrangement is an order of the writes that follows from who saw whom. A block is a write that follows no known value,
-// the swap of its value, the swap of what that wrote, and so on, with all who must see these values in time: nothing
-// else comes between them. It is named by its first write.
+// arrangement is the order of writes implied by the reads-from relation. A block consists of a
+// write that depends on no known value, the swap of its value, the swap of the next value, and so
+// on, together with the linearizable reads of these values. A block is contiguous in the order, and
+// is identified by its first write.
 type arrangement struct {
-	// parent leads from a step to others of its block, as far as it follows from writers.
+	// parent is a union-find forest that groups steps into blocks by their writers.
 	parent []int32
-	// acted says which steps take part: those that certainly acted, and the writers of what these saw.
+	// acted marks the steps that participate: those that certainly took effect, and transitively
+	// their writers.
 	acted []bool
-	// next is the swap that replaced a write's value, and head the block, of writes; depth is the place in it.
+	// For each write, next is the swap that replaced its value, head is its block, and depth is its
+	// position in the block.
 	next, head, depth []int32
-	// seen is when the first step returned that saw a write, or the write itself; called is when the last one was
-	// invoked that saw it in time.
+	// For each write, seen is the earliest return of the write or of a weak read of it, and called
+	// is the latest call of the write or of a linearizable read of it.
 	seen, called []world.Time
-	// first is when the first step of a block must have acted, last when the last one can't have acted yet.
+	// For each block, first is the time by which its first step must have taken effect, and last is
+	// the time before which its last step cannot have.
 	first, last []world.Time
 	order       []int32
 	edges       []edge
 }
 
-// edge says that a block comes before another one.
+// edge requires one block to precede another.
 type edge struct{ from, to int32 }
 
-// arrange looks for an order of the blocks. If there is none, why has the guesses that are to blame, and maybe others.
+// arrange searches for an order of the blocks. If there is none, why is a superset of the guesses
+// that caused the conflict.
 func (s *search) arrange() (why guesses, ok bool) {
 	s.join()
 	if bad := s.link(); bad != none {
@@ -53,7 +58,7 @@ func (s *search) arrange() (why guesses, ok bool) {
 	return nil, true
 }
 
-// join finds out who acted, and whose blocks are one.
+// join determines which steps took effect, and groups them into blocks.
 func (s *search) join() {
 	n := len(s.steps)
 	s.parent, s.acted = make([]int32, n), make([]bool, n)
@@ -83,7 +88,7 @@ func (s *search) root(i int32) int32 {
 	return i
 }
 
-// blame is the guesses that have to do with a block.
+// blame returns the guesses that involve a block.
 func (s *search) blame(root int32) guesses {
 	why := guesses{}
 	for i := range s.steps {
@@ -94,8 +99,8 @@ func (s *search) blame(root int32) guesses {
 	return why
 }
 
-// link follows the swaps from each first write of a block. It returns a step of a block that is none: a value was
-// replaced twice, or swaps form a circle.
+// link follows the swaps from the first write of each block. If a value was replaced twice or swaps
+// form a cycle, it returns a step of that block; otherwise it returns none.
 func (s *search) link() (bad int32) {
 	n := len(s.steps)
 	s.next, s.head, s.depth = make([]int32, n), make([]int32, n), make([]int32, n)
@@ -128,12 +133,13 @@ func (s *search) link() (bad int32) {
 	return none
 }
 
-// bound finds out when blocks begin and end. It returns a write of one whose steps can't be in its order.
+// bound computes the time bounds of the blocks. If the order within a block contradicts real time,
+// it returns a write of that block; otherwise it returns none.
 func (s *search) bound() (bad int32) {
 	n := len(s.steps)
 	s.seen, s.called = make([]world.Time, n), make([]world.Time, n)
 	s.first, s.last = make([]world.Time, n), make([]world.Time, n)
-	// strict is the first return of those who saw a write and must have seen it in time.
+	// strict is the earliest return of the linearizable reads of each write.
 	strict := make([]world.Time, n)
 	for i := range s.steps {
 		s.seen[i], s.called[i], strict[i] = s.steps[i].Ret, s.steps[i].Call, register.Never
@@ -164,8 +170,8 @@ func (s *search) bound() (bad int32) {
 	return none
 }
 
-// follow finds out which blocks clients saw one after the other. It returns a write of a block that somebody saw the
-// wrong way round.
+// follow adds an edge for each pair of blocks that a client observed in succession. If a client
+// observed the writes of one block out of order, it returns one of them; otherwise it returns none.
 func (s *search) follow() (bad int32) {
 	s.edges = s.edges[:0]
 	for _, session := range s.sessions {
@@ -190,9 +196,9 @@ func (s *search) follow() (bad int32) {
 	return none
 }
 
-// sort puts the blocks into order, or returns some that form a circle. A block comes before all others that had not
-// ended when it had to have begun: if first of one is before last of the other. So only the two that are left with the
-// least first can be in the way.
+// sort orders the blocks topologically, or returns blocks that form a cycle. In addition to the
+// edges, block a precedes block b if first[a] < last[b]. Hence only the two remaining blocks with
+// the smallest first can prevent a block from being next.
 func (s *search) sort() (circle []int32) {
 	var byFirst []int32
 	for i := range s.steps {
@@ -253,7 +259,7 @@ func (s *search) sort() (circle []int32) {
 	}
 }
 
-// circle goes back from a block to one that must come before it until it comes to one for the second time.
+// circle follows predecessors from the block least until a block repeats, and returns the cycle.
 func (s *search) circle(least, second int32, done []bool) []int32 {
 	var way []int32
 	for b := least; ; {

@@ -1,16 +1,17 @@
-// Package reads judges one key of a store that promises less for reads than for writes: writes are linearizable, and of
-// reads only as much is demanded as a Level says.
+// Package reads checks one key of a store whose writes are linearizable, but whose reads provide
+// only the weaker guarantee of a Level.
 //
-// Each read has a moment, not after its return, at which the key held what it saw. So a read needs a writer that comes
-// early enough, and levels above Stale say in which order the moments of one client's reads come: that in which the
-// client did them, even where one began at the very instant at which the last one had ended. Where it is known who
-// wrote what each step saw, this is simple: a swap follows its writer without a break, and so does who must see the
-// present value. So writes fall into blocks, and all else that is known is of the form "this block comes before that
-// one" (arrange.go). An order exists if that has no circle.
+// Each read has a read point, no later than its return, at which the key held the observed value. A
+// read therefore needs a sufficiently early writer. Levels above Stale also require the read points
+// of one client to follow its program order, even if one read starts at the instant at which the
+// previous one ends. If the writer of every observed value is known, the check is simple: a swap or
+// a linearizable read immediately follows its writer, so the writes form blocks, and all other
+// constraints order one block before another (arrange.go). A valid order exists if these
+// constraints are acyclic.
 //
-// Values that were written more than once, and the absence of a value, may have several writers. Then one is guessed,
-// and another one if that leads to a circle in which the guess takes part (search.go). Steps are looked at a bounded
-// number of times; after that the answer is Undecided.
+// A value that was written more than once, or the absence of a value, may have several possible
+// writers. The search then guesses one, and backtracks if the guess is part of a cycle (search.go).
+// The number of step visits is bounded; beyond the bound the result is Undecided.
 package reads
 
 import (
@@ -21,37 +22,39 @@ import (
 	"ordeal/world"
 )
 
-// Level is what is demanded of reads. Each level demands what those before it do.
+// Level is a consistency guarantee for reads. Each level implies the preceding ones.
 type Level uint8
 
-// The levels. All are about one key.
+// The levels. Each applies to a single key.
 const (
-	// Stale: a read returns what the key held at some moment before the read returned, however long ago.
+	// Stale requires that a read return a value that the key held at some time before the read
+	// returned, however long ago.
 	Stale Level = iota + 1
-	// Monotonic: the moments of one client's reads are in the order of the reads.
+	// Monotonic requires that the read points of each client follow the order of its reads.
 	Monotonic
-	// OwnWrites: the moment of a read is not before a write of the same client that had been confirmed before the read.
+	// OwnWrites requires that a read point not precede a write that was acknowledged to the same
+	// client before the read.
 	OwnWrites
 )
 
-// Step is what one operation did to one key.
+// Step is the effect of one client's operation on one key.
 type Step struct {
 	register.Step
 	Client int
-	// Loose says that it is a read of which only the level is demanded.
+	// Loose marks a weak read, which only has to satisfy the Level.
 	Loose bool
 }
 
-// Answer is what Check found.
+// Answer is the result of Check.
 type Answer uint8
 
-// The answers.
+// The possible results.
 const (
-	// Explained: an order of the writes explains all.
+	// Explained means that some order of the writes is consistent with all steps.
 	Explained Answer = iota + 1
-	// Unexplained: none does.
+	// Unexplained means that no such order exists.
 	Unexplained
-	// Undecided: the search was given up.
+	// Undecided means that the search reached its work limit.
 	Undecided
 )
 
@@ -59,10 +62,10 @@ func (a Answer) String() string {
 	return [...]string{"none", "explained", "unexplained", "undecided"}[a]
 }
 
-// workMax bounds how many steps a search looks at, each time counted: some seconds.
+// workMax bounds the total number of step visits in a search. It corresponds to a few seconds.
 const workMax = 20_000_000
 
-// Check judges the steps of one key, which held start before all of them.
+// Check decides whether the steps of one key, whose initial value is start, satisfy level.
 func Check(steps []Step, start register.Value, level Level) Answer {
 	s := newSearch(steps, start, level)
 	if !s.nameWriters() {
@@ -79,25 +82,28 @@ func Check(steps []Step, start register.Value, level Level) Answer {
 	}
 }
 
-// none is no place in a list.
+// none is the invalid index.
 const none = -1
 
-// beginning is before all steps.
+// beginning is a time that precedes all steps.
 const beginning = -register.Never
 
-// search looks for an order of the steps of one key.
+// search holds the state of the search for an order of one key's steps.
 type search struct {
 	level Level
-	// steps are sorted by call. The first is the write of what the key held at the start.
+	// steps is sorted by call. The first step writes the initial value.
 	steps []Step
-	// writers are the writes of each value, in the order of steps.
+	// writers holds the writes of each value, in step order.
 	writers map[register.Value][]int32
-	// from is whose value a step saw, or none as long as that is not known. guessed says that there were others.
+	// from is the writer of the value that each step observed, or none if it is not yet known.
+	// guessed marks the steps with several candidates.
 	from    []int32
 	guessed []bool
-	// sessions are the sure loose reads of each client, and where it matters its sure writes.
+	// sessions holds each client's completed weak reads and, at level OwnWrites, its completed
+	// writes.
 	sessions [][]int32
-	// replaced is for each step the last call of the sure writes that had returned before it was invoked.
+	// replaced holds, for each step, the latest call of the completed writes that returned before
+	// the step was invoked.
 	replaced []world.Time
 	work     int
 	arrangement
@@ -108,7 +114,7 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 	first := register.Step{Call: beginning, Ret: beginning, Kind: register.Write, Value: start, Expect: register.Anything, Sure: true}
 	s.steps = append(make([]Step, 0, len(steps)+1), Step{Step: first, Client: none})
 	for i := range steps {
-		// A read without an answer says nothing.
+		// A read without a response constrains nothing.
 		if steps[i].Sure || steps[i].Kind != register.Read {
 			s.steps = append(s.steps, steps[i])
 		}
@@ -153,8 +159,8 @@ func compare(a, b world.Time) int {
 	}
 }
 
-// Overlap names two steps of one client that ran at the same time, or says that there are none: such a client has no
-// order.
+// Overlap returns two concurrent steps of the same client, if there are any. Such a client has no
+// program order.
 func Overlap(steps []Step) (a, b int, found bool) {
 	last := map[int]int{}
 	order := make([]int, len(steps))
@@ -174,13 +180,13 @@ func Overlap(steps []Step) (a, b int, found bool) {
 	return 0, 0, false
 }
 
-// writes says whether the step, if it acted, changed the key.
+// writes reports whether the step modifies the key if it takes effect.
 func (s *Step) writes() bool { return s.Kind != register.Read }
 
-// reads says whether the step needs a writer.
+// reads reports whether the step observes a value, and so needs a writer.
 func (s *Step) reads() bool { return s.Kind != register.Write }
 
-// sees says whether a step can have seen what another one wrote, as far as values go.
+// sees reports whether the step is consistent with having observed v.
 func (s *Step) sees(v register.Value) bool {
 	if s.Kind == register.Swap {
 		return v == s.Expect
@@ -188,7 +194,7 @@ func (s *Step) sees(v register.Value) bool {
 	return (s.Value == v || s.Value == register.Anything) && v != s.Expect
 }
 
-// String is for tests.
+// String formats the step for test failures.
 func (s Step) String() string {
 	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] sure %v loose %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Sure, s.Loose)
 }

@@ -12,13 +12,14 @@ import (
 	"ordeal/world"
 )
 
-// referee tries all orders of the steps that are no loose reads, and for each of them all versions that loose reads may
-// have seen. It shares nothing with the search but the specification of a register.
+// referee is a brute-force checker. It tries all orders of the steps other than weak reads and, for
+// each order, all versions that the weak reads may have observed. It shares only the register
+// specification with the search.
 type referee struct {
 	steps []Step
 	level Level
 	used  []bool
-	// values are those that the key held, since when, and by which step.
+	// values, since and by hold each version of the key, its start time and the step that wrote it.
 	values []register.Value
 	since  []world.Time
 	by     []int
@@ -54,7 +55,8 @@ func (f *referee) explains(state register.Value, now world.Time) bool {
 	return complete && f.reads(0, map[int]int{})
 }
 
-// reads gives a version to each loose read from i on; floors says which version each client has come to.
+// reads assigns a version to each weak read from index i on. floors holds the latest version that
+// each client has observed.
 func (f *referee) reads(i int, floors map[int]int) bool {
 	if i == len(f.steps) {
 		return true
@@ -91,7 +93,7 @@ func judge(steps []Step, start register.Value, level Level) bool {
 	return f.explains(start, beginning)
 }
 
-// random makes a history of a register whose clients read old values now and then, and changes it in some places.
+// random returns a small random register history with weak reads, which may or may not be valid.
 func random(r *rand.Rand) []Step {
 	clients, values := 1+r.IntN(3), 1+r.IntN(7)
 	free := make([]world.Time, clients)
@@ -132,7 +134,7 @@ func random(r *rand.Rand) []Step {
 	return steps
 }
 
-// TestAgreesWithAllOrders: what the search answers is what trying all orders comes to, at every level.
+// TestAgreesWithAllOrders checks that the search agrees with brute force at every level.
 func TestAgreesWithAllOrders(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(1, 2))

@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// findReplaced fills in replaced.
+// findReplaced fills in s.replaced.
 func (s *search) findReplaced() {
 	ended := make([]int32, 0, len(s.steps))
 	for i := range s.steps {
@@ -28,14 +28,14 @@ func (s *search) findReplaced() {
 	}
 }
 
-// candidates are the writes that a step can have seen, the last first.
+// candidates returns the writes that step r may have observed, latest first.
 func (s *search) candidates(r int32) []int32 {
 	st := &s.steps[r]
 	var all []int32
 	add := func(w int32) {
 		write := &s.steps[w]
-		// Who must see the present value did not see one that was replaced before: by a write that began after this one
-		// had ended, and had ended itself before the step began.
+		// A step that must observe the current value cannot have observed this write if another
+		// write ran entirely between the two.
 		if w != r && write.Call <= st.Ret && (st.Loose || write.Ret >= s.replaced[r]) {
 			all = append(all, w)
 		}
@@ -60,7 +60,8 @@ func (s *search) candidates(r int32) []int32 {
 	return all
 }
 
-// nameWriters finds the writer of whatever can have only one. It is false if a step that certainly acted has none.
+// nameWriters assigns the writer of each step that has only one candidate. It returns false if a
+// completed step has no candidate.
 func (s *search) nameWriters() bool {
 	for i := range s.steps {
 		st := &s.steps[i]
@@ -68,7 +69,7 @@ func (s *search) nameWriters() bool {
 			continue
 		}
 		if st.Loose && len(s.writers[st.Value]) > 1 {
-			// All of them are looked at only if need be: there may be many, and mostly one of them will do.
+			// Defer enumerating the candidates: there may be many, and usually one of them fits.
 			s.guessed[i] = true
 			continue
 		}
@@ -84,11 +85,11 @@ func (s *search) nameWriters() bool {
 	return true
 }
 
-// guesses are steps whose writer was guessed.
+// guesses is a set of steps whose writer was guessed.
 type guesses map[int32]bool
 
-// solve looks for writers of all that have none yet. If there are none, why has the guesses that are to blame, and
-// maybe others.
+// solve searches for writers of all steps that have none yet. If it fails, why is a superset of the
+// guesses that caused the conflict.
 func (s *search) solve() (found bool, why guesses) {
 	if s.work -= len(s.steps); s.work < 0 {
 		return false, nil
@@ -102,7 +103,7 @@ func (s *search) solve() (found bool, why guesses) {
 	}
 	why = guesses{}
 	if !s.steps[r].Sure {
-		why = s.blame(s.root(r)) // it need not have acted, if nobody saw what it wrote
+		why = s.blame(s.root(r)) // r need not have taken effect unless its value was observed
 	}
 	for _, w := range s.candidates(r) {
 		s.from[r] = w
@@ -120,7 +121,8 @@ func (s *search) solve() (found bool, why guesses) {
 	return false, why
 }
 
-// unexplained is a step that acted and has no writer yet, and that the present order does not explain; or none.
+// unexplained returns a step that took effect, has no writer yet and is not satisfied by the
+// current order, or none.
 func (s *search) unexplained() int32 {
 	loose := false
 	for i := range s.steps {
@@ -137,8 +139,8 @@ func (s *search) unexplained() int32 {
 	return s.replay()
 }
 
-// replay gives each loose read without a writer the first version that will do, in the order that arrange found. It
-// returns one for which another one has to be found, or none.
+// replay assigns each weak read without a writer the earliest suitable version in the order that
+// arrange found. It returns a read for which this fails, or none.
 func (s *search) replay() int32 {
 	place, since := make([]int32, len(s.steps)), make([]world.Time, 0, len(s.steps))
 	versions := map[register.Value][]int32{}

@@ -7,14 +7,16 @@ import (
 	"ordeal/world"
 )
 
-// Verifier decides whether orders explain steps. It keeps scratch memory from one to the next.
+// Verifier checks that an order of steps is a linearization. It reuses its scratch memory between
+// calls.
 type Verifier struct{ used []uint64 }
 
-// Verify says what is wrong with an order, given as places in steps, or nil: then instants can be chosen, each within
-// its step, none before the one of the step that goes before it, such that a register that begins with Absent and does
-// one step after the other gives all of their answers. A step that is not sure may be left out.
+// Verify returns nil if order, a list of indexes into steps, is a linearization, and an error
+// otherwise. In a linearization, each step can be assigned an instant within its interval such that
+// the instants do not decrease, and applying the steps in order to an initially absent register
+// yields all their responses. Steps of unknown outcome may be omitted.
 //
-// It knows nothing of how the order was found, and takes one look at each step.
+// Verify is independent of how the order was found, and takes linear time.
 func (v *Verifier) Verify(steps []Step, order []int32) error {
 	v.used = append(v.used[:0], make([]uint64, (len(steps)+63)/64)...)
 	state, now := Absent, world.Time(math.MinInt64)
@@ -24,7 +26,7 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 		}
 		v.used[i/64] |= 1 << (i % 64)
 		s := &steps[i]
-		// The earliest instant that is left for the step: nothing in front of it was invoked later.
+		// The step cannot take effect before any preceding step was invoked.
 		now = max(now, s.Call)
 		if s.Sure && s.Ret < now {
 			return fmt.Errorf("place %d of the order has step %d, which had returned at %s, before %s", n, i, s.Ret, now)

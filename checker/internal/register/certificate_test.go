@@ -8,8 +8,8 @@ import (
 	"ordeal/world"
 )
 
-// TestVerify: an order is an explanation only if it has all that certainly acted, once, at instants that there are, and
-// a register would have given the answers.
+// TestVerify checks that an order is accepted only if it contains every completed step exactly
+// once, respects real time and satisfies the register specification.
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	step := func(kind Kind, value, expect Value, call, ret world.Time) Step {

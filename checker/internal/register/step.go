@@ -1,6 +1,6 @@
-// Package register is what one key is to the checkers: a register that holds a value or nothing, and what operations
-// did to it. It has the sequential specification (Step.Act), and decides whether an order of operations is an
-// explanation of them (Verify), which everybody who claims to have found one has to pass.
+// Package register models one key as a register that holds a value or is absent. It provides the
+// sequential specification (Step.Act) and a verifier for the linearizations that checkers find
+// (Verifier).
 package register
 
 import (
@@ -10,49 +10,52 @@ import (
 	"ordeal/world"
 )
 
-// A Value is a number here: an interned value of one key.
+// Value is an interned value of one key.
 type Value = uint32
 
 const (
-	// Absent is the state of a key that holds nothing, as every key does at the start.
+	// Absent is the state of a key without a value, and the initial state of every key.
 	Absent Value = 0
-	// Anything, as what a read must differ from, excludes nothing; as what it saw, it says only that this was not what
-	// it expected.
+	// Anything is a wildcard. As the Expect of a read, it excludes no value. As the Value of a
+	// read, it means that the observed value is only known to differ from Expect.
 	Anything Value = ^Value(0)
 )
 
-// Never is the return of a step that is still open.
+// Never is the return time of a step that is still open.
 const Never = world.Time(1<<63 - 1)
 
-// Kind says what a step does.
+// Kind is the type of a step.
 type Kind uint8
 
 // The kinds of steps.
 const (
-	// Read saw Value. A conditional operation that did not swap is one as well; it expected something else.
+	// Read observed Value. A conditional operation that did not swap is also a Read, whose Expect
+	// differs from the observed value.
 	Read Kind = iota + 1
-	// Write set the key to Value; a delete is a write of Absent.
+	// Write sets the key to Value. A delete is a write of Absent.
 	Write
-	// Swap set the key to Value if it held Expect. A conditional delete sets it to Absent.
+	// Swap sets the key to Value if it holds Expect. A conditional delete is a swap to Absent.
 	Swap
 )
 
-// Step is what one operation did to one key.
+// Step is the effect of one operation on one key.
 type Step struct {
-	// Call and Ret bound the instant at which it acted; both ends belong to it.
+	// Call and Ret are inclusive bounds on the instant at which the step took effect.
 	Call, Ret world.Time
-	// Op is the operation's place in the history.
+	// Op is the index of the operation in the history.
 	Op            int32
 	Value, Expect Value
 	Kind          Kind
-	// Sure says that it certainly acted. A step that is not sure has Ret Never: an order puts it last to say that it
-	// never did, or acted where nobody saw it.
+	// Sure reports that the step certainly took effect. Otherwise Ret is Never, so an order can
+	// place the step last to express that it had no observable effect.
 	Sure bool
-	// Open and Weak mark what shrinking did to it, for the notes in the report.
+	// Open and Weak record that shrinking removed the step's response or its condition. They select
+	// notes in the report.
 	Open, Weak bool
 }
 
-// Act is the sequential specification: what the step makes of state, or false if it cannot have acted on it.
+// Act is the sequential specification. It returns the state after the step, or false if the step
+// cannot take effect in the given state.
 func (s *Step) Act(state Value) (ok bool, next Value) {
 	switch s.Kind {
 	case Read:
@@ -67,10 +70,11 @@ func (s *Step) Act(state Value) (ok bool, next Value) {
 	}
 }
 
-// Untold says that all that is known of a read is what it did not see.
+// Untold reports whether s is a read whose value is only known to differ from Expect.
 func (s *Step) Untold() bool { return s.Kind == Read && s.Value == Anything }
 
-// Saw is the value that the step, if it acted, saw: Absent for one that sees nothing, or sees that nothing is there.
+// Saw returns the value that the step observed if it took effect. It returns Absent if the step
+// observed an absent key, or no particular value.
 func (s *Step) Saw() Value {
 	switch s.Kind {
 	case Read:
@@ -85,17 +89,17 @@ func (s *Step) Saw() Value {
 	}
 }
 
-// SawNothing says whether the step, if it acted, found the key absent.
+// SawNothing reports whether the step observed an absent key if it took effect.
 func (s *Step) SawNothing() bool {
 	return s.Kind == Read && s.Value == Absent || s.Kind == Swap && s.Expect == Absent
 }
 
-// Forget makes a conditional write of a step an unconditional one.
+// Forget drops the condition of a conditional write, making it unconditional.
 func (s *Step) Forget() {
 	s.Kind, s.Expect, s.Weak = Write, Anything, true
 }
 
-// Sorted says whether steps are sorted by call.
+// Sorted reports whether steps are sorted by call.
 func Sorted(steps []Step) bool {
 	for i := 1; i < len(steps); i++ {
 		if steps[i].Call < steps[i-1].Call {

@@ -1,6 +1,7 @@
-// Package registertest makes random histories of one key for the tests of those who judge them, and lets porcupine
-// judge them as they are. A history is played on a real register, so that an order explains it, and may then be
-// mutated, which mostly breaks it. Referee says whether it has, with nothing rewritten, by a model of its own.
+// Package registertest generates random single-key histories for testing checkers. A history is
+// executed against a real register, so it is linearizable, and may then be mutated, which usually
+// breaks it. Porcupine serves as the oracle: it checks the unmodified history against an
+// independent model.
 package registertest
 
 import (
@@ -13,20 +14,21 @@ import (
 	"ordeal/world"
 )
 
-// Shape says what random histories look like.
+// Shape holds the parameters of a random history.
 type Shape struct {
 	Ops, Clients int
-	// Span bounds how long a step and the pause before it take; small ones make ties.
+	// Span bounds the duration of a step and of the pause before it. Small values produce ties.
 	Span int
-	// Unknown is the share of writes whose outcome is unknown.
+	// Unknown is the fraction of writes whose outcome is unknown.
 	Unknown float64
-	// Busy clients make no pauses, so that all of them have a step open at any time.
+	// Busy disables pauses, so that every client always has an open step.
 	Busy bool
-	// Mix weighs gets, puts, deletes, swaps and conditional deletes; nil is all of them.
+	// Mix holds the relative weights of gets, puts, deletes, swaps and conditional deletes. If it
+	// is nil, a default mix of all kinds is used.
 	Mix []int
 }
 
-// usual is the mix of a Shape that says none.
+// usual is the default Shape.Mix.
 var usual = []int{3, 2, 1, 2, 1}
 
 // Steps is a history of one key, sorted by call.
@@ -36,13 +38,13 @@ type Steps struct {
 	Values int
 }
 
-// Small draws a shape of histories that porcupine judges in no time, of at most so many steps.
+// Small returns a random shape of at most opsMax steps, whose histories porcupine checks quickly.
 func Small(r *rand.Rand, opsMax int) Shape {
 	s := Shape{
 		Ops: 1 + r.IntN(opsMax), Clients: 1 + r.IntN(7), Span: []int{2, 3, 5, 12, 40}[r.IntN(5)],
 		Unknown: []float64{0, 0.1, 0.3, 0.6}[r.IntN(4)],
 	}
-	if r.IntN(3) == 0 { // every other kind has its turn to be rare or common
+	if r.IntN(3) == 0 { // vary which kinds are rare and which are common
 		s.Mix = make([]int, len(usual))
 		for k := range s.Mix {
 			s.Mix[k] = r.IntN(4)
@@ -52,14 +54,15 @@ func Small(r *rand.Rand, opsMax int) Shape {
 	return s
 }
 
-// act is when a step acts.
+// act is the time at which step i takes effect.
 type act struct {
 	at world.Time
 	i  int32
 }
 
-// Random plays operations on a real register: each acts at one instant between its call and its return, or late, or
-// never if its outcome is unknown. So an order explains the history.
+// Random returns a linearizable history by executing operations against a register. Each takes
+// effect at one instant between its call and its return. An operation of unknown outcome may take
+// effect late, or never.
 func Random(r *rand.Rand, s Shape) Steps {
 	mix, sum := s.Mix, 0
 	if mix == nil {
@@ -102,13 +105,13 @@ func Random(r *rand.Rand, s Shape) Steps {
 	for _, a := range acts {
 		play(r, &steps[a.i], kinds[a.i], a, &state, &last)
 	}
-	// Conditional deletes of absent that got no answer say nothing.
+	// Drop conditional deletes of absent with an unknown outcome, which constrain nothing.
 	steps = slices.DeleteFunc(steps, func(s register.Step) bool { return s.Kind == 0 })
 	register.Sort(steps)
 	return Steps{steps, s.Ops + 1}
 }
 
-// play fills in what a step did to the register.
+// play applies a step to the register and fills in its arguments and result.
 func play(r *rand.Rand, st *register.Step, kind int, a act, state, last *register.Value) {
 	acts := a.at != register.Never
 	expect := *state
@@ -143,7 +146,8 @@ func play(r *rand.Rand, st *register.Step, kind int, a act, state, last *registe
 	}
 }
 
-// Mutate changes a step at random, mostly to something that a broken register would do. Written values stay unique.
+// Mutate changes a random step, usually in a way that a faulty register might. Written values
+// remain unique.
 func (h Steps) Mutate(r *rand.Rand) {
 	if len(h.Steps) == 0 {
 		return
@@ -181,7 +185,8 @@ func (h Steps) Mutate(r *rand.Rand) {
 	register.Sort(h.Steps)
 }
 
-// WriteTwice makes two steps write the same value, if there are two that write one.
+// WriteTwice makes two steps write the same value. It returns false if fewer than two steps write a
+// value.
 func (h Steps) WriteTwice(r *rand.Rand) bool {
 	var writes []*register.Step
 	for i := range h.Steps {
@@ -200,7 +205,7 @@ func (h Steps) WriteTwice(r *rand.Rand) bool {
 	return true
 }
 
-// String prints one step a line, as history scripts do: `put 3 10-20`, `cas 3>4 10-?`.
+// String formats one step per line, like history scripts: `put 3 10-20`, `cas 3>4 10-?`.
 func (h Steps) String() string {
 	var b strings.Builder
 	for i := range h.Steps {

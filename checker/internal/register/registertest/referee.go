@@ -8,8 +8,8 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// Porcupine lets porcupine judge the steps as they are: nothing rewritten, nothing left out, and a model of its own. The
-// second answer is false if that took longer than the limit; 0 is none.
+// Porcupine checks the unmodified steps with porcupine and an independent model. The second result
+// is false if the check exceeded limit; 0 means no limit.
 func Porcupine(steps []register.Step, limit time.Duration) (explained, judged bool) {
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
@@ -25,7 +25,7 @@ func Porcupine(steps []register.Step, limit time.Duration) (explained, judged bo
 	}
 }
 
-// plain is written down once more, in other words than Step.Act, so that a mistake in one of them shows.
+// plain is a register model written independently of Step.Act, so that a bug in either is detected.
 var plain = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
