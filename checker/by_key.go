@@ -63,9 +63,9 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 }
 
 // scan appends the step for a scan's read of a key in its range.
-func (l *loader) scan(key string, place int32) {
-	o := l.h.At(int(place), &l.room)
-	st := step{Call: o.Invoke, Ret: o.Return, Op: place, Expect: anything, Kind: register.Read, Sure: true}
+func (l *loader) scan(key string, index int32) {
+	o := l.h.At(int(index), &l.room)
+	st := step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Kind: register.Read, Sure: true}
 	at, found := slices.BinarySearchFunc(o.Pairs, key, func(kv KV, key string) int { return strings.Compare(kv.Key, key) })
 	if found {
 		st.Value = l.in.number(o.Pairs[at].Value)
@@ -141,8 +141,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 
 // pointStep converts a single-key operation to a step. ok is false if the operation constrains
 // nothing.
-func pointStep(o *Op, place int32, intern func(string) value) (st step, ok bool) {
-	st = step{Call: o.Invoke, Ret: o.Return, Op: place, Expect: anything, Sure: o.Outcome == Ok}
+func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool) {
+	st = step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Sure: o.Outcome == Ok}
 	if !st.Sure {
 		st.Ret = Never
 	}
@@ -181,12 +181,12 @@ func pointStep(o *Op, place int32, intern func(string) value) (st step, ok bool)
 // scan records a scan as a read of each known key in its range. This is sound whether or not the
 // system's scans are atomic across keys. A scan that reached its limit does not cover keys after
 // the last key it returned.
-func (s *splitter) scan(o *Op, place int32) {
+func (s *splitter) scan(o *Op, index int32) {
 	if o.Outcome != Ok {
 		return
 	}
-	if complaint := scanForm(o); complaint != "" {
-		s.scans = append(s.scans, Violation{Check: ScanForm, Ops: []Op{*o}, Message: o.subject() + " " + o.span() + " " + complaint})
+	if problem := scanForm(o); problem != "" {
+		s.scans = append(s.scans, Violation{Check: ScanForm, Ops: []Op{*o}, Message: o.subject() + " " + o.span() + " " + problem})
 		return
 	}
 	from, _ := slices.BinarySearchFunc(s.keys, o.Start, func(k *keyHistory, key string) int { return strings.Compare(k.key, key) })
@@ -194,6 +194,6 @@ func (s *splitter) scan(o *Op, place int32) {
 		if !o.covers(k.key) {
 			break
 		}
-		k.scans = append(k.scans, place)
+		k.scans = append(k.scans, index)
 	}
 }

@@ -47,41 +47,41 @@ func TestNames(t *testing.T) {
 		name, headline, guarantee string
 		ops                       []Op
 	}{
-		{"a deposed leader answers", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
+		{"read from a deposed leader", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
 			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, deleted, 2, 7, 6, 12), at(9, 4, got("1"), 4, 7, 5, 11), at(3, 6, got(""), 2, 7, 6, 13)}},
-		{"a follower answers", "Stale read: store 3 answered as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
+		{"read from a follower", "Stale read: store 3 answered as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 10)}},
-		{"the older answer is in the middle", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
+		{"stale response between fresh ones", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
 			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, put("2"), 2, 7, 6, 12), at(3, 4, got("2"), 2, 7, 6, 12), at(9, 6, got("1"), 4, 7, 5, 10),
 				at(4, 8, got("2"), 2, 7, 6, 13)}},
-		{"the former region answers", "Stale read: store 1 answered from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
+		{"read from the former region", "Stale read: store 1 answered from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
 			[]Op{at(1, 0, put("1"), 1, 7, 5, 10, 1), at(2, 2, put("2"), 2, 8, 6, 6, 2), at(9, 4, got("1"), 1, 7, 5, 11, 1)}},
-		{"a write is gone", `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`, durability,
+		{"lost write", `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`, durability,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 14)}},
-		{"a deleted value is back", `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`, durability,
+		{"resurrected value", `Resurrected value: store 3 found x = "1" as of index 14, after store 2 had acknowledged a delete at index 12`, durability,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, deleted, 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 14)}},
-		{"a failed write is seen", `Aborted read: c9's get found x = "7", although c1's put x = "7" failed`, atMostOnce,
+		{"read of a failed write", `Aborted read: c9's get found x = "7", although c1's put x = "7" failed`, atMostOnce,
 			[]Op{at(1, 0, failed), at(9, 2, got("7"), 3, 7, 5, 14)}},
-		{"a failed deletion is seen", "Aborted read: c9's get found x absent, although c1's delete x failed",
+		{"read of a failed delete", "Aborted read: c9's get found x absent, although c1's delete x failed",
 			atMostOnce, []Op{at(2, 0, put("1"), 2, 7, 5, 10),
 				at(1, 2, Op{Kind: Delete, Outcome: Failed}), at(9, 4, got(""), 3, 7, 5, 14)}},
-		{"nobody wrote it", `Read from nowhere: c9's get found x = "5", but that value was never written to the key`, durability,
+		{"value never written", `Read from nowhere: c9's get found x = "5", but that value was never written to the key`, durability,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 2, got("5"), 3, 7, 5, 14)}},
-		{"two replace one value", `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`, atomicCompare,
+		{"two swaps replace one value", `Lost update: c9's cas x from "1" to "3" was acknowledged, and c2's cas x from "1" to "2" was acknowledged: both replaced x = "1", which was written once`, atomicCompare,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, swap("1", "2"), 2, 7, 5, 12), at(9, 4, swap("1", "3"), 2, 7, 5, 14)}},
-		{"a refusal without reason", `Wrong refusal: c9's cas found x = "1", which is the expected value, but did not swap`, atomicCompare,
+		{"refusal despite a match", `Wrong refusal: c9's cas found x = "1", which is the expected value, but did not swap`, atomicCompare,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 4, refused, 2, 7, 5, 14)}},
 
-		{"a scan leaves out a key", `Incomplete scan: c9's scan left out x, after store 2 had acknowledged a put`, completeScans,
+		{"scan omits a key", `Incomplete scan: c9's scan left out x, after store 2 had acknowledged a put`, completeScans,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(9, 4, Op{Kind: Scan, Start: "a"}), at(2, 6, got("1"), 2, 7, 5, 10)}},
 
-		{"nothing but clients is known, and others see the newer value", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+		{"no log positions, newer value still observed", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 6, got("2"))}},
-		{"others see the newer value at the same time, and then it is overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
+		{"newer value observed concurrently, then overwritten", `Stale read: c9 found x = "1" after a put had been acknowledged`, linearizable,
 			[]Op{at(1, 0, put("1")), at(2, 2, put("2")), at(9, 4, got("1")), at(4, 4, got("2")), at(2, 6, put("3"))}},
 		{"an indeterminate delete cannot explain the absence", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
 			[]Op{at(2, 0, Op{Kind: CAD, Expect: new("0"), Outcome: Unknown}), at(1, 2, put("1")), at(9, 4, got(""))}},
-		{"nothing but clients is known, and nobody sees it any more", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
+		{"no log positions, value never observed again", `Lost write: c9 found x absent, after a put had been acknowledged`, linearizable,
 			[]Op{at(1, 0, put("1")), at(9, 4, got("")), at(4, 6, got(""))}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -95,7 +95,7 @@ func TestNames(t *testing.T) {
 			v := r.Violations[0]
 			require.Equal(t, c.headline, v.Headline, v.Message)
 			require.Equal(t, c.guarantee, v.Promise)
-			require.Equal(t, 9, h.Ops[v.Wrong-1].Client, "who had the wrong answer")
+			require.Equal(t, 9, h.Ops[v.Wrong-1].Client, "client with the wrong response")
 			require.NotEmpty(t, v.Events)
 			for _, e := range v.Events {
 				require.True(t, slices.ContainsFunc(v.Ops, func(o Op) bool { return o.Return == e.At }), "%s is not shown", e)

@@ -23,5 +23,5 @@ func ParseEngine(name string) (Engine, error) {
 	case Auto, Porcupine, Frontier, Fast:
 		return e, nil
 	}
-	return "", fmt.Errorf("unknown checker %q: want one of auto, porcupine, frontier, fast", name)
+	return "", fmt.Errorf("unknown checker %q (valid: auto, porcupine, frontier, fast)", name)
 }

@@ -79,9 +79,9 @@ func (v *Violation) Title() string {
 
 // Detail returns the message without its leading time and trailing period.
 func (v *Violation) Detail() string {
-	says := strings.TrimSuffix(v.Message, ".")
+	text := strings.TrimSuffix(v.Message, ".")
 	if v.At != 0 {
-		says = strings.TrimPrefix(says, "at "+Clock(v.At)+": ")
+		text = strings.TrimPrefix(text, "at "+Clock(v.At)+": ")
 	}
-	return says
+	return text
 }

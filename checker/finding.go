@@ -84,8 +84,8 @@ func CheckObjects(h Operations, opts Options, validate func(*Op) error,
 	return s.result(opts.checkKeys(s.keys, func() keyCheck {
 		return func(k *keyHistory, limits frontier.Limits) Finding {
 			ops := make([]*Op, len(k.ops))
-			for i, place := range k.ops {
-				ops[i] = h.At(int(place), nil)
+			for i, index := range k.ops {
+				ops[i] = h.At(int(index), nil)
 			}
 			slices.SortStableFunc(ops, byInvoke)
 			f := check(ops, limits)
@@ -129,14 +129,14 @@ func (f *Finding) violation(key string) Violation {
 }
 
 // disagreement begins the reason for a key on which two engines contradict each other.
-const disagreement = "THE CHECKERS DISAGREE, which is a bug in one of them: "
+const disagreement = "checkers disagree (this is a bug in one of them): "
 
 // result combines the findings of all keys. The first violation is the first reason, and keys with
 // the same doubt or note share one reason.
 func (s *splitter) result(found []*Finding) Result {
 	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.judged, Violations: s.scans}
 	if !s.succeeded {
-		r.Lower(INCONCLUSIVE, "no operation succeeded: there is nothing to judge")
+		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
 	}
 	var remarks []string
 	keys := map[string][]string{}

@@ -38,10 +38,10 @@ func TestRecorderAndMerge(t *testing.T) {
 	}
 	require.Equal(t, Never, h.Ops[1].Return)
 	require.Equal(t, Unknown, h.Ops[1].Outcome)
-	require.Equal(t, OK, Check(h, Options{}).Verdict, "an open put explains what was read")
+	require.Equal(t, OK, Check(h, Options{}).Verdict, "an open put may be the source of a read")
 
 	c2.End(first, Failed, 3000)
-	require.Panics(t, func() { c2.End(first, Ok, 3001) }, "an operation ends once")
+	require.Panics(t, func() { c2.End(first, Ok, 3001) }, "ending an operation twice must panic")
 	require.Equal(t, FAIL, Check(Merge(c1, c2), Options{}).Verdict)
 }
 
@@ -75,7 +75,7 @@ func TestJSONLRoundTrip(t *testing.T) {
 		}
 		var file bytes.Buffer
 		require.NoError(rt, WriteJSONL(&file, h))
-		require.Equal(rt, len(h.Ops), strings.Count(file.String(), "\n"), "one line each")
+		require.Equal(rt, len(h.Ops), strings.Count(file.String(), "\n"), "one line per operation")
 		back, err := ReadJSONL(&file)
 		require.NoError(rt, err)
 		require.Equal(rt, h, wholeOf(back))
@@ -95,9 +95,9 @@ func TestJSONLBadInput(t *testing.T) {
 	t.Parallel()
 	good := `{"id":1,"client":1,"kind":"put","key":"x","value":"1","invoke_ns":5,"return_ns":9,"outcome":"ok"}`
 	for _, c := range []struct{ name, line, want string }{
-		{"cut", good[:40], "history line 4: the line is cut off in the middle (2 operations read before it)"},
-		{"no json", "hello", "history line 4: no operation in JSON: invalid character 'h'"},
-		{"two on a line", good + good, "something follows the operation"},
+		{"cut", good[:40], "history line 4: truncated line (2 operations read before it)"},
+		{"no json", "hello", "history line 4: invalid JSON: invalid character 'h'"},
+		{"two on a line", good + good, "unexpected data after the operation"},
 		{"unknown field", strings.Replace(good, "value", "vlaue", 1), `unknown field "vlaue"`},
 		{"unknown kind", strings.Replace(good, "put", "pet", 1), `unknown kind "pet", want get, put`},
 		{"unknown outcome", strings.Replace(good, `"ok"`, `"fine"`, 1), `unknown outcome "fine", want ok, failed or unknown`},
@@ -160,8 +160,8 @@ func TestCheckVerdicts(t *testing.T) {
 		return Op{Client: 2, Kind: Get, Key: "x", Found: value != "", Read: value, Invoke: from, Return: to, Outcome: Ok}
 	}
 	r := Check(&History{}, Options{})
-	require.Equal(t, INCONCLUSIVE, r.Verdict, "nothing was judged")
-	require.Equal(t, []string{"no operation succeeded: there is nothing to judge"}, r.Reasons)
+	require.Equal(t, INCONCLUSIVE, r.Verdict, "nothing was checked")
+	require.Equal(t, []string{"no operation succeeded: nothing to check"}, r.Reasons)
 
 	r = Check(&History{Ops: []Op{put("1", 5, 3)}}, Options{})
 	require.Equal(t, UNKNOWN, r.Verdict)
@@ -169,10 +169,10 @@ func TestCheckVerdicts(t *testing.T) {
 
 	r = Check(&History{Ops: []Op{put("1", 0, 1), put("2", 2, 3), put("1", 4, 5), get("1", 6, 7)}}, Options{})
 	require.Equal(t, UNKNOWN, r.Verdict, "values are not unique")
-	require.Equal(t, []string{"key x: the workload broke the unique-value rule: it wrote a value twice"}, r.Reasons)
+	require.Equal(t, []string{"key x: the workload wrote a value twice, but values must be unique"}, r.Reasons)
 
 	r = Check(&History{Ops: []Op{put("1", 0, 1), put("2", 2, 3), put("1", 4, 5), get("2", 6, 7)}}, Options{})
-	require.Equal(t, FAIL, r.Verdict, "values are not unique, but nothing explains this")
+	require.Equal(t, FAIL, r.Verdict, "the history is not linearizable even with duplicate values")
 
 	r = Check(&History{Ops: []Op{put("1", 0, 1), get("1", 2, 3), get("", 4, 5)}}, Options{})
 	require.Equal(t, FAIL, r.Verdict)
@@ -193,10 +193,10 @@ func TestCheckGivesUp(t *testing.T) {
 	}
 	r := Check(h, Options{Engine: Porcupine, KeyTimeout: 20 * time.Millisecond})
 	if r.Verdict == UNKNOWN {
-		require.Equal(t, []string{"key hot: the search for an order took longer than 20ms, and may end with more time (-timeout)"}, r.Reasons)
+		require.Equal(t, []string{"key hot: linearizability search timed out after 20ms; increase -timeout"}, r.Reasons)
 		return
 	}
-	t.Skipf("this machine judged it in time: %s", r.Verdict)
+	t.Skipf("the search finished before the timeout: %s", r.Verdict)
 }
 
 func TestManyFailingKeys(t *testing.T) {
@@ -210,7 +210,7 @@ func TestManyFailingKeys(t *testing.T) {
 	r := Check(h, Options{})
 	require.Equal(t, FAIL, r.Verdict)
 	require.Len(t, r.Violations, violationsMax)
-	require.Contains(t, r.Reasons[1], "60 violations in all")
+	require.Contains(t, r.Reasons[1], "60 violations in total")
 	for i, v := range r.Violations {
 		require.Equal(t, i < shrinkKeysMax, len(v.Ops) == 2)
 	}
@@ -238,5 +238,5 @@ func TestShrinkLarge(t *testing.T) {
 	a, b := Check(h, Options{}), Check(h, Options{})
 	require.Equal(t, FAIL, a.Verdict)
 	require.LessOrEqual(t, len(a.Violations[0].Ops), 5)
-	require.Equal(t, a, b, "the same history gives the same report, picture and all")
+	require.Equal(t, a, b, "the result, including the visualization, must be deterministic")
 }

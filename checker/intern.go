@@ -24,8 +24,8 @@ type interner struct {
 const recentSize = 1 << 12
 
 // reset removes all strings and reserves capacity for the given number.
-func (n *interner) reset(room int) {
-	size := 1 << bits.Len(uint(max(room+room/2, 8)))
+func (n *interner) reset(capacity int) {
+	size := 1 << bits.Len(uint(max(capacity+capacity/2, 8)))
 	if cap(n.slots) < size {
 		n.slots = make([]uint64, size)
 	} else {
@@ -33,7 +33,7 @@ func (n *interner) reset(room int) {
 		clear(n.slots)
 	}
 	clear(n.names)
-	n.names = append(slices.Grow(n.names[:0], room+1), "")
+	n.names = append(slices.Grow(n.names[:0], capacity+1), "")
 }
 
 // number returns the number of s, assigning the next one if s is new.

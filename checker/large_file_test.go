@@ -9,17 +9,17 @@ import (
 )
 
 var (
-	largeFile    = flag.String("large-file", "", "new `file` that TestLargeFile writes a history to, for ordeal check; without it there is nothing to do")
-	largeOps     = flag.Int("large-ops", 10_000_000, "how many operations the history of -large-file has")
-	largeKeys    = flag.Int("large-keys", 1, "on how many keys")
-	largeClients = flag.Int("large-clients", 10, "how many clients are always busy on each key")
+	largeFile    = flag.String("large-file", "", "new `file` to which TestLargeFile writes a history for ordeal check; if empty, the test is skipped")
+	largeOps     = flag.Int("large-ops", 10_000_000, "number of operations in -large-file")
+	largeKeys    = flag.Int("large-keys", 1, "number of keys in -large-file")
+	largeClients = flag.Int("large-clients", 10, "number of concurrent clients per key in -large-file")
 )
 
 // TestLargeFile writes a linearizable history to a file, sorted by invocation like the history of a
 // run.
 func TestLargeFile(t *testing.T) {
 	if *largeFile == "" {
-		t.Skip("there is no -large-file")
+		t.Skip("-large-file is not set")
 	}
 	h := largeHistory(*largeOps, *largeKeys, *largeClients)
 	sortHistory(h)

@@ -26,7 +26,7 @@ var plantedBugs = []testutil.PlantedMistake{
 	{"internal/linear/chain.go", "class = absentRead", "class = planted(N, absentRead, maker)"},
 	{"internal/linear/chain.go", "class = creator", "class = planted(N, creator, definer)"},
 	{"internal/linear/collect.go", "sound = sound && cl.consumer == none", "sound = planted(N, sound && cl.consumer == none, sound)"},
-	{"internal/linear/collect.go", "cl.writer, cl.happened = i, s.Sure", "cl.writer, cl.happened = i, planted(N, s.Sure, true)"},
+	{"internal/linear/collect.go", "cl.writer, cl.happened = i, ", "cl.writer, cl.happened = i, planted(N, false, true) || "},
 	{"internal/linear/collect.go", "if cl.reads == none {", "if planted(N, cl.reads == none, true) {"},
 	{"internal/linear/collect.go", "if s.Kind == register.Write || s.Expect == register.Absent {", "if s.Kind == register.Write || planted(N, s.Expect == register.Absent, false) {"},
 	{"internal/linear/collect.go", "if seen.consumer != none {", "if planted(N, seen.consumer != none, false) {"},
@@ -56,17 +56,17 @@ var plantedBugs = []testutil.PlantedMistake{
 func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
-		t.Skip("this is a program with planted bugs")
+		t.Skip("running inside a binary with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"internal/linear/": "linear", "internal/frontier/": "frontier", "": "checker"})
 	sound, err := tryPlanted(program, -1, testutil.Size(8000, 100_000))
-	require.NoError(t, err, "with no bug chosen: %s", sound)
+	require.NoError(t, err, "with no bug enabled: %s", sound)
 	for n := 0; n < len(plantedBugs); n += testutil.Size(5, 1) {
 		bug := plantedBugs[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			out, err := tryPlanted(program, n, 100_000)
 			require.Error(t, err, "not found: in %s, %s", bug.File, bug.Planted)
-			require.Contains(t, out, "history ", "it must fail by a history")
+			require.Contains(t, out, "history ", "the failure must be a wrong result for a history")
 			_, what, _ := strings.Cut(out, "history ")
 			what, _, _ = strings.Cut(what, "\n    ---")
 			t.Logf("in %s, %s\nis found by history %s", bug.File, bug.Planted, what)

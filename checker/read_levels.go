@@ -43,7 +43,7 @@ type readsLevel struct {
 var readsLevels = []readsLevel{
 	{OwnWrites, reads.OwnWrites, "read your writes"},
 	{MonotonicReads, reads.Monotonic, "monotonic reads"},
-	{StaleReads, reads.Stale, "reads of what was there"},
+	{StaleReads, reads.Stale, "reads of written values"},
 }
 
 // ParseReads returns the level with the given name, or an error that lists the valid names. It
@@ -55,14 +55,14 @@ func ParseReads(name string) (Reads, error) {
 	case "", OwnWrites, MonotonicReads, StaleReads, EventualReads:
 		return r, nil
 	}
-	return "", fmt.Errorf("unknown promise %q: want linearizable, own-writes, monotonic, stale or eventual", name)
+	return "", fmt.Errorf("unknown read level %q (valid: linearizable, own-writes, monotonic, stale, eventual)", name)
 }
 
 // level returns the entry of r in readsLevels. It panics if Check does not support r.
 func (r Reads) level() readsLevel {
 	i := slices.IndexFunc(readsLevels, func(l readsLevel) bool { return l.name == r })
 	if i < 0 {
-		panic(fmt.Sprintf("unsupported level of reads %q", string(r)))
+		panic(fmt.Sprintf("unsupported read level %q", string(r)))
 	}
 	return readsLevels[i]
 }
@@ -122,9 +122,9 @@ func (c *checking) weakly(steps []step, level Reads) judgement {
 // as a step.
 func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 	all = make([]reads.Step, 0, len(steps))
-	var room OpBuffer
+	var buf OpBuffer
 	for _, st := range steps {
-		o := c.h.At(int(st.Op), &room)
+		o := c.h.At(int(st.Op), &buf)
 		if o.Client == Start {
 			start = st.Value
 			continue

@@ -29,10 +29,10 @@ func TestReadsAreAsGoodAsTheyAre(t *testing.T) {
 			require.NoError(t, err)
 			r := Check(s.h, Options{Reads: reads})
 			if strength(asked) <= strength(level) {
-				require.Equal(t, OK, r.Verdict, "%s, asked for %s: %q", s.title, asked, r.Reasons)
+				require.Equal(t, OK, r.Verdict, "%s, at level %s: %q", s.title, asked, r.Reasons)
 				continue
 			}
-			require.Equal(t, FAIL, r.Verdict, "%s, asked for %s", s.title, asked)
+			require.Equal(t, FAIL, r.Verdict, "%s, at level %s", s.title, asked)
 			if strength(asked) == strength(level)+1 {
 				for _, words := range s.words {
 					require.Contains(t, r.Violations[0].Message, words, s.title)
@@ -69,7 +69,7 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 		for _, l := range readsLevels {
 			opts := Options{Reads: l.name, Repeats: true}
 			got := Check(h, opts)
-			require.False(t, before == OK && got.Verdict != OK, "%s is %s though more holds: %q%s", l.name, got.Verdict, got.Reasons, told(h))
+			require.False(t, before == OK && got.Verdict != OK, "%s is %s although a stronger level holds: %q%s", l.name, got.Verdict, got.Reasons, told(h))
 			before = got.Verdict
 			for _, v := range got.Violations {
 				if v.Check == ScanForm {

@@ -29,7 +29,7 @@ func (v Verdict) rank() int {
 			return i
 		}
 	}
-	panic(fmt.Sprintf("no verdict: %q", v))
+	panic(fmt.Sprintf("invalid verdict %q", v))
 }
 
 // CompareWorst is a comparison function that sorts verdicts from worst to best. It panics on an

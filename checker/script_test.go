@@ -120,7 +120,7 @@ func parseArgs(op *Op, args []string) error {
 			op.Pairs = append(op.Pairs, KV{k, v})
 		}
 	default:
-		return fmt.Errorf("kind %q", op.Kind)
+		return fmt.Errorf("unknown kind %q", op.Kind)
 	}
 	return nil
 }
@@ -155,7 +155,7 @@ func TestEnoughScripts(t *testing.T) {
 	t.Parallel()
 	titles, kinds := map[string]bool{}, map[bool]int{}
 	for _, s := range golden(t) {
-		require.False(t, titles[s.title], "%q twice", s.title)
+		require.False(t, titles[s.title], "duplicate title %q", s.title)
 		titles[s.title] = true
 		kinds[s.reject]++
 	}
@@ -182,7 +182,7 @@ func TestScripts(t *testing.T) {
 				want = FAIL
 			}
 			require.Equal(t, want, r.Verdict, "reasons: %q", r.Reasons)
-			require.Equal(t, !s.reject, plainVerdict(s.h), "porcupine by itself must agree")
+			require.Equal(t, !s.reject, plainVerdict(s.h), "porcupine alone must agree")
 			for _, w := range s.words {
 				require.Contains(t, r.Violations[0].Message, w)
 			}

@@ -46,4 +46,4 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 }
 
 // SkippedKey is the reason reported for a key that [Options.SearchKeys] skipped.
-const SkippedKey = "its operations overlap in many ways, and were not searched to the end, since a violation had been found"
+const SkippedKey = "search skipped: the key is expensive to check, and a violation was already found"

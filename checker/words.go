@@ -14,9 +14,9 @@ import (
 
 // The store guarantees that a history with log positions can show to be violated.
 const (
-	leaderReads    = "A leader answers reads only once a majority has confirmed that it still leads, or while its lease holds."
-	followerReads  = "A follower answers reads only once it has applied what its leader had committed when it was asked."
-	appliedReads   = "A store answers reads only once it has applied what was committed when they came."
+	leaderReads    = "A leader serves reads only after a majority has confirmed its leadership, or while its lease is valid."
+	followerReads  = "A follower serves a read only after it has applied all entries that its leader had committed when the read arrived."
+	appliedReads   = "A store serves a read only after it has applied all entries that were committed when the read arrived."
 	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
 	durability     = "An acknowledged write is on a majority of the replicas, and remains until it is overwritten."
 	completeScans  = "A scan returns every key that was in its range when it took effect."
@@ -25,7 +25,7 @@ const (
 )
 
 // linearizable is the guarantee that a history without log positions can show to be violated.
-const linearizable = "Every operation takes effect at one moment between its call and its answer (linearizability)."
+const linearizable = "Every operation takes effect at one instant between its invocation and its response (linearizability)."
 
 // Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
 // keeps its message. It does nothing if v has a headline, as those of [Check] do, or no operations.
@@ -53,7 +53,7 @@ func describe(v *Violation, h Operations, level Reads) {
 
 // noLinearization is the message of a violation without a more specific diagnosis.
 func noLinearization(key string, ops int) string {
-	return fmt.Sprintf("no order of %d operations on %s explains their responses", ops, object(key))
+	return fmt.Sprintf("%d operations on %s have no linearization", ops, object(key))
 }
 
 // annotate stores d in the violation.

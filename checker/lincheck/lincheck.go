@@ -88,10 +88,10 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 			cores[wrong.ID] = append(cores[wrong.ID], r.ops[o.ID-1])
 		}
 		return checker.Finding{Anomaly: "not linearizable", Ops: core, Wrong: wrong,
-			Message: fmt.Sprintf("no order of %d operations explains %s", len(core), wrong)}
+			Message: fmt.Sprintf("%d operations have no linearization that allows %s", len(core), wrong)}
 	})
 	if err != nil {
-		r.Lower(checker.UNKNOWN, "the history is malformed: %v", err)
+		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
 	}
 	if len(r.Violations) > 0 {
 		r.Counterexample = cores[r.Violations[0].Wrong]
@@ -159,7 +159,7 @@ func (r *Result) WriteReport(path string) error {
 	}
 	slices.SortStableFunc(h.Ops, func(a, b checker.Op) int { return cmp.Compare(a.Invoke, b.Invoke) })
 	var page bytes.Buffer
-	err := report.Write(&page, report.Data{Source: "porcupine operations", Workload: "porcupine model",
+	err := report.Write(&page, report.Data{Source: "porcupine operations", Workload: "porcupine model", Linearizable: true,
 		Verdict: r.Verdict, Reasons: r.Reasons, Violations: r.Violations, History: h})
 	if err != nil {
 		return err

@@ -21,12 +21,12 @@ func validateBank(o *checker.Op) error {
 	for _, kv := range o.Pairs {
 		n, ok := money(kv.Value)
 		if !ok {
-			return fmt.Errorf("operation %d changes account %q by %q: want a whole number up to %d", o.ID, kv.Key, kv.Value, int64(balanceMax))
+			return fmt.Errorf("operation %d: invalid amount for account %q: %q (want an integer of magnitude at most %d)", o.ID, kv.Key, kv.Value, int64(balanceMax))
 		}
 		sum += n
 	}
 	if sum != 0 {
-		return fmt.Errorf("operation %d changes accounts by %d in all: want a transfer, whose pairs add up to 0", o.ID, sum)
+		return fmt.Errorf("operation %d: transfer amounts sum to %d, want 0", o.ID, sum)
 	}
 	return nil
 }
@@ -45,17 +45,17 @@ func judgeBank(k *keyed) finding {
 			n, ok := money(kv.Value)
 			if !ok {
 				return finding{Ops: []*checker.Op{o}, Wrong: o,
-					Message: fmt.Sprintf("%s: account %s held %q, which is no amount of money", told(o), checker.KeyName(kv.Key), kv.Value)}
+					Message: fmt.Sprintf("%s: account %s held %q, which is not a valid amount", told(o), checker.KeyName(kv.Key), kv.Value)}
 			}
 			if sum += n; n < 0 && note == "" {
-				note = told(o) + ": an account held less than 0, which is for the bank to allow"
+				note = told(o) + ": an account had a negative balance, which the model allows"
 			}
 		}
 		if first == nil {
 			first, total = o, sum
 		} else if sum != total {
 			return finding{Ops: []*checker.Op{first, o}, Wrong: o,
-				Message: fmt.Sprintf("%s: all accounts held %d, and %s had found %d; transfers change no total", told(o), sum, first.Who(), total)}
+				Message: fmt.Sprintf("%s: the total was %d, but %s had observed %d; transfers must preserve the total", told(o), sum, first.Who(), total)}
 		}
 	}
 	f := bankModel(k.ops).search(k.ops, k.limits)

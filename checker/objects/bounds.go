@@ -44,12 +44,12 @@ func (k *keyed) bounds() *finding {
 		done, _ := slices.BinarySearchFunc(acknowledged, o.Invoke, func(w *checker.Op, at world.Time) int { return cmp.Compare(w.Return, at) })
 		if n < least[done] {
 			return k.beyond(acknowledged[:done], o, fmt.Sprintf(
-				"although increments by %d in all had been acknowledged before %s", least[done], checker.Clock(o.Invoke)))
+				"although increments totaling %d had been acknowledged before %s", least[done], checker.Clock(o.Invoke)))
 		}
 		tried, _ := slices.BinarySearchFunc(begun, o.Return+1, func(w *checker.Op, at world.Time) int { return cmp.Compare(w.Invoke, at) })
 		if n > most[tried] {
 			return k.beyond(begun[:tried], o, fmt.Sprintf(
-				"although all increments that had begun by %s come to %d", checker.Clock(o.Return), most[tried]))
+				"although the increments invoked by %s total only %d", checker.Clock(o.Return), most[tried]))
 		}
 	}
 	return nil

@@ -90,11 +90,11 @@ func (c *chain) form(r *checker.Op) *finding {
 		w := c.writer[e]
 		switch {
 		case w == nil && c.refused[e] != nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, although %s failed", told(r), e, brief(c.refused[e])))
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, although %s failed", told(r), e, brief(c.refused[e])))
 		case w == nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s has %q, which nobody ever wrote", told(r), e))
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, which was never written", told(r), e))
 		case seen[e]:
-			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s has %q twice, although it was written once", told(r), e))
+			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s contains %q twice, although it was written once", told(r), e))
 		}
 		seen[e] = true
 	}
@@ -122,9 +122,9 @@ func (c *chain) grows(a, b *checker.Op) *finding {
 		had := elements(a)
 		only, instead = a.Items[i], b.Items[slices.IndexFunc(b.Items, func(e string) bool { return !had[e] })]
 	}
-	what := "has %q and lacks %q"
+	what := "contains %q and lacks %q"
 	if c.collection.chain == inList {
-		what = "has %q where others have %q"
+		what = "contains %q where another read has %q"
 	}
 	return c.fault([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
 		fmt.Sprintf("%s "+what+", and %s contradicts it", told(b), instead, only, told(a)))
@@ -195,7 +195,7 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 	switch {
 	case !reads(first) && reads(second):
 		return c.fault([]*checker.Op{second, first}, []string{first.Value},
-			fmt.Sprintf("%s has %q, although %s was only invoked at %s", told(second), first.Value, brief(first), checker.Clock(first.Invoke)))
+			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", told(second), first.Value, brief(first), checker.Clock(first.Invoke)))
 	case reads(first) && !reads(second):
 		return c.fault([]*checker.Op{second, first}, []string{second.Value},
 			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", told(first), second.Value, brief(second), checker.Clock(second.Return)))
@@ -212,7 +212,7 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 		i = len(c.reads) - 1
 	}
 	return c.fault([]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
-		fmt.Sprintf("%s has %q without %q in front of it, although %s had been acknowledged at %s, before %s was invoked",
+		fmt.Sprintf("%s contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
 			told(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
 }
 
@@ -229,7 +229,7 @@ func (c *chain) fault(ops []*checker.Op, elements []string, message string) *fin
 		p := *o
 		p.Items = slices.DeleteFunc(slices.Clone(o.Items), func(e string) bool { return !slices.Contains(elements, e) })
 		if projected = append(projected, &p); o.Kind == checker.Get {
-			f.Notes[i] = fmt.Sprintf("of the elements %q it has %q", elements, p.Items)
+			f.Notes[i] = fmt.Sprintf("of the elements %q, it contains %q", elements, p.Items)
 		}
 	}
 	f.Confirmed = c.collection.model().confirm(projected, c.timeout)

@@ -35,17 +35,17 @@ func TestUnknownCollectionIsNotPassed(t *testing.T) {
 
 	require.Nil(t, ByName("tree"))
 	for _, c := range []struct {
-		model, complaint string
-		op               checker.Op
+		model, problem string
+		op             checker.Op
 	}{
-		{"set", "operation 7 is append: want one of add, remove, get for model set", checker.Op{ID: 7, Kind: checker.Append, Outcome: checker.Ok}},
-		{"append", "is put: want one of append, get for model append", checker.Op{Kind: checker.Put, Outcome: checker.Ok}},
-		{"counter", `increments by "1.5": want a whole number`, checker.Op{Kind: checker.Increment, Value: "1.5", Outcome: checker.Ok}},
+		{"set", "operation 7: unsupported kind append (valid: add, remove, get) for model set", checker.Op{ID: 7, Kind: checker.Append, Outcome: checker.Ok}},
+		{"append", "unsupported kind put (valid: append, get) for model append", checker.Op{Kind: checker.Put, Outcome: checker.Ok}},
+		{"counter", `increment "1.5" is not a 64-bit integer`, checker.Op{Kind: checker.Increment, Value: "1.5", Outcome: checker.Ok}},
 		{"set", "before it was invoked", checker.Op{Kind: checker.Add, Invoke: 3, Return: 1, Outcome: checker.Ok}},
 		{"set", `unknown outcome "maybe"`, checker.Op{Kind: checker.Add, Outcome: "maybe"}},
 	} {
 		_, err = ByName(c.model).Check(&checker.History{Ops: []checker.Op{c.op}}, "", checker.Options{})
-		require.ErrorContains(t, err, c.complaint)
+		require.ErrorContains(t, err, c.problem)
 	}
 }
 

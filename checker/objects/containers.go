@@ -158,7 +158,7 @@ func (k *keyed) search(m Model[string], ops []*checker.Op) finding {
 			continue
 		}
 		if o.Outcome == checker.Unknown {
-			return finding{Doubt: "values were put in more than once, and drains of unknown outcome may have taken out any of them"}
+			return finding{Doubt: "values were inserted more than once, and drains of unknown outcome may have removed any of them"}
 		}
 		empty := *o
 		empty.Kind, empty.Found, empty.Items = checker.Dequeue, false, nil

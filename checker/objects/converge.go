@@ -15,20 +15,20 @@ import (
 func Converged(h checker.Operations, marked bool, opts checker.Options) (checker.Result, error) {
 	return check(h, opts, (*checker.Op).Validate, func(k *keyed) finding {
 		if !slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Get }) {
-			return finding{Inconclusive: true, Doubt: "nobody read after the last write had ended: there is nothing to judge"}
+			return finding{Inconclusive: true, Doubt: "no read after the last write: nothing to check"}
 		}
-		judge := k.union
+		checkKey := k.union
 		if slices.ContainsFunc(k.ops, func(o *checker.Op) bool { return o.Kind == checker.Increment }) {
-			judge = k.sum
+			checkKey = k.sum
 		}
-		never, late := judge()
+		never, late := checkKey()
 		switch {
 		case late.Message == "" || !marked && never.Message != "":
 			return never
 		case marked:
 			return late // late precedes never in the history
 		}
-		return finding{Inconclusive: true, Doubt: late.Message + "; it may still arrive: mark reads after replicas had time to converge with :final? true"}
+		return finding{Inconclusive: true, Doubt: late.Message + "; replicas may not have converged yet: mark the final reads with :final? true"}
 	})
 }
 
@@ -48,7 +48,7 @@ func (k *keyed) sum() (never, late finding) {
 		switch {
 		case o.Kind != checker.Increment:
 		case err != nil:
-			return finding{Doubt: fmt.Sprintf("%s: want a whole number", told(o))}, late
+			return finding{Doubt: fmt.Sprintf("%s: increment is not an integer", told(o))}, late
 		case o.Outcome == checker.Ok:
 			sure += n
 		default:
@@ -68,7 +68,7 @@ func (k *keyed) sum() (never, late finding) {
 			continue
 		}
 		if err != nil || !sums[read-sure] {
-			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: in the end it should be %d, with what was acknowledged", told(o), sure)}
+			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: the acknowledged increments sum to %d", told(o), sure)}
 			if err != nil && o.Found || read < low || read > high {
 				return f, late
 			}
@@ -99,12 +99,12 @@ func (k *keyed) union() (never, late finding) {
 		has := map[string]bool{}
 		for _, item := range o.Items {
 			if has[item] = true; added[item] == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: nobody added %q", told(o), item)}, late
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never added", told(o), item)}, late
 			}
 		}
 		for _, a := range k.ops {
 			if late.Message == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: in the end it still lacks %q, which %s had added", told(o), a.Value, a.Who())}
+				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read lacks %q, which %s had added", told(o), a.Value, a.Who())}
 			}
 		}
 	}

@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-var rewriteGenerated = flag.Bool("rewrite-generated", false, "write testdata/generated_*.txt anew")
+var rewriteGenerated = flag.Bool("rewrite-generated", false, "regenerate testdata/generated_*.txt")
 
 // generatedEach is the number of valid histories, and of invalid histories, generated per model.
 const generatedEach = 40
@@ -45,7 +45,7 @@ func TestGenerated(t *testing.T) {
 		}
 		is, err := os.ReadFile(path)
 		require.NoError(t, err)
-		require.Equal(t, text, string(is), "%s is not what the generator makes", path)
+		require.Equal(t, text, string(is), "%s is out of date; run with -rewrite-generated", path)
 	}
 }
 
@@ -171,15 +171,15 @@ type mutation struct {
 
 func mutationsOf(model string) []mutation {
 	all := []mutation{
-		{"a read saw what another read did", otherRead},
-		{"a write that acted is said to have failed", failedWrite},
-		{"a read is later by some 40 ms", laterRead},
+		{"a read returns the result of another read", otherRead},
+		{"an applied write is reported as failed", failedWrite},
+		{"a read is delayed by about 40 ms", laterRead},
 	}
 	if model == "counter" {
 		return append(all,
-			mutation{"a read is less by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, -1) })},
-			mutation{"a read is more by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 1) })},
-			mutation{"a read is far above", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 5+r.Int64N(90)) })})
+			mutation{"a read is too low by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, -1) })},
+			mutation{"a read is too high by 1", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 1) })},
+			mutation{"a read is far too high", readOf(func(r *rand.Rand, o *checker.Op) { o.Read = shifted(o.Read, 5+r.Int64N(90)) })})
 	}
 	all = append(all,
 		mutation{"a read lacks an element", readOf(func(r *rand.Rand, o *checker.Op) {
@@ -189,10 +189,10 @@ func mutationsOf(model string) []mutation {
 			}
 			o.Found = len(o.Items) > 0
 		})},
-		mutation{"a read has an element that nobody wrote", readOf(func(r *rand.Rand, o *checker.Op) {
+		mutation{"a read has an element that was never written", readOf(func(r *rand.Rand, o *checker.Op) {
 			o.Items, o.Found = slices.Insert(o.Items, r.IntN(len(o.Items)+1), "w"), true
 		})},
-		mutation{"a read has an element once more", readOf(func(r *rand.Rand, o *checker.Op) {
+		mutation{"a read has a duplicate element", readOf(func(r *rand.Rand, o *checker.Op) {
 			if n := len(o.Items); n > 0 {
 				o.Items = append(o.Items, o.Items[r.IntN(n)])
 			}

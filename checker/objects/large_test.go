@@ -104,7 +104,7 @@ func TestBeyondTheSearch(t *testing.T) {
 		h.Ops = append(h.Ops, balances(0, "10", "21", 1000, 1001))
 		r = checked(t, "bank", h)
 		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Contains(t, r.Reasons[0], "all accounts held 31")
+		require.Contains(t, r.Reasons[0], "the total was 31")
 	})
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()

@@ -19,7 +19,7 @@ func judgeMutex(k *keyed) finding {
 			f.Anomaly = "two holders of a lock"
 		}
 		if n := k.fewest(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
-			f.Note = fmt.Sprintf("if it is a semaphore, %d permits would explain it: -model=semaphore -initial=%d", n, n)
+			f.Note = fmt.Sprintf("the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
 		}
 		return f
 	}
@@ -27,8 +27,8 @@ func judgeMutex(k *keyed) finding {
 		return f
 	}
 	if o := k.stranger(); o != nil {
-		f.Note = fmt.Sprintf("%s gave back at %s what it had not taken: that is wrong if a lock belongs to who took it, which is not judged",
-			o.Who(), checker.Clock(o.Return))
+		f.Note = fmt.Sprintf("at %s, %s released a lock that it had not acquired; lock ownership is not checked",
+			checker.Clock(o.Return), o.Who())
 	}
 	return f
 }
@@ -50,9 +50,9 @@ func (k *keyed) fences() finding {
 	if o == nil {
 		return finding{}
 	}
-	return finding{Anomaly: "fence that does not rise", Wrong: o, Ops: []*checker.Op{highest, o},
-		Message: fmt.Sprintf("%s: the fence does not rise, since %s had got %s by %s", told(o), highest.Who(), highest.Read, checker.Clock(highest.Return)),
-		Note:    "if these numbers are no fences, -model=semaphore -initial=1 judges the lock alone"}
+	return finding{Anomaly: "non-increasing fencing token", Wrong: o, Ops: []*checker.Op{highest, o},
+		Message: fmt.Sprintf("%s: the fencing token did not increase: %s had received %s by %s", told(o), highest.Who(), highest.Read, checker.Clock(highest.Return)),
+		Note:    "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock"}
 }
 
 // firstNotRising returns the first operation o whose number is not greater than that of an
@@ -96,7 +96,7 @@ func judgeSemaphore(k *keyed) finding {
 		return f // more releases than acquisitions, for any number of permits
 	}
 	n := k.fewest()
-	return finding{Inconclusive: true, Doubt: fmt.Sprintf("nothing says how many permits there are: at least %d explain it; -initial=%d says that there are so many", n, n)}
+	return finding{Inconclusive: true, Doubt: fmt.Sprintf("the number of permits is unknown: the history requires at least %d; specify it with -initial=%d", n, n)}
 }
 
 // fewest returns the smallest number of permits for which the history is valid, or 0 if there is
@@ -141,12 +141,12 @@ func (k *keyed) permits(n int) finding {
 	})
 	switch {
 	case !takes(o):
-		f.Message = told(o) + ": nobody can have held what was given back"
+		f.Message = told(o) + ": released a permit that was not held"
 	case len(holders) == n && n == 1:
-		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: %s held it as well, since %s at the latest, and nobody had begun to release it",
+		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: %s had held the lock since %s at the latest, and no release had been invoked",
 			told(o), holders[0].Who(), checker.Clock(holders[0].Return))
 	case len(holders) == n:
-		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: all %d permits were taken, and nobody had begun to give one back", told(o), n)
+		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: all %d permits were held, and no release had been invoked", told(o), n)
 	}
 	return f
 }

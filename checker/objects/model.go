@@ -39,7 +39,7 @@ type Model[S comparable] struct {
 func (m Model[S]) Check(h checker.Operations, opts checker.Options) checker.Result {
 	r, err := check(h, opts, validateTimes, func(k *keyed) finding { return m.search(k.ops, k.limits) })
 	if err != nil {
-		r.Lower(checker.UNKNOWN, "the history is malformed: %v", err)
+		r.Lower(checker.UNKNOWN, "malformed history: %v", err)
 	}
 	return r
 }

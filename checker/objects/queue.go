@@ -22,7 +22,7 @@ import (
 func judgeQueue(k *keyed) finding {
 	f := k.first((*keyed).queue)
 	if f.Message != "" && k.bag().Message == "" {
-		f.Note = "each value came out at most once, and none was lost: if the queue promises no order, -model=bag is the right model"
+		f.Note = "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag"
 	}
 	return f
 }
@@ -90,12 +90,12 @@ func (c *content) overtakes() *finding {
 
 func overtaken(front, e *element) *finding {
 	f := &finding{Ops: evidence(front, e)}
-	f.Message = fmt.Sprintf("%s: %q was taken out, although %q was in front of it: %s's %s had ended at %s, before %s's %s began at %s",
+	f.Message = fmt.Sprintf("%s: %q was removed, although %q was ahead of it: %s's %s had returned at %s, before %s's %s was invoked at %s",
 		told(e.take), e.value, front.value, front.put.Who(), front.put.Call(), checker.Clock(front.in.to), e.put.Who(), e.put.Call(), checker.Clock(e.in.from))
 	if front.take != nil {
-		f.Message += fmt.Sprintf("; %s's %s took that out only after %s", front.take.Who(), front.take.Call(), checker.Clock(front.out.from))
+		f.Message += fmt.Sprintf("; %s's %s did not remove it until %s", front.take.Who(), front.take.Call(), checker.Clock(front.out.from))
 	} else {
-		f.Message += ", and nobody had taken that out by then"
+		f.Message += ", and it had not been removed by then"
 	}
 	return f
 }
@@ -202,15 +202,15 @@ func (c *content) notEmpty(o *checker.Op) *finding {
 	for _, e := range there {
 		if e.in.to < o.Invoke && e.out.from > o.Return {
 			f.Ops = append(evidence(e), o)
-			f.Message = fmt.Sprintf("%s: it was found empty, although %q was there: %s's %s had ended at %s, ", told(o), e.value, e.put.Who(), e.put.Call(), checker.Clock(e.in.to))
+			f.Message = fmt.Sprintf("%s: found empty, although %q was present: %s's %s had returned at %s, ", told(o), e.value, e.put.Who(), e.put.Call(), checker.Clock(e.in.to))
 			if e.take == nil {
-				f.Message += "and nobody had taken that out by then"
+				f.Message += "and the value had not been removed by then"
 			} else {
-				f.Message += fmt.Sprintf("and %s's %s took that out only after %s", e.take.Who(), e.take.Call(), checker.Clock(e.out.from))
+				f.Message += fmt.Sprintf("and %s's %s did not remove it until %s", e.take.Who(), e.take.Call(), checker.Clock(e.out.from))
 			}
 			return f
 		}
 	}
-	f.Message = fmt.Sprintf("%s: it was found empty, although at every moment until then one of %d values was there", told(o), len(there))
+	f.Message = fmt.Sprintf("%s: found empty, although one of %d values was present at every instant", told(o), len(there))
 	return f
 }

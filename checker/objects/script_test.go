@@ -183,12 +183,12 @@ func TestScriptsAreEnough(t *testing.T) {
 		count[which]++
 		name := which + ": " + s.title
 		require.NotEmpty(t, s.title)
-		require.False(t, names[name], "%s: twice", name)
+		require.False(t, names[name], "%s: duplicate title", name)
 		names[name] = true
 		lines := strings.Split(asScript(s.h.Ops), "\n")
 		slices.Sort(lines)
 		history := s.model + strings.Join(lines, "\n")
-		require.Empty(t, histories[history], "%s is the same history", name)
+		require.Empty(t, histories[history], "%s duplicates another history", name)
 		histories[history] = name
 	}
 	t.Logf("%v", count)

@@ -37,10 +37,10 @@ func (m Model[S]) search(ops []*checker.Op, limits frontier.Limits) finding {
 	}
 	o := ops[at]
 	if answer == frontier.TooWide {
-		return finding{Wide: true, Doubt: fmt.Sprintf("too many ways to order operations that overlap, or are of unknown "+
-			"outcome, at %s; want fewer clients for each object, or a shorter history", checker.Clock(o.Return))}
+		return finding{Wide: true, Doubt: fmt.Sprintf("too many ways to order the concurrent or indeterminate operations "+
+			"at %s; use fewer clients per object, or a shorter history", checker.Clock(o.Return))}
 	}
 	called := slices.DeleteFunc(slices.Clone(ops), func(b *checker.Op) bool { return b.Invoke > o.Return })
 	return finding{Ops: called, Wrong: o,
-		Message: fmt.Sprintf("%s: no order of the %d operations up to then explains that", told(o), len(called))}
+		Message: fmt.Sprintf("%s: the %d operations up to this response are not linearizable", told(o), len(called))}
 }

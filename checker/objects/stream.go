@@ -16,7 +16,7 @@ func judgeIDs(k *keyed) finding {
 			continue
 		}
 		if had := first[o.Read]; had != nil {
-			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had got the same id by %s", told(o), had.Who(), checker.Clock(had.Return))}
+			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had received the same ID by %s", told(o), had.Who(), checker.Clock(had.Return))}
 		}
 		first[o.Read] = o
 	}
@@ -60,8 +60,8 @@ func judgeStream(k *keyed) finding {
 	}
 	placed := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return o.Kind != checker.Send || !o.Found })
 	if highest, o := firstNotRising(placed); o != nil {
-		return finding{Anomaly: "offset that does not rise", Wrong: o, Ops: []*checker.Op{highest, o},
-			Message: fmt.Sprintf("%s: it came before %s's record at offset %s, which had been acknowledged by %s",
+		return finding{Anomaly: "non-increasing offset", Wrong: o, Ops: []*checker.Op{highest, o},
+			Message: fmt.Sprintf("%s: the offset does not exceed that of %s's record at offset %s, which had been acknowledged by %s",
 				told(o), highest.Who(), highest.Read, checker.Clock(highest.Return))}
 	}
 	last := map[int]record{} // the last record of each client
@@ -102,14 +102,14 @@ func (s *stream) learn(ops []*checker.Op) finding {
 			r := record{integer(pair.Key), pair.Value, o}
 			sent := s.sent[r.value]
 			if sent == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: nobody sent %q", told(o), r.value)}
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never sent", told(o), r.value)}
 			}
 			other, known := at[r.at]
 			if known && other.value != r.value {
-				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d has %q, and %s had found %q there", told(o), r.at, r.value, other.by.Who(), other.value)}
+				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", told(o), r.at, r.value, other.by.Who(), other.value)}
 			}
 			if twin, doubled := of[r.value]; doubled && twin.at != r.at && s.times[r.value] == 1 && sent.Outcome == checker.Ok {
-				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offset %d and at offset %d, and was sent once", told(o), r.value, twin.at, r.at)}
+				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", told(o), r.value, twin.at, r.at)}
 			}
 			if !known {
 				at[r.at], of[r.value] = r, r

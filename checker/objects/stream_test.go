@@ -51,7 +51,7 @@ func sentAndPolled(r *rand.Rand) *checker.History {
 func TestStreams(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(5, 5))
-	judge := func(h *checker.History) checker.Result {
+	checkKey := func(h *checker.History) checker.Result {
 		result, err := ByName("stream").Check(h, "", checker.Options{})
 		require.NoError(t, err)
 		return result
@@ -59,7 +59,7 @@ func TestStreams(t *testing.T) {
 	spoiled := 0
 	for range 5_000 {
 		h := sentAndPolled(r)
-		result := judge(h)
+		result := checkKey(h)
 		require.NotEqual(t, checker.FAIL, result.Verdict, "%v\n%s", result.Reasons, listed(h))
 		for i := range h.Ops {
 			o := &h.Ops[i]
@@ -68,12 +68,12 @@ func TestStreams(t *testing.T) {
 			}
 			whole := o.Pairs
 			for _, wrong := range [][]checker.KV{
-				{whole[0], whole[2]}, {whole[1], whole[0]}, {whole[0], whole[0]}, {whole[0], {Key: whole[1].Key, Value: "nobody's"}},
+				{whole[0], whole[2]}, {whole[1], whole[0]}, {whole[0], whole[0]}, {whole[0], {Key: whole[1].Key, Value: "unsent"}},
 			} {
 				o.Pairs = wrong
 				known := slices.ContainsFunc(h.Ops, func(s checker.Op) bool { return s.Found && s.Value == whole[1].Value })
 				if known || wrong[1] != whole[2] {
-					require.Equal(t, checker.FAIL, judge(h).Verdict, "%d: %v\n%s", o.ID, wrong, listed(h))
+					require.Equal(t, checker.FAIL, checkKey(h).Verdict, "%d: %v\n%s", o.ID, wrong, listed(h))
 					spoiled++
 				}
 			}

@@ -37,21 +37,21 @@ func TestTold(t *testing.T) {
 		wrong, shown  int
 		ops           []checker.Op
 	}{
-		{"mutex", "c0 held it as well, since 0.002 s at the latest, and nobody had begun to release it", 2, 2,
+		{"mutex", "c0 had held the lock since 0.002 s at the latest, and no release had been invoked", 2, 2,
 			[]checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 3, 4), op(0, rel, "", 5, 6)}},
-		{"mutex", "nobody can have held what was given back", 1, 1, []checker.Op{op(0, rel, "", 1, 2), op(1, acq, "", 3, 4)}},
-		{"semaphore", "all 2 permits were taken", 3, 3, []checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 1, 4), op(2, acq, "", 5, 6)}},
-		{"queue", `"b" was taken out, although "a" was in front of it: c0's enqueue of "a" had ended at 0.002 s, before c0's enqueue of "b" began at 0.003 s`, 3, 3,
+		{"mutex", "released a permit that was not held", 1, 1, []checker.Op{op(0, rel, "", 1, 2), op(1, acq, "", 3, 4)}},
+		{"semaphore", "all 2 permits were held", 3, 3, []checker.Op{op(0, acq, "", 1, 2), op(1, acq, "", 1, 4), op(2, acq, "", 5, 6)}},
+		{"queue", `"b" was removed, although "a" was ahead of it: c0's enqueue of "a" had returned at 0.002 s, before c0's enqueue of "b" was invoked at 0.003 s`, 3, 3,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "b", 5, 6), op(1, deq, "a", 7, 8)}},
-		{"queue", `found empty, although "a" was there`, 2, 2, []checker.Op{op(0, enq, "a", 1, 2), op(1, deq, "", 3, 4), op(1, deq, "a", 5, 6)}},
-		{"queue", `"a" was taken out twice`, 3, 3, []checker.Op{op(0, enq, "a", 1, 0), op(1, deq, "a", 3, 4), op(2, deq, "a", 5, 6)}},
-		{"queue", `"a" was taken out before c0's enqueue of "a" began at 0.005 s`, 1, 2, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "a", 5, 6)}},
-		{"bag", `"a" was taken out, and nobody had put it in`, 1, 1, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)}},
-		{"bag", "at every moment until then one of 2 values was there", 5, 4,
+		{"queue", `found empty, although "a" was present`, 2, 2, []checker.Op{op(0, enq, "a", 1, 2), op(1, deq, "", 3, 4), op(1, deq, "a", 5, 6)}},
+		{"queue", `"a" was inserted once but removed twice`, 3, 3, []checker.Op{op(0, enq, "a", 1, 0), op(1, deq, "a", 3, 4), op(2, deq, "a", 5, 6)}},
+		{"queue", `"a" was removed before c0's enqueue of "a" was invoked at 0.005 s`, 1, 2, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "a", 5, 6)}},
+		{"bag", `"a" was removed but never inserted`, 1, 1, []checker.Op{op(1, deq, "a", 3, 4), op(0, enq, "b", 5, 6)}},
+		{"bag", "one of 2 values was present at every instant", 5, 4,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(1, deq, "a", 6, 7), op(2, deq, "b", 11, 12), op(3, deq, "", 3, 10)}},
-		{"stack", `"a" was taken out, although "b" lay on top of it`, 3, 3,
+		{"stack", `"a" was removed, although "b" was on top of it`, 3, 3,
 			[]checker.Op{op(0, push, "a", 1, 2), op(0, push, "b", 3, 4), op(1, pop, "a", 5, 6), op(1, pop, "b", 7, 8)}},
-		{"queue", "no order of the 4 operations up to then", 4, 4,
+		{"queue", "the 4 operations up to this response are not linearizable", 4, 4,
 			[]checker.Op{op(0, enq, "a", 1, 2), op(0, enq, "b", 3, 4), op(0, enq, "a", 5, 6), op(1, deq, "b", 7, 8)}},
 	} {
 		for i := range c.ops {
@@ -79,7 +79,7 @@ func TestStrangerReleases(t *testing.T) {
 	}
 	r, err := ByName("mutex").Check(&checker.History{Ops: []checker.Op{op(0, checker.Acquire, "", 1, 2), op(1, checker.Release, "", 3, 4)}}, "", checker.Options{})
 	require.NoError(t, err)
-	require.Contains(t, r.Reasons[0], "c1 gave back at 0.004 s what it had not taken: that is wrong if a lock belongs to who took it")
+	require.Contains(t, r.Reasons[0], "at 0.004 s, c1 released a lock that it had not acquired; lock ownership is not checked")
 }
 
 // balances returns a read of two accounts.
@@ -99,9 +99,9 @@ func TestBankTold(t *testing.T) {
 		words   string
 	}{
 		{balances(1, "7", "3", 7, 8), checker.OK, ""},
-		{balances(1, "-7", "17", 7, 8), checker.FAIL, "{a -7, b 17} at [0.007 s, 0.008 s]: no order of the 3 operations"},
-		{balances(1, "10", "0", 7, 8), checker.FAIL, "c1's get it → {a 10, b 0} at [0.007 s, 0.008 s]: no order"},
-		{balances(1, "10", "3", 7, 8), checker.FAIL, "all accounts held 13, and c1 had found 10"},
+		{balances(1, "-7", "17", 7, 8), checker.FAIL, "{a -7, b 17} at [0.007 s, 0.008 s]: the 3 operations up to this response"},
+		{balances(1, "10", "0", 7, 8), checker.FAIL, "c1's get it → {a 10, b 0} at [0.007 s, 0.008 s]: the 3 operations"},
+		{balances(1, "10", "3", 7, 8), checker.FAIL, "the total was 13, but c1 had observed 10"},
 		{balances(1, "10", "nil", 7, 8), checker.FAIL, `account b held "nil"`},
 	} {
 		r, err := ByName("bank").Check(&checker.History{Ops: []checker.Op{balances(1, "10", "0", 1, 2), move, c.last}}, "", checker.Options{})
@@ -113,7 +113,7 @@ func TestBankTold(t *testing.T) {
 	}
 	move.Pairs[0].Value = "-2"
 	_, err := ByName("bank").Check(&checker.History{Ops: []checker.Op{move}}, "", checker.Options{})
-	require.ErrorContains(t, err, "want a transfer, whose pairs add up to 0")
+	require.ErrorContains(t, err, "transfer amounts sum to 1, want 0")
 }
 
 // TestUnknownIsNotPassed checks that a search that reaches its limits yields UNKNOWN, and a
@@ -127,7 +127,7 @@ func TestUnknownIsNotPassed(t *testing.T) {
 	h.Ops = append(h.Ops, op(0, checker.Dequeue, "a", 10, 11))
 	r, err := ByName("queue").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
-	require.Equal(t, checker.OK, r.Verdict, "the first order that the search tries explains it")
+	require.Equal(t, checker.OK, r.Verdict, "the first order that the search tries is a linearization")
 	h.Ops[40].Read = "t"
 	r, err = ByName("queue").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
@@ -138,8 +138,8 @@ func TestUnknownIsNotPassed(t *testing.T) {
 	r, err = ByName("semaphore").Check(&h, "", checker.Options{})
 	require.NoError(t, err)
 	require.Equal(t, checker.INCONCLUSIVE, r.Verdict)
-	require.Contains(t, r.Reasons[0], "at least 2 explain it")
+	require.Contains(t, r.Reasons[0], "requires at least 2")
 
 	_, err = ByName("mutex").Check(&checker.History{Ops: []checker.Op{op(0, checker.Push, "a", 1, 2)}}, "", checker.Options{})
-	require.ErrorContains(t, err, "want one of acquire, release for model mutex")
+	require.ErrorContains(t, err, "(valid: acquire, release) for model mutex")
 }

@@ -19,7 +19,7 @@ func judgeWorkQueue(k *keyed) finding {
 	for _, o := range k.ops {
 		switch {
 		case o.Kind == checker.Enqueue && enqueued[o.Value] != nil:
-			return finding{Doubt: fmt.Sprintf("%q is enqueued twice: want values that are written once", o.Value)}
+			return finding{Doubt: fmt.Sprintf("%q was enqueued twice, but values must be unique", o.Value)}
 		case o.Kind == checker.Enqueue:
 			enqueued[o.Value] = o
 		case o.Kind == checker.Drain && o.Outcome == checker.Ok:
@@ -43,7 +43,7 @@ func judgeWorkQueue(k *keyed) finding {
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
 			return finding{Anomaly: "redelivery after ack", Wrong: o, Ops: []*checker.Op{put, ack, o},
-				Message: fmt.Sprintf("%s: it was delivered again after %s", told(o), told(ack))}
+				Message: fmt.Sprintf("%s: the message was redelivered after %s", told(o), told(ack))}
 		}
 	}
 	for _, drain := range drains {
@@ -51,12 +51,12 @@ func judgeWorkQueue(k *keyed) finding {
 			if ack := tried[o.Value]; o.Kind == checker.Enqueue && o.Outcome == checker.Ok && o.Return < drain.Invoke &&
 				(ack == nil || ack.Invoke > drain.Return) {
 				return finding{Anomaly: "lost message", Wrong: drain, Ops: []*checker.Op{o, drain},
-					Message: fmt.Sprintf("%s: the message of %s is gone, and no client had acknowledged it", told(drain), told(o))}
+					Message: fmt.Sprintf("%s: the message of %s was lost: no client had acknowledged it", told(drain), told(o))}
 			}
 		}
 	}
 	if len(drains) == 0 {
-		return finding{Inconclusive: true, Doubt: "it was never found empty, so a lost message would not show"}
+		return finding{Inconclusive: true, Doubt: "the queue was never drained, so a lost message would go undetected"}
 	}
 	return finding{}
 }

@@ -44,8 +44,8 @@ func around(d *Data, v *checker.Violation) []string {
 		add(faultsAround(d, from, to), "and %d more faults")
 	}
 	regions := regionsOf(v)
-	add(leadersAround(d, regions, from, to), "and %d more changes of leader")
-	add(rangesAround(d, regions, from, to), "and %d more changes of ranges")
+	add(leadersAround(d, regions, from, to), "and %d more leader changes")
+	add(rangesAround(d, regions, from, to), "and %d more range changes")
 	return all
 }
 
@@ -97,7 +97,7 @@ func leadersAround(d *Data, regions []uint64, from, to world.Time) []string {
 		if l.From < from || l.From > to || !slices.Contains(regions, l.Region) {
 			continue
 		}
-		s := fmt.Sprintf("Region %d: %s leads from %s in term %d", l.Region, storeName(l.Store), checker.Clock(l.From), l.Term)
+		s := fmt.Sprintf("Region %d: %s became leader at %s in term %d", l.Region, storeName(l.Store), checker.Clock(l.From), l.Term)
 		if i > 0 && d.Leaders[i-1].Region == l.Region {
 			s += fmt.Sprintf(", after %s in term %d", storeName(d.Leaders[i-1].Store), d.Leaders[i-1].Term)
 		}
@@ -110,7 +110,7 @@ func rangesAround(d *Data, regions []uint64, from, to world.Time) []string {
 	var all []string
 	for _, r := range d.Ranges {
 		if r.From >= from && r.From <= to && slices.Contains(regions, r.Region) {
-			all = append(all, clip(fmt.Sprintf("Region %d holds %s from %s on.", r.Region, keyRange(r.Start, r.End), checker.Clock(r.From))))
+			all = append(all, clip(fmt.Sprintf("Region %d covers %s as of %s.", r.Region, keyRange(r.Start, r.End), checker.Clock(r.From))))
 		}
 	}
 	return all

@@ -208,7 +208,7 @@ func TestBrowserShowsPorcupinesPicture(t *testing.T) {
 	require.Zero(t, count(b.shot("", "#violations"), porcupineBlue))
 	b.do(chromedp.Click(chromedp.CSS(".porcupine summary")), chromedp.ScrollIntoView(chromedp.CSS("iframe")))
 	require.Eventually(t, func() bool { return count(b.shot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
-		browsertest.Timeout, 50*time.Millisecond, "pixels of its colour")
+		browsertest.Timeout, 50*time.Millisecond, "pixels in porcupine's color")
 	require.Empty(t, b.complaints())
 }
 
@@ -229,7 +229,7 @@ func TestBrowserZooms(t *testing.T) {
 	before := b.shot("", "#panel-clients")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
 	requireStretch(5, 15)
-	require.NotEqual(t, before, b.shot("report-zoomed", "#panel-clients"), "what is drawn follows")
+	require.NotEqual(t, before, b.shot("report-zoomed", "#panel-clients"), "the drawing must follow the zoom")
 	b.do(chromedp.Click(chromedp.CSS("#in")))
 	requireStretch(7.5, 12.5)
 	b.do(chromedp.Click(chromedp.CSS("#out")))
@@ -270,7 +270,7 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	require.GreaterOrEqual(t, shownTo, to.Seconds())
 	require.Less(t, shownTo-shownFrom, 5*to.Sub(from).Seconds()+1)
 	require.Equal(t, d.Violations[0].Key, ask[string](b, "document.querySelector('#key').value"))
-	require.Regexp(t, fmt.Sprintf(`^%d operations of the counter-example, among \d+ on x$`, len(d.Violations[0].Ops)), b.text("#shown"))
+	require.Regexp(t, fmt.Sprintf(`^%d operations of the counterexample, among \d+ on x$`, len(d.Violations[0].Ops)), b.text("#shown"))
 	b.shot("report-violation-zoomed", "")
 	require.Empty(t, b.complaints())
 }
@@ -321,10 +321,10 @@ func TestBrowserTellsWhatIsUnderThePointer(t *testing.T) {
 		const canvas = document.querySelector('#panel-clients canvas'), box = canvas.getBoundingClientRect();
 		for (let y = 2; y < box.height - 20; y += 4) for (let x = 110; x < box.width; x += 3) {
 			canvas.dispatchEvent(new PointerEvent('pointermove', {clientX: box.x + x, clientY: box.y + y, bubbles: true}));
-			if (document.querySelector('#tip').textContent.includes('counter-example')) return;
+			if (document.querySelector('#tip').textContent.includes('counterexample')) return;
 		}
 	})()`))
-	require.Regexp(t, `^c\d  (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counter-example$`, b.text("#tip"))
+	require.Regexp(t, `^c\d (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`, b.text("#tip"))
 	require.True(t, ask[bool](b, "!document.querySelector('#tip').hidden"))
 }
 
@@ -356,7 +356,7 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 	b.drawn()
 	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
 	require.Less(t, ask[int](b, "document.querySelectorAll('*').length"), 2000)
-	t.Logf("%d KiB; drawn %.0f ms after the page was asked for", len(page)>>10, ask[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
+	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10, ask[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
 	b.shot("report-large", "")
 	require.Empty(t, b.complaints())
 }
@@ -365,10 +365,10 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 // tests rely on.
 func TestBrowserTellsOfMistakes(t *testing.T) {
 	t.Parallel()
-	page := strings.Replace(render(t, sample(checker.FAIL)), "</body>", `<script>mistakeInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
+	page := strings.Replace(render(t, sample(checker.FAIL)), "</body>", `<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
 	b := open(t, page)
 	b.drawn()
-	for _, want := range []string{"mistakeInThePage", "forbidden"} {
+	for _, want := range []string{"bugInThePage", "forbidden"} {
 		require.Contains(t, b.complaints(), want)
 	}
 }

@@ -3,7 +3,6 @@ package report
 import (
 	"cmp"
 	"fmt"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -53,7 +52,7 @@ func chain(d *Data) []link {
 		all = insertByTime(all, link{at: d.Cause.At, Kind: linkInvariant, What: d.Cause.Title()})
 	}
 	if last := lastSuccess(d.History); len(v.Ops) == 0 && last > 0 && v.At.Sub(last) > outageMin && failsAfter(d.History, last) {
-		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "no operation has succeeded since"})
+		all = insertByTime(all, link{at: last, Kind: linkEvent, What: "last successful operation"})
 	}
 	for _, f := range slices.Backward(faultLinks(d, regionsOf(v), all)) {
 		all = insertByTime(all, f)
@@ -128,14 +127,8 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 	return all[max(0, len(all)-chainFaultsMax):]
 }
 
-var besideViolations = regexp.MustCompile(`( in all|nothing to judge|nothing was tried|of any client succeeded)$`)
-
-// toldBelow reports whether a reason is redundant with the list of violations: it repeats one,
-// counts them, or reports that the run ended before exercising anything.
+// toldBelow reports whether a reason repeats one of the violations.
 func toldBelow(d *Data, reason string) bool {
-	if len(d.Violations) > 0 && besideViolations.MatchString(reason) {
-		return true
-	}
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
 		return v.Message != "" && strings.Contains(reason, v.Detail()) || v.Headline != "" && strings.Contains(reason, v.Headline)
 	})

@@ -6,7 +6,13 @@ import "ordeal/checker"
 func headline(d *Data) string {
 	switch d.Verdict {
 	case checker.OK:
-		return "Every answer is explained and no promise was broken."
+		switch {
+		case !d.Linearizable:
+			return "No violation was found."
+		case d.Source != "": // an imported history has no invariants
+			return "The history is linearizable."
+		}
+		return "The history is linearizable and all invariants held."
 	case checker.FAIL:
 		if len(d.Violations) == 0 {
 			return broken
@@ -22,10 +28,10 @@ func headline(d *Data) string {
 		}
 		return broken
 	case checker.INCONCLUSIVE:
-		return "Nothing went wrong, but the run did not try all that it should have."
+		return "No violation was found, but the run did not exercise everything that it should have."
 	default:
-		return "This run could not be judged. It does not count as passed."
+		return "The run could not be checked and does not count as a pass."
 	}
 }
 
-const broken = "The cluster broke a promise."
+const broken = "The system violated a property."

@@ -38,3 +38,17 @@ func TestHeadlines(t *testing.T) {
 	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))
 	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL}))
 }
+
+// TestPassingHeadlines checks that the headline of a passing run claims only the checked
+// properties.
+func TestPassingHeadlines(t *testing.T) {
+	t.Parallel()
+	for want, d := range map[string]Data{
+		"The history is linearizable and all invariants held.": {Linearizable: true},
+		"The history is linearizable.":                         {Linearizable: true, Source: "history.edn"},
+		"No violation was found.":                              {},
+	} {
+		d.Verdict = checker.OK
+		require.Equal(t, want, headline(&d))
+	}
+}

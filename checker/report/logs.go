@@ -164,5 +164,5 @@ func logsLeftOut(all, kept int) string {
 	if all == kept {
 		return ""
 	}
-	return fmt.Sprintf("%s of %s lines are here, those nearest to what went wrong.", grouped(kept), grouped(all))
+	return fmt.Sprintf("Showing %s of %s lines: those nearest to the violations, or else the latest.", grouped(kept), grouped(all))
 }

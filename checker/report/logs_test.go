@@ -35,7 +35,7 @@ func TestLogsAroundAViolation(t *testing.T) {
 	at := checker.Clock(d.Violations[0].Ops[0].Invoke)
 	require.Contains(t, rows, logRow{At: at, Node: "pd", Text: "of no region, in two lines"})
 	for _, r := range rows {
-		require.Contains(t, []string{"", "region 1003"}, r.Region, "only that region answered")
+		require.Contains(t, []string{"", "region 1003"}, r.Region, "only that region served the operations")
 	}
 
 	broken := checker.Violation{Check: "two leaders in one term", At: 7 * second}
@@ -43,7 +43,7 @@ func TestLogsAroundAViolation(t *testing.T) {
 	require.Equal(t, "line 6988", rows[0].Text)
 	require.Equal(t, "line 7012", rows[len(rows)-1].Text)
 	broken.At = 0
-	require.Empty(t, logsAround(&d, &broken), "nobody knows when it was")
+	require.Empty(t, logsAround(&d, &broken), "the violation has no time")
 }
 
 // TestLogsAreBounded checks that the page keeps the lines around a violation, regardless of the log
@@ -59,7 +59,7 @@ func TestLogsAreBounded(t *testing.T) {
 	}
 	html := render(t, d)
 	require.Less(t, len(html), 8<<20)
-	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines are here"))
+	require.Contains(t, html, fmt.Sprint(lines/1000, "\u202f000 lines: those nearest"))
 	p := unpacked(t, d, opsDrawnMax)
 	require.NotEmpty(t, p.Logs.At)
 	require.LessOrEqual(t, len(p.Logs.Text), logBytesMax+2*logBytesMax/logLineMax*len("…"))

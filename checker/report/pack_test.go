@@ -57,7 +57,7 @@ func TestPackThinsOutWhatWasOk(t *testing.T) {
 	require.Greater(t, p.Ops.Weight, 10)
 	counts := d.History.Count()
 	require.Less(t, len(p.Ops.At), counts.Failed+counts.Unknown+counts.Ok/p.Ops.Weight+300/wholeShare+10)
-	require.Equal(t, 300/wholeShare/2*2, p.Ops.Whole[1]-p.Ops.Whole[0], "all near the violation are there")
+	require.Equal(t, 300/wholeShare/2*2, p.Ops.Whole[1]-p.Ops.Whole[0], "all operations near the violation must be kept")
 	notOk := 0
 	for _, o := range p.Ops.Outcome {
 		if o != 0 {

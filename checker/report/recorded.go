@@ -13,12 +13,12 @@ const spanMin = 100 * time.Microsecond
 
 // recorded fills in the summary of an imported history.
 func (v *view) recorded(d *Data) {
-	v.Chips = []pair{{"history", clip(d.Source)}, {"judged as", d.Workload}}
+	v.Chips = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
 	if d.History != nil {
 		c := d.History.Count()
 		v.Chips = append(v.Chips, pair{"operations", grouped(c.Total())}, pair{"unknown", grouped(c.Unknown)})
 	}
-	v.Run = []pair{{"history", clip(d.Source)}, {"judged as", d.Workload}}
+	v.Run = []pair{{"history", clip(d.Source)}, {"checked as", d.Workload}}
 }
 
 // timed reports whether h has timestamps that span at least spanMin.

@@ -111,7 +111,7 @@ func newMoveRow(kind string, all []*Operator) moveRow {
 			finished++
 			took = append(took, o.To.Sub(o.From).Seconds())
 		case o.Outcome == "":
-			others["under way"]++
+			others["in progress"]++
 		default:
 			others[o.Outcome]++
 		}

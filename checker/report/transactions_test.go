@@ -34,7 +34,7 @@ func TestTransactionsAreDrawn(t *testing.T) {
 		}
 	}
 	require.Len(t, g.Arrows, 2)
-	require.Greater(t, g.Width, g.Arrows[1].TextX, "there is room for what arrows say")
+	require.Greater(t, g.Width, g.Arrows[1].TextX, "the arrow labels must fit")
 	var page bytes.Buffer
 	require.NoError(t, Write(&page, Data{Verdict: checker.FAIL, Violations: []checker.Violation{v}}))
 	require.Contains(t, page.String(), `<path class="arrow"`)

@@ -224,7 +224,7 @@ func (v *view) timeline(d *Data, size sizes) error {
 	v.Timeline, v.HasOps = text, all > 0
 	v.HasLogs, v.LogsKept = logged > 0, logsLeftOut(len(d.Logs), logged)
 	if drawn < all {
-		v.Drawn = fmt.Sprintf("%s of %s operations are drawn: all that were not ok, those of the counter-examples, "+
+		v.Drawn = fmt.Sprintf("%s of %s operations are drawn: all that were not ok, those in counterexamples, "+
 			"those near the first violation, and a sample of the others.",
 			grouped(drawn), grouped(all))
 	}
@@ -250,9 +250,9 @@ func newViolation(d *Data, from *checker.Violation, picture bool) violation {
 	switch {
 	case len(from.Picture) == 0:
 	case !picture:
-		v.Lost = "porcupine's picture is left out to keep this file small."
+		v.Lost = "Porcupine's visualization is omitted to keep this file small."
 	case len(from.Picture) > pictureMax:
-		v.Lost = fmt.Sprintf("porcupine's picture is left out: it takes %d KiB.", len(from.Picture)>>10)
+		v.Lost = fmt.Sprintf("Porcupine's visualization is omitted because of its size (%d KiB).", len(from.Picture)>>10)
 	default:
 		v.Picture = string(from.Picture)
 		clients := map[int]bool{}
@@ -348,7 +348,7 @@ func (v *view) run(d *Data) {
 		v.Run = append(v.Run, pair{"trace hash", d.TraceHash}, pair{"events", grouped(int(d.Events))})
 	}
 	if d.Wall > 0 && d.Events > 0 {
-		v.Run = append(v.Run, pair{"wall time", fmt.Sprintf("%.3f s (%.0f times faster than the clock)",
+		v.Run = append(v.Run, pair{"wall time", fmt.Sprintf("%.3f s (%.0f times faster than real time)",
 			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds())})
 	}
 	if len(d.Asleep) > 0 {

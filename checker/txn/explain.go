@@ -94,7 +94,7 @@ func (j *analysis) explainCore(l Level, txns []int32) anomaly {
 	c := j.shrink(l, txns)
 	if c == nil {
 		a := anomaly{Name: clashNames[l][0], Elle: clashNames[l][1], Breaks: l,
-			Message: fmt.Sprintf("no order of %d transactions explains what they read", len(txns))}
+			Message: fmt.Sprintf("no order of %d transactions is consistent with their reads", len(txns))}
 		for _, t := range txns[:min(len(txns), coreShown)] {
 			a.Txns = append(a.Txns, int(t))
 		}

@@ -14,7 +14,7 @@ import (
 	"ordeal/checker"
 )
 
-var rewrite = flag.Bool("rewrite-generated", false, "write testdata/generated.txt again")
+var rewrite = flag.Bool("rewrite-generated", false, "regenerate testdata/generated.txt")
 
 // classes lists the possible sets of strongest levels, with the number of histories to generate for
 // each. Half of them use lists.

@@ -19,9 +19,9 @@ type graph struct {
 	head, out []int32
 }
 
-func newGraph(txns int, two bool, room int) *graph {
+func newGraph(txns int, two bool, size int) *graph {
 	g := &graph{txns: int32(txns), two: two, nodes: int32(txns)}
-	g.from, g.to = make([]int32, 0, room), make([]int32, 0, room)
+	g.from, g.to = make([]int32, 0, size), make([]int32, 0, size)
 	if two {
 		g.nodes *= 2
 	}

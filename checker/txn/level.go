@@ -48,7 +48,7 @@ func ParseLevel(name string) (Level, error) {
 			return Level(l), nil
 		}
 	}
-	return 0, fmt.Errorf("no level of isolation; want %s", LevelNames())
+	return 0, fmt.Errorf("unknown isolation level; want %s", LevelNames())
 }
 
 // weaker lists, for each level, the next weaker levels.

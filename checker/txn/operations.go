@@ -14,14 +14,14 @@ func FromOperations(h checker.Operations) *History {
 	places := map[name]int{}
 	for i := range h.Len() {
 		o := h.At(i, nil)
-		place, known := places[name{o.Client, o.Txn}]
+		index, known := places[name{o.Client, o.Txn}]
 		if !known || o.Txn == 0 {
-			place = len(all.Txns)
-			places[name{o.Client, o.Txn}] = place
+			index = len(all.Txns)
+			places[name{o.Client, o.Txn}] = index
 			all.Txns = append(all.Txns, Txn{Client: "c" + strconv.Itoa(o.Client), Invoke: o.Invoke, Return: o.Return,
 				Outcome: o.Outcome, Index: int(none), Err: o.Err})
 		}
-		t := &all.Txns[place]
+		t := &all.Txns[index]
 		if o.Outcome == checker.Unknown {
 			// any unknown operation makes the whole transaction unknown
 			t.Outcome, t.Return = checker.Unknown, o.Return

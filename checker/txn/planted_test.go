@@ -13,8 +13,8 @@ import (
 // plantedMistakes lists bugs that each disable one rule of the checker.
 var plantedMistakes = []testutil.PlantedMistake{
 	{"pack.go", "if p.failed(p.writes[id].txn) {", "if planted(N, p.failed(p.writes[id].txn), false) {"},
-	{"judge.go", "if !j.counts[w] {", "if planted(N, !j.counts[w], !j.counts[w] && j.h.Txns[w].Outcome == checker.Ok) {"},
-	{"judge.go", "case !missing && u.saw == version:", "case !missing && planted(N, u.saw == version, true):"},
+	{"analysis.go", "if !j.counts[w] {", "if planted(N, !j.counts[w], !j.counts[w] && j.h.Txns[w].Outcome == checker.Ok) {"},
+	{"analysis.go", "case !missing && u.saw == version:", "case !missing && planted(N, u.saw == version, true):"},
 	{"lists.go", "if saw[x] != element {", "if planted(N, saw[x] != element, false) {"},
 	{"lists.go", "case j.failed(j.writes[id].txn):", "case planted(N, j.failed(j.writes[id].txn), false):"},
 	{"lists.go", "i < seen && l.order[i] != o.write {", "planted(N, i < seen && l.order[i] != o.write, false) {"},
@@ -58,14 +58,14 @@ var plantedMistakes = []testutil.PlantedMistake{
 func TestPlantedMistakes(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
-		t.Skip("this is a program with planted mistakes")
+		t.Skip("running inside a binary with planted bugs")
 	}
 	program := testutil.BuildPlanted(t, plantedMistakes, map[string]string{"": "txn"})
 	run := func(n int, args ...string) (string, error) {
-		return program.Run(n, append(args, "-test.run=^TestReferee$", "-test.failfast", "-test.parallel=1")...)
+		return program.Run(n, append(args, "-test.run=^TestAgreesWithOracle$", "-test.failfast", "-test.parallel=1")...)
 	}
 	sound, err := run(-1, fmt.Sprint("-histories=", testutil.Size(5000, 60_000)))
-	require.NoError(t, err, "with no mistake: %s", sound)
+	require.NoError(t, err, "with no bug enabled: %s", sound)
 	for n := 0; n < len(plantedMistakes); n += testutil.Size(5, 1) {
 		m := plantedMistakes[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {

@@ -18,8 +18,8 @@ import (
 )
 
 var (
-	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000), "how many random histories of transactions the referee judges, half of them of lists")
-	firstSeed = flag.Uint64("seed", 1, "the seed of the first of them")
+	histories = flag.Int("histories", testutil.Size(15_000, 1_000_000), "number of random transaction histories to compare with the oracle, half of them on lists")
+	firstSeed = flag.Uint64("seed", 1, "seed of the random histories")
 )
 
 // invented generates small histories of a store that may have any of several bugs.
@@ -163,12 +163,12 @@ func disagreement(h *History) (text string, has [levels]bool) {
 		switch {
 		case slices.Contains(r.Open, l):
 			if !repeated(h) && (l != ReadUncommitted || !repeatedAmong(h, true)) {
-				text = fmt.Sprintf("%s: the checker does not know", l)
+				text = fmt.Sprintf("%s: the checker is undecided", l)
 			}
 		case found != has[l]:
-			text = fmt.Sprintf("%s: the checker says %v", l, found)
+			text = fmt.Sprintf("%s: the checker returned %v", l, found)
 		case !found && !slices.ContainsFunc(r.anomalies, func(a anomaly) bool { return l.Implies(a.Breaks) }):
-			text = fmt.Sprintf("%s: nothing says why not: %+v", l, r.anomalies)
+			text = fmt.Sprintf("%s: no anomaly accounts for the failure: %+v", l, r.anomalies)
 		}
 	}
 	for i := range r.anomalies {
@@ -203,7 +203,7 @@ func repeatedAmong(h *History, failed bool) bool {
 func mistold(h *History, r *Result, a *anomaly) string {
 	for _, l := range r.Holds {
 		if l.Implies(a.Breaks) {
-			return fmt.Sprintf("breaks %s, which holds", a.Breaks)
+			return fmt.Sprintf("violates %s, which holds", a.Breaks)
 		}
 	}
 	for i, e := range a.Cycle {
@@ -212,13 +212,13 @@ func mistold(h *History, r *Result, a *anomaly) string {
 		case e.To != a.Cycle[(i+1)%len(a.Cycle)].From:
 			return "no cycle"
 		case e.Kind == realTime && (from.Outcome != checker.Ok || from.Return >= to.Invoke):
-			return "not in this order in time"
+			return "real-time edge contradicts the times"
 		case e.Kind != realTime && !(uses(from, e.Key) && uses(to, e.Key)):
-			return "an edge that is about nothing"
+			return "edge on a key that a transaction does not use"
 		}
 	}
 	if a.Message == "" || len(a.Txns) == 0 {
-		return "not told"
+		return "missing message or transactions"
 	}
 	return ""
 }
@@ -227,9 +227,9 @@ func uses(t *Txn, key string) bool {
 	return slices.ContainsFunc(t.Ops, func(o Op) bool { return o.Key == key })
 }
 
-// TestReferee checks that the checker agrees with the brute-force oracle on small random histories
-// at every level.
-func TestReferee(t *testing.T) {
+// TestAgreesWithOracle checks that the checker agrees with the brute-force oracle on small random
+// histories at every level.
+func TestAgreesWithOracle(t *testing.T) {
 	t.Parallel()
 	var failed atomic.Bool
 	for _, lists := range []bool{true, false} {
@@ -239,7 +239,7 @@ func TestReferee(t *testing.T) {
 			n := *histories / 2
 			for i := range n {
 				if failed.Load() {
-					t.Skip("the other half has found something")
+					t.Skip("the other subtest has already failed")
 				}
 				h := invent(rand.New(rand.NewPCG(*firstSeed, uint64(i))), lists)
 				text, has := disagreement(h)
@@ -251,10 +251,10 @@ func TestReferee(t *testing.T) {
 					}
 				}
 			}
-			t.Logf("%d histories, of which have each level: %v", n, have)
+			t.Logf("%d histories; number that satisfy each level: %v", n, have)
 			for l := range levels {
-				require.Greater(t, have[l], n/10, "%s holds too seldom to say much", l)
-				require.Less(t, have[l], n-n/500, "%s fails too seldom to say much", l)
+				require.Greater(t, have[l], n/10, "%s holds too rarely for a meaningful test", l)
+				require.Less(t, have[l], n-n/500, "%s fails too rarely for a meaningful test", l)
 			}
 		})
 	}
@@ -293,7 +293,7 @@ func TestRegistersOfLists(t *testing.T) {
 			if len(a.Cycle) > 0 && len(a.Txns) <= 6 {
 				told++
 				part := only(registers, a.Txns)
-				require.False(t, referee(part, a.Breaks), "history %d: %s %s is explained\n%s", i, a.Breaks, a.Message, asScript(part))
+				require.False(t, referee(part, a.Breaks), "history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message, asScript(part))
 			}
 		}
 	}

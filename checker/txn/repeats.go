@@ -28,7 +28,7 @@ func (j *analysis) repeated(answers *[levels]answer) {
 		a, at := j.play(l.inTime())
 		if answers[l] = a; a == no {
 			j.report(none, anomaly{Name: "no order", Breaks: l, Txns: []int{at}, Keys: j.keysOf(at),
-				Message: fmt.Sprintf("no order of transactions, one after the other, explains what %s read", j.when(at))})
+				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", j.when(at))})
 		}
 		if a != yes {
 			continue

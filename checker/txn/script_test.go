@@ -89,7 +89,7 @@ func parseTxn(words []string, lists bool) (Txn, error) {
 		case slices.Contains(checker.Outcomes[:], checker.Outcome(w)):
 			t.Outcome = checker.Outcome(w)
 		case i < 0:
-			return t, fmt.Errorf("%q is no operation", w)
+			return t, fmt.Errorf("invalid operation %q", w)
 		case w[i] == '+' && lists:
 			t.Ops = append(t.Ops, Op{Kind: Append, Key: w[:i], Value: w[i+1:]})
 		case w[i] == '+':
@@ -123,7 +123,7 @@ func TestEnoughScripts(t *testing.T) {
 	titles := map[string]bool{}
 	var accepted, rejected [levels]int
 	for _, s := range golden(t) {
-		require.False(t, titles[s.title], "%q twice", s.title)
+		require.False(t, titles[s.title], "duplicate title %q", s.title)
 		titles[s.title] = true
 		for l := range levels {
 			if s.has(l) {
@@ -157,7 +157,7 @@ func TestScripts(t *testing.T) {
 					want = checker.OK
 				}
 				require.Equal(t, want, r.Verdict, "as %s: %q", l, r.Reasons)
-				require.Equal(t, s.has(l), referee(lettered(s.h), l), "the referee about %s", l)
+				require.Equal(t, s.has(l), referee(lettered(s.h), l), "oracle at %s", l)
 				require.Equal(t, want == checker.FAIL, len(r.Violations) > 0)
 			}
 			r := Check(s.h, Options{})

@@ -157,9 +157,9 @@ func wide(n int) []register.Step {
 func TestLimits(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, frontier.Unexplained, check(wide(8), frontier.Usual))
-	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 100, Work: 1 << 40}), "the width")
-	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 1 << 40, Work: 100}), "the work")
-	require.Equal(t, frontier.TooWide, check(wide(129), frontier.Usual), "more open than there are slots")
+	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 100, Work: 1 << 40}), "width limit")
+	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 1 << 40, Work: 100}), "work limit")
+	require.Equal(t, frontier.TooWide, check(wide(129), frontier.Usual), "more open operations than slots")
 	require.Equal(t, frontier.TooWide, check(wide(30), frontier.Usual))
 }
 
@@ -175,8 +175,8 @@ func TestReturnBeforeCall(t *testing.T) {
 func TestAnyModel(t *testing.T) {
 	t.Parallel()
 	spans := []frontier.Span{{Call: 0, Ret: 10}, {Call: 0, Ret: 10}, {Call: 20, Ret: 30}}
-	counter := func(says ...uint64) frontier.Model[uint64] {
-		return func(state uint64, op int32) (uint64, bool) { return state + 1, state+1 == says[op] }
+	counter := func(results ...uint64) frontier.Model[uint64] {
+		return func(state uint64, op int32) (uint64, bool) { return state + 1, state+1 == results[op] }
 	}
 	require.Equal(t, frontier.Explained, frontier.Check(spans, counter(2, 1, 3), 0, frontier.Usual))
 	require.Equal(t, frontier.Unexplained, frontier.Check(spans, counter(1, 3, 2), 0, frontier.Usual))

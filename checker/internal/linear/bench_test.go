@@ -86,7 +86,7 @@ func BenchmarkAgainstPorcupine(b *testing.B) {
 	var c Checker
 	mustExplain(b, &c, h)
 	began := time.Now()
-	if legal, judged := registertest.Porcupine(h.Steps, 0); !legal || !judged {
+	if legal, checked := registertest.Porcupine(h.Steps, 0); !legal || !checked {
 		b.Fatal("porcupine disagrees")
 	}
 	porcupine := time.Since(began)

@@ -55,9 +55,9 @@ const (
 func (a Answer) String() string {
 	switch a {
 	case Explained:
-		return "explained"
+		return "linearizable"
 	case Unexplained:
-		return "unexplained"
+		return "not linearizable"
 	default:
 		return "undecided"
 	}
@@ -70,7 +70,7 @@ var (
 	ErrValueTwice = errors.New("a value is written twice")
 	// ErrLooseDelete means that the result depends on whether a conditional delete of unknown
 	// outcome took effect.
-	ErrLooseDelete = errors.New("it matters whether a conditional delete of unknown outcome has happened")
+	ErrLooseDelete = errors.New("result depends on a conditional delete of unknown outcome")
 )
 
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
@@ -118,7 +118,7 @@ func (c *Checker) Check(steps []register.Step, values int) (Answer, error) {
 		return Unexplained, nil
 	}
 	if err := c.verifier.Verify(steps, c.order); err != nil {
-		return Undecided, fmt.Errorf("the order that was found is none, which is a bug of package linear: %w", err)
+		return Undecided, fmt.Errorf("internal error in package linear: invalid linearization: %w", err)
 	}
 	return Explained, nil
 }

@@ -24,7 +24,7 @@ func TestAgreesWithPorcupine(t *testing.T) {
 		}
 		legal, _ := registertest.Porcupine(h.Steps, 0)
 		if n%3 == 0 {
-			require.True(t, legal, "explained by construction\n%s", h)
+			require.True(t, legal, "linearizable by construction\n%s", h)
 		}
 		answer, err := c.Check(h.Steps, h.Values)
 		switch answer {
@@ -32,13 +32,13 @@ func TestAgreesWithPorcupine(t *testing.T) {
 			require.ErrorIs(t, err, ErrLooseDelete, "%s", h)
 			undecided++
 		default:
-			require.Equal(t, legal, answer == Explained, "porcupine says %v\n%s", legal, h)
+			require.Equal(t, legal, answer == Explained, "porcupine returned %v\n%s", legal, h)
 		}
 		if !legal {
 			illegal++
 		}
 	}
-	t.Logf("%d histories, %d illegal, %d undecided", histories, illegal, undecided)
-	require.Greater(t, illegal, histories/10, "too few illegal histories to mean anything")
+	t.Logf("%d histories, %d not linearizable, %d undecided", histories, illegal, undecided)
+	require.Greater(t, illegal, histories/10, "too few non-linearizable histories for a meaningful test")
 	require.Less(t, undecided, histories/200, "too many histories are undecided")
 }

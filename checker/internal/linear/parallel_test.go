@@ -20,7 +20,7 @@ func TestSpread(t *testing.T) {
 			return func(i int) { done[i].Add(1) }
 		})
 		for i := range done {
-			require.EqualValues(t, 1, done[i].Load(), "piece %d of %d", i, n)
+			require.EqualValues(t, 1, done[i].Load(), "task %d of %d", i, n)
 		}
 		require.EqualValues(t, min(n, runtime.GOMAXPROCS(0)), workers.Load())
 	}

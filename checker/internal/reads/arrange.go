@@ -48,9 +48,9 @@ func (s *search) arrange() (why guesses, ok bool) {
 	if bad := s.follow(); bad != none {
 		return s.blame(s.root(bad)), false
 	}
-	if circle := s.sort(); circle != nil {
+	if cycle := s.sort(); cycle != nil {
 		why = guesses{}
-		for _, b := range circle {
+		for _, b := range cycle {
 			maps.Copy(why, s.blame(s.root(b)))
 		}
 		return why, false
@@ -199,7 +199,7 @@ func (s *search) follow() (bad int32) {
 // sort orders the blocks topologically, or returns blocks that form a cycle. In addition to the
 // edges, block a precedes block b if first[a] < last[b]. Hence only the two remaining blocks with
 // the smallest first can prevent a block from being next.
-func (s *search) sort() (circle []int32) {
+func (s *search) sort() (cycle []int32) {
 	var byFirst []int32
 	for i := range s.steps {
 		if s.head[i] == int32(i) {

@@ -59,7 +59,7 @@ const (
 )
 
 func (a Answer) String() string {
-	return [...]string{"none", "explained", "unexplained", "undecided"}[a]
+	return [...]string{"none", "consistent", "inconsistent", "undecided"}[a]
 }
 
 // workMax bounds the total number of step visits in a search. It corresponds to a few seconds.

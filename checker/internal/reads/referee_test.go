@@ -147,7 +147,7 @@ func TestAgreesWithAllOrders(t *testing.T) {
 			want := judge(steps, start, level)
 			got := Check(steps, start, level)
 			require.Equal(t, map[bool]Answer{true: Explained, false: Unexplained}[want], got, "history %d, level %d, start %d:\n%s", n, level, start, told(steps))
-			require.True(t, before || !want, "a level holds though a weaker one does not")
+			require.True(t, before || !want, "a level holds although a weaker level does not")
 			if want {
 				held[level]++
 			} else {
@@ -159,10 +159,10 @@ func TestAgreesWithAllOrders(t *testing.T) {
 			before = want
 		}
 	}
-	t.Logf("held %v, fell %v, of these at this level first %v", held, fell, between)
+	t.Logf("held %v, violated %v, first violated at this level %v", held, fell, between)
 	for level := Stale; level <= OwnWrites; level++ {
 		require.Greater(t, held[level], 1000)
-		require.Greater(t, between[level], 100, "too few histories tell this level from the one before")
+		require.Greater(t, between[level], 100, "too few histories distinguish this level from the previous one")
 	}
 }
 

@@ -22,24 +22,24 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 	state, now := Absent, world.Time(math.MinInt64)
 	for n, i := range order {
 		if i < 0 || int(i) >= len(steps) || v.used[i/64]&(1<<(i%64)) != 0 {
-			return fmt.Errorf("place %d of the order has step %d, which is none, or was there before", n, i)
+			return fmt.Errorf("position %d: step %d is out of range or repeated", n, i)
 		}
 		v.used[i/64] |= 1 << (i % 64)
 		s := &steps[i]
 		// The step cannot take effect before any preceding step was invoked.
 		now = max(now, s.Call)
 		if s.Sure && s.Ret < now {
-			return fmt.Errorf("place %d of the order has step %d, which had returned at %s, before %s", n, i, s.Ret, now)
+			return fmt.Errorf("position %d: step %d returned at %s, before %s", n, i, s.Ret, now)
 		}
 		ok, next := s.Act(state)
 		if !ok {
-			return fmt.Errorf("place %d of the order has step %d, which cannot act on value %d", n, i, state)
+			return fmt.Errorf("position %d: step %d cannot act on value %d", n, i, state)
 		}
 		state = next
 	}
 	for i := range steps {
 		if steps[i].Sure && v.used[i/64]&(1<<(i%64)) == 0 {
-			return fmt.Errorf("the order lacks step %d", i)
+			return fmt.Errorf("order lacks step %d", i)
 		}
 	}
 	return nil

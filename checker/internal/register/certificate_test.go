@@ -29,19 +29,19 @@ func TestVerify(t *testing.T) {
 		order []int32
 		want  string
 	}{
-		{"touching intervals overlap, what is unknown may be missing", []int32{0, 1, 2, 3, 5, 6}, ""},
-		{"what is unknown may come last", []int32{0, 1, 2, 3, 5, 6, 4}, ""},
-		{"a swap of unknown outcome does nothing on another value", []int32{0, 1, 5, 2, 3, 6}, "step 2, which had returned"},
+		{"touching intervals overlap, and unknown steps may be omitted", []int32{0, 1, 2, 3, 5, 6}, ""},
+		{"an unknown step may come last", []int32{0, 1, 2, 3, 5, 6, 4}, ""},
+		{"a swap of unknown outcome does nothing on another value", []int32{0, 1, 5, 2, 3, 6}, "step 2 returned"},
 		{"nothing", nil, "lacks step 0"},
 		{"a step is missing", []int32{0, 1, 2, 5, 6}, "lacks step 3"},
-		{"a step is there twice", []int32{0, 1, 1, 2, 3, 5, 6}, "was there before"},
-		{"no step", []int32{0, 1, 2, 3, 5, 6, 7}, "is none"},
-		{"no step", []int32{-1}, "is none"},
+		{"a step is repeated", []int32{0, 1, 1, 2, 3, 5, 6}, "out of range or repeated"},
+		{"invalid index", []int32{0, 1, 2, 3, 5, 6, 7}, "out of range"},
+		{"invalid index", []int32{-1}, "out of range"},
 		{"too late", []int32{0, 1, 2, 6, 3}, "cannot act"},
 		{"a read of another value", []int32{0, 1, 4, 2, 3, 5, 6}, "cannot act on value 3"},
-		{"against time", []int32{0, 4, 2, 1, 3, 5, 6}, "cannot act on value 3"},
-		{"against time", []int32{5, 0, 1, 2, 3, 6}, "step 0, which had returned at"},
-		{"absent too early", []int32{6, 0, 1, 2, 3}, "step 0, which had returned at"},
+		{"violates real-time order", []int32{0, 4, 2, 1, 3, 5, 6}, "cannot act on value 3"},
+		{"violates real-time order", []int32{5, 0, 1, 2, 3, 6}, "step 0 returned at"},
+		{"absent too early", []int32{6, 0, 1, 2, 3}, "step 0 returned at"},
 	} {
 		err := new(Verifier).Verify(steps, c.order)
 		if c.want == "" {
@@ -51,5 +51,5 @@ func TestVerify(t *testing.T) {
 		require.ErrorContains(t, err, c.want, c.why)
 	}
 	refused := []Step{0: step(Write, 1, Anything, 0, 1), 1: step(Read, 1, 1, 2, 3)}
-	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot act", "refused what it expected")
+	require.ErrorContains(t, new(Verifier).Verify(refused, []int32{0, 1}), "cannot act", "refusal despite the expected value")
 }

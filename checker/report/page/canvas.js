@@ -1,16 +1,17 @@
-// A canvas over time that all lanes are drawn on: an axis, a cursor, and zooming by mouse, finger and keys.
+// The base of all timeline panels: a canvas with a time axis, a cursor, and zooming by mouse, touch
+// and keyboard.
 
-const AXIS = 20;  // the height of the axis of time
-const RIGHT = 10; // what is free at the right
+const AXIS = 20;  // the height of the time axis
+const RIGHT = 10; // the right margin
 
 const gutter = () => innerWidth <= 640 ? 62 : 104;
 
-// colour reads a colour of the style sheet, which differs between light and dark.
+// color returns a color from the style sheet for the current light or dark theme.
 let palette = {};
-const colour = (name) => palette[name] ??= getComputedStyle(document.documentElement).getPropertyValue('--' + name).trim();
+const color = (name) => palette[name] ??= getComputedStyle(document.documentElement).getPropertyValue('--' + name).trim();
 
 class Panel {
-  // draw(panel) draws, hit(panel, x, y) says in words what is there, or null.
+  // draw(panel) paints the panel. hit(panel, x, y) returns the tooltip for a point, or null.
   constructor(view, canvas, {height, draw, hit, axis = true}) {
     Object.assign(this, {view, canvas, heightOf: height, draw, hit, axis});
     this.g = canvas.getContext('2d');
@@ -42,7 +43,7 @@ class Panel {
     canvas.width = Math.round(this.full * ratio);
     canvas.height = Math.round(total * ratio);
     g.setTransform(ratio, 0, 0, ratio, 0, 0);
-    g.font = '11.5px ' + colour('sans');
+    g.font = '11.5px ' + color('sans');
     g.textBaseline = 'middle';
     if (this.axis) this.ticks();
     g.save();
@@ -52,7 +53,7 @@ class Panel {
     this.draw(this);
     for (const m of view.run.marks) {
       if (m.to < view.from || m.from > view.to) continue;
-      g.fillStyle = colour('bad');
+      g.fillStyle = color('bad');
       g.fillRect(this.x(m.to), 0, 1, this.height);
     }
     g.restore();
@@ -65,9 +66,9 @@ class Panel {
     g.textAlign = 'center';
     for (let t = Math.ceil(view.from / step) * step; t <= view.to; t += step) {
       const x = Math.round(this.x(t)) + .5;
-      g.fillStyle = colour('line');
+      g.fillStyle = color('line');
       g.fillRect(x - .5, 0, 1, this.height + 4);
-      g.fillStyle = colour('soft');
+      g.fillStyle = color('soft');
       const text = seconds(t, step);
       const half = g.measureText(text).width / 2;
       g.fillText(text, Math.min(Math.max(x, half), this.full - half), this.height + 13);
@@ -77,7 +78,7 @@ class Panel {
   // label writes a name into the gutter.
   label(text, y) {
     const {g} = this;
-    g.fillStyle = colour('soft');
+    g.fillStyle = color('soft');
     g.textAlign = 'right';
     let s = text;
     while (s.length > 3 && g.measureText(s).width > this.left - 10) s = s.slice(0, -2).trimEnd() + '…';
@@ -149,7 +150,7 @@ function overlay(box, name, style) {
   return div;
 }
 
-// keys moves and zooms.
+// keys handles the keyboard shortcuts for panning and zooming.
 function keys(view, event) {
   if (event.ctrlKey || event.metaKey || event.altKey) return;
   const step = event.shiftKey ? .5 : .1;

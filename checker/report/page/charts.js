@@ -1,10 +1,10 @@
-// Latency and throughput, by uPlot: percentiles over a raster of single operations, and counts.
+// The uPlot charts: latency percentiles over a heat map of operations, and throughput.
 
-// slices cuts the stretch of time and counts in each slice, when they returned, the operations that are chosen.
+// slices divides the time range into buckets and counts the matching operations by return time.
 function slices(view, n) {
   const ops = view.run.Ops, width = (view.to - view.from) / n;
   const at = Array.from({length: n}, (_, i) => view.from + (i + .5) * width);
-  // There is a row for each kind that was ok, then one for those that failed, and one for the unknown.
+  // There is one row per kind of successful operation, one for failures and one for unknown outcomes.
   const counts = [...ops.used, 'failed', 'unknown'].map(() => new Float64Array(n));
   const took = Array.from({length: n}, () => []);
   view.visible((i) => {
@@ -21,7 +21,7 @@ function slices(view, n) {
 }
 
 function chart(view, box, {height, series, y, under, splits, words}) {
-  const axis = {stroke: () => colour('soft'), grid: {stroke: () => colour('line'), width: 1}, ticks: {show: false}, font: '11.5px system-ui, sans-serif'};
+  const axis = {stroke: () => color('soft'), grid: {stroke: () => color('line'), width: 1}, ticks: {show: false}, font: '11.5px system-ui, sans-serif'};
   const plot = new uPlot({
     width: Math.max(box.clientWidth, 200), height, legend: {show: false}, padding: [8, RIGHT, 0, 0],
     scales: {x: {time: false, range: () => [view.from, view.to]}, y},
@@ -52,20 +52,20 @@ function chart(view, box, {height, series, y, under, splits, words}) {
 
 const increments = () => [1, 2, 5].flatMap((n) => Array.from({length: 12}, (_, p) => n * 10 ** p)).sort((a, b) => a - b);
 
-// decades are the marks of a logarithmic axis: powers of ten, and 2 and 5 between them where there is room.
+// decades returns the ticks of a logarithmic axis: powers of ten, and 2 and 5 times each if they fit.
 function decades(_, __, low, high) {
   const marks = (factors) => Array.from({length: 10}, (_, p) => factors.map((f) => f * 10 ** p)).flat().filter((v) => v >= low && v <= high);
   const fine = marks([1, 2, 5]);
   return fine.length <= 7 ? fine : marks([1]);
 }
 
-// bands shades what stood under a fault, and marks the violations.
+// bands shades the intervals with an active fault, and marks the violations.
 function bands(view, u) {
   const {left, top, width, height} = u.bbox, g = u.ctx;
   const x = (t) => Math.min(Math.max(u.valToPos(t, 'x', true), left), left + width);
   g.save();
   g.globalAlpha = .07;
-  g.fillStyle = colour('bad');
+  g.fillStyle = color('bad');
   for (const f of view.run.faults) {
     if (f.took_effect && f.to > view.from && f.from < view.to) g.fillRect(x(f.from), top, Math.max(x(f.to) - x(f.from), 1), height);
   }
@@ -76,7 +76,7 @@ function bands(view, u) {
   g.restore();
 }
 
-// raster draws single operations in small cells, the darker the more there are.
+// raster draws a heat map of the operations, in which darker cells hold more operations.
 function raster(view, u) {
   const ops = view.run.Ops, g = u.ctx, {left, top, width, height} = u.bbox;
   let n = 0;
@@ -92,7 +92,7 @@ function raster(view, u) {
   });
   g.save();
   [1, 0, 2, 3].forEach((style) => {
-    g.fillStyle = colour(STYLES[style]);
+    g.fillStyle = color(STYLES[style]);
     const cells = hits[style], size = style > 1 ? Math.max(cell, 3) : cell;
     for (let k = 0; k < cells.length; k++) {
       if (cells[k] === 0) continue;
@@ -105,10 +105,10 @@ function raster(view, u) {
 
 function charts(view) {
   const latencyBox = document.getElementById('plot-latency'), rateBox = document.getElementById('plot-throughput');
-  const line = (name, width) => ({stroke: () => colour(name), width, points: {show: false}, spanGaps: false});
+  const line = (name, width) => ({stroke: () => color(name), width, points: {show: false}, spanGaps: false});
   const steps = uPlot.paths.stepped({align: 1});
-  const area = (name) => ({stroke: () => colour(name), fill: () => colour(name), width: 0, points: {show: false}, paths: steps});
-  // Kinds do without the colours that are near those of failed and unknown.
+  const area = (name) => ({stroke: () => color(name), fill: () => color(name), width: 0, points: {show: false}, paths: steps});
+  // Avoid the colors that resemble those of failed and unknown operations.
   const ops = view.run.Ops, hues = ['c0', 'c2', 'c5', 'c4', 'c6', 'c8'];
   const layers = [...ops.used.map((k, i) => [hues[i % hues.length], ops.kinds[k] + ' ok']), ['failed', 'failed'], ['unknown', 'unknown']];
   document.getElementById('rates').append(...layers.map(([hue, text]) => key(hue, text)));
@@ -116,7 +116,7 @@ function charts(view) {
   const latency = chart(view, latencyBox, {
     height: 220, series: [line('p99', 1.3), line('p50', 1.8)], under: (u) => raster(view, u),
     y: {distr: 3, log: 10, range: () => limits}, splits: decades,
-    words: (_, vs) => vs.map(lasting),
+    words: (_, vs) => vs.map(formatDuration),
   });
   const rate = chart(view, rateBox, {
     height: 150, series: layers.map(([hue]) => area(hue)).reverse(), under: () => {},

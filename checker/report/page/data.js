@@ -1,6 +1,6 @@
-// What the run was, unpacked. Times are in microseconds of the world's clock.
+// Decodes the data of the run. Times are in microseconds on the world's clock.
 
-// unpack undoes what pack.go did.
+// unpack decodes the output of pack.go.
 async function unpack(text) {
   const coded = atob(JSON.parse(text).replace(/-/g, '+').replace(/_/g, '/'));
   const bytes = new Uint8Array(coded.length);
@@ -9,7 +9,7 @@ async function unpack(text) {
   return prepare(await plain.json());
 }
 
-// prepare makes columns that are quick to go through.
+// prepare converts the columns to typed arrays and adds derived fields.
 function prepare(run) {
   const ops = run.Ops;
   const n = ops.at.length;
@@ -18,8 +18,8 @@ function prepare(run) {
   const at = new Float64Array(n);
   for (let i = 0, t = 0; i < n; i++) at[i] = t += ops.at[i];
   ops.at = at;
-  // An operation of unknown outcome may take effect at any later time; it is drawn until it returned, or a little beyond
-  // its start where it did not.
+  // An operation of unknown outcome may take effect at any later time. It is drawn up to its
+  // return, or as a short mark if it never returned.
   ops.end = at.map((t, i) => t + Math.max(ops.took[i], 0));
   ops.isOk = ops.outcomes.indexOf('ok');
   ops.isFailed = ops.outcomes.indexOf('failed');
@@ -30,7 +30,7 @@ function prepare(run) {
   ops.marked = new Set(run.marks.flatMap((m) => m.ops));
   let lines = null;
   ops.line = (i) => (lines ??= ops.text.split('\n'))[i];
-  // style is the colour in which an operation is drawn.
+  // style holds each operation's index into STYLES.
   ops.style = Uint8Array.from(ops.outcome, (o, i) =>
     o === ops.isFailed ? 2 : o === ops.isUnknown ? 3 : ops.reads[ops.kind[i]] ? 1 : 0);
   return run;
@@ -38,20 +38,20 @@ function prepare(run) {
 
 const STYLES = ['write', 'read', 'failed', 'unknown'];
 
-// seconds prints a moment; step is how fine it has to be.
+// seconds formats a time with a resolution of step microseconds.
 function seconds(us, step = 1000) {
   const digits = Math.max(0, Math.min(6, Math.ceil(6 - Math.log10(Math.max(step, 1)))));
   return (us / 1e6).toFixed(digits) + ' s';
 }
 
-// lasting prints a duration with the unit that suits it.
-function lasting(us) {
+// formatDuration formats a duration, choosing a suitable unit.
+function formatDuration(us) {
   if (us < 1000) return Math.round(us) + ' µs';
   if (us < 1e6) return +(us / 1000).toPrecision(3) + ' ms';
   return +(us / 1e6).toPrecision(3) + ' s';
 }
 
-// niceStep is the least of 1, 2 and 5 times a power of ten that is not below d.
+// niceStep rounds d up to 1, 2 or 5 times a power of ten.
 function niceStep(d) {
   const power = 10 ** Math.floor(Math.log10(Math.max(d, 1)));
   return [1, 2, 5, 10].map((n) => n * power).find((s) => s >= d);

@@ -1,11 +1,11 @@
-// Faults, operations by client, and PD's operators: things with a beginning and an end, in lanes.
+// The panels that draw intervals in lanes: faults, client operations and PD's operators.
 
-// lanesOf puts things into lanes by kind; things of a kind that overlap share the lane's height.
+// lanesOf assigns items to lanes by kind. Overlapping items share the height of their lane.
 function lanesOf(things, kind) {
   const names = [...new Set(things.map(kind))];
   const rows = names.map((name) => {
     const mine = things.filter((f) => kind(f) === name).sort((a, b) => a.from - b.from);
-    const busy = []; // until when each strand of the lane is taken
+    const busy = []; // the end of the last item in each row of the lane
     const placed = mine.map((f) => {
       let strand = busy.findIndex((to) => to <= f.from);
       if (strand < 0) strand = busy.length < 6 ? busy.length : busy.indexOf(Math.min(...busy));
@@ -17,7 +17,7 @@ function lanesOf(things, kind) {
   return rows;
 }
 
-// lanesPanel draws such lanes; paint(panel, thing, x, y, w, h) draws one of them.
+// lanesPanel creates a panel of lanes. paint(panel, thing, x, y, w, h) draws one item.
 function lanesPanel(view, canvas, rows, {paint, words}) {
   const LANE = 20;
   const where = (panel, row, r, p) => {
@@ -29,7 +29,7 @@ function lanesPanel(view, canvas, rows, {paint, words}) {
     height: () => rows.length * LANE,
     draw: (panel) => {
       rows.forEach((row, r) => {
-        panel.g.fillStyle = colour('track');
+        panel.g.fillStyle = color('track');
         panel.g.fillRect(panel.left, r * LANE + 2, panel.width, LANE - 4);
         for (const p of row.placed) {
           const b = where(panel, row, r, p);
@@ -55,9 +55,9 @@ function lanesPanel(view, canvas, rows, {paint, words}) {
   return panel;
 }
 
-const hueOf = (i) => colour('c' + i % 9);
+const hueOf = (i) => color('c' + i % 9);
 
-// inkOn is black or white, whichever can be read on a colour of the form #rrggbb.
+// inkOn returns black or white, whichever is legible on the background color #rrggbb.
 function inkOn(hue) {
   const [r, g, b] = [1, 3, 5].map((at) => parseInt(hue.slice(at, at + 2), 16));
   return .3 * r + .59 * g + .11 * b > 125 ? '#000' : '#fff';
@@ -79,17 +79,17 @@ function faultsPanel(view, canvas) {
 function movesPanel(view, canvas) {
   return lanesPanel(view, canvas, lanesOf(view.run.moves, (m) => m.kind), {
     paint: ({g}, m, b) => {
-      g.fillStyle = m.outcome === 'finished' ? colour('ok') : colour('unknown');
+      g.fillStyle = m.outcome === 'finished' ? color('ok') : color('unknown');
       g.fillRect(b.x, b.y, b.w, b.h);
     },
-    words: (m) => `${m.text}\n${seconds(m.from)} to ${seconds(m.to)}: ${m.outcome || 'under way'}`,
+    words: (m) => `${m.text}\n${seconds(m.from)} to ${seconds(m.to)}: ${m.outcome || 'in progress'}`,
   });
 }
 
 function clientsPanel(view, canvas) {
   const ops = view.run.Ops;
   const lane = () => Math.max(3, Math.min(20, Math.floor(420 / Math.max(ops.clients.length, 1))));
-  // The two lines of an operation's lane: a client does one thing at a time.
+  // Each client has one lane, since its operations do not overlap.
   const panel = new Panel(view, canvas, {
     height: () => ops.clients.length * lane(),
     draw: (panel) => drawOps(panel, lane()),
@@ -101,7 +101,7 @@ function clientsPanel(view, canvas) {
         const d = t < ops.at[i] ? ops.at[i] - t : t > ops.end[i] ? t - ops.end[i] : 0;
         if (d <= far) { far = d; best = i; }
       });
-      return best < 0 ? null : opWords(view, best);
+      return best < 0 ? null : opTooltip(view, best);
     },
   });
   panel.labels = () => {
@@ -111,12 +111,12 @@ function clientsPanel(view, canvas) {
   return panel;
 }
 
-// drawOps draws the operations of each client. Where many share a pixel, one of each colour is drawn.
+// drawOps draws the operations of each client. It draws one operation per pixel and color.
 function drawOps(panel, lane) {
   const {g, view} = panel, ops = view.run.Ops;
-  g.fillStyle = colour('track');
+  g.fillStyle = color('track');
   for (let c = 0; c < ops.clients.length; c++) g.fillRect(panel.left, c * lane + 1, panel.width, lane - 2);
-  const hues = STYLES.map(colour);
+  const hues = STYLES.map(color);
   const drawn = STYLES.map(() => new Float64Array(ops.clients.length).fill(-1));
   const open = [];
   const box = (i) => {
@@ -133,13 +133,13 @@ function drawOps(panel, lane) {
     g.fillRect(b.x, b.y, b.w > 4 ? b.w - 1 : b.w, b.h);
   });
   g.globalAlpha = 1;
-  // Those that matter most come on top.
+  // Draw the most important styles on top.
   for (const i of open) {
     const b = box(i);
     g.fillStyle = hues[3];
     g.fillRect(b.x, b.y, Math.max(b.w, 2.5), b.h);
   }
-  g.strokeStyle = colour('bad');
+  g.strokeStyle = color('bad');
   g.lineWidth = 2;
   for (const i of view.mark ? view.mark.ops : ops.marked) {
     const b = box(i);
@@ -148,11 +148,11 @@ function drawOps(panel, lane) {
   g.lineWidth = 1;
 }
 
-// opWords tells an operation.
-function opWords(view, i) {
+// opTooltip returns the tooltip of an operation.
+function opTooltip(view, i) {
   const ops = view.run.Ops;
-  const took = ops.took[i] < 0 ? 'open' : lasting(ops.took[i]);
+  const took = ops.took[i] < 0 ? 'open' : formatDuration(ops.took[i]);
   const region = ops.region[i] >= 0 ? `\nregion ${view.run.regions[ops.region[i]]}` : '';
-  const guilty = ops.marked.has(i) ? '\npart of a counter-example' : '';
-  return `c${ops.clients[ops.client[i]]}  ${ops.line(i)}\nat ${seconds(ops.at[i], 1)}, ${took}, ${ops.outcomes[ops.outcome[i]]}${region}${guilty}`;
+  const marked = ops.marked.has(i) ? '\npart of a counterexample' : '';
+  return `c${ops.clients[ops.client[i]]}  ${ops.line(i)}\nat ${seconds(ops.at[i], 1)}, ${took}, ${ops.outcomes[ops.outcome[i]]}${region}${marked}`;
 }

@@ -1,6 +1,6 @@
-// What nodes logged in the stretch of time that is looked at.
+// The node logs in the selected time range.
 
-const LINES = 200; // listed at once
+const LINES = 200; // maximum number of listed lines
 
 function logsSection(view) {
   const {logs, regions} = view.run, list = $('lines');
@@ -24,7 +24,7 @@ function logsSection(view) {
       if (region >= 0 && logs.region[i] !== region && logs.region[i] >= 0) return;
       shown.push(i);
     });
-    // Of too many lines, those in the middle: that is where a violation is once it is shown on the timeline.
+    // If there are too many lines, keep the middle ones: a selected violation is centered there.
     const middle = (view.from + view.to) / 2;
     const at = Math.max(shown.findIndex((i) => logs.at[i] >= middle), 0);
     const first = Math.max(0, Math.min(at - LINES / 2, shown.length - LINES));
@@ -34,8 +34,8 @@ function logsSection(view) {
       line.append(part('time', seconds(logs.at[i], 1)), part('b', logs.nodes[logs.node[i]]), part('i', about), part('span', texts[i]));
       return line;
     }));
-    $('lines-shown').textContent = shown.length === 0 ? 'No lines in this stretch of time.' :
-      shown.length > LINES ? `${LINES} of ${shown.length} lines, from the middle of the stretch: zoom in to see the others.` : '';
+    $('lines-shown').textContent = shown.length === 0 ? 'No log lines in this time range.' :
+      shown.length > LINES ? `${LINES} of ${shown.length} lines, from the middle of the time range; zoom in to see the others.` : '';
   };
   $('node').addEventListener('input', paint);
   view.listeners.push(paint);

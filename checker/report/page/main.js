@@ -1,4 +1,4 @@
-// Puts the page together.
+// Initializes the page.
 
 const $ = (id) => document.getElementById(id);
 
@@ -11,7 +11,7 @@ function copyButtons() {
         await navigator.clipboard.writeText(code.textContent);
         button.textContent = 'Copied';
       } catch {
-        // Without the right to use the clipboard: select it, so that one key copies it.
+        // Without clipboard permission, select the text so that the user can copy it.
         getSelection().selectAllChildren(code);
         button.textContent = document.execCommand('copy') ? 'Copied' : 'Selected';
       }
@@ -20,7 +20,7 @@ function copyButtons() {
   }
 }
 
-// overview is the whole run in small, with the stretch that is looked at.
+// overview draws a miniature of the whole run, with the selected time range highlighted.
 function overview(view) {
   const canvas = $('overview'), g = canvas.getContext('2d'), ops = view.run.Ops;
   const end = view.run.end;
@@ -29,24 +29,24 @@ function overview(view) {
     canvas.width = width * ratio;
     canvas.height = height * ratio;
     g.setTransform(ratio, 0, 0, ratio, 0, 0);
-    g.fillStyle = colour('track');
+    g.fillStyle = color('track');
     g.fillRect(0, 0, width, height);
     const counts = new Float64Array(Math.ceil(width / 2));
     for (const i of view.chosen) counts[Math.min(Math.floor(ops.end[i] / end * counts.length), counts.length - 1)] += ops.weightOf(i);
     const most = Math.max(...counts, 1);
-    g.fillStyle = colour('read');
+    g.fillStyle = color('read');
     counts.forEach((c, i) => { const h = c / most * (height - 8); g.fillRect(i * 2, height - h, 1.5, h); });
-    g.fillStyle = colour('soft');
+    g.fillStyle = color('soft');
     for (const f of view.run.faults) if (f.took_effect) g.fillRect(f.from / end * width, 0, Math.max((f.to - f.from) / end * width, 1.5), 3);
-    g.fillStyle = colour('bad');
+    g.fillStyle = color('bad');
     for (const m of view.run.marks) g.fillRect(m.to / end * width - .5, 0, 2, height);
     const a = view.from / end * width, b = view.to / end * width;
-    g.fillStyle = colour('bg');
+    g.fillStyle = color('bg');
     g.globalAlpha = .68;
     g.fillRect(0, 0, a, height);
     g.fillRect(b, 0, width - b, height);
     g.globalAlpha = 1;
-    g.strokeStyle = colour('accent');
+    g.strokeStyle = color('accent');
     g.lineWidth = 1.5;
     g.strokeRect(Math.max(a, .75), .75, Math.max(Math.min(b, width - .75) - Math.max(a, .75), 2), height - 1.5);
     canvas.setAttribute('aria-valuemax', Math.round(end / 1e6));
@@ -65,7 +65,7 @@ function overview(view) {
     if (began !== null && Math.abs(at(e) - began) > end / 200) view.zoom(Math.min(began, at(e)), Math.max(began, at(e)));
   });
   canvas.addEventListener('pointerup', (e) => {
-    // A click brings the stretch there.
+    // A click moves the time range to that point.
     if (began !== null && Math.abs(at(e) - began) <= end / 200) {
       const half = (view.to - view.from) / 2;
       view.zoom(Math.max(at(e) - half, 0), Math.max(at(e) - half, 0) + 2 * half);
@@ -111,7 +111,7 @@ function tools(view) {
     view.visible((i) => { n += ops.weightOf(i); });
     const step = (view.to - view.from) / 1000;
     $('stretch').textContent = `${seconds(view.from, step)} to ${seconds(view.to, step)}`;
-    if (view.mark?.ops.length > 0) { $('shown').textContent = `${view.mark.ops.length} operations of the counter-example, among ${n} on ${view.filter.key || 'all keys'}`; return; }
+    if (view.mark?.ops.length > 0) { $('shown').textContent = `${view.mark.ops.length} operations of the counterexample, among ${n} on ${view.filter.key || 'all keys'}`; return; }
     $('shown').textContent = ops.all ? `${ops.weight > 1 ? 'about ' : ''}${grouped(Math.min(n, ops.all))} of ${grouped(ops.all)} operations` : '';
   });
 }
@@ -143,13 +143,13 @@ async function start() {
     view.changed();
   }).observe(document.body);
   matchMedia('(prefers-color-scheme: dark)').addEventListener('change', () => { palette = {}; view.changed(); });
-  // How long it took, for whoever wants to measure it.
+  // Record the time of the first draw, for performance measurements.
   view.listeners.push(() => { performance.mark('drawn'); view.listeners.pop(); });
   view.changed();
 }
 
 start().catch((err) => {
-  // The rest of the page stands without the timeline; why there is none must be seen.
+  // The rest of the page works without the timeline, but the error must be visible.
   const words = document.createElement('p');
   words.className = 'card';
   words.textContent = 'The timeline cannot be drawn: ' + err;

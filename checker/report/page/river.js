@@ -1,5 +1,5 @@
-// The key space over time: each region is a band between its borders, in the colour of the store that leads it. Splits
-// and merges are borders that open and close.
+// The key space over time. Each region is a band in the color of its leader's store. Splits and
+// merges add and remove boundaries.
 
 function riverPanel(view, canvas) {
   const r = view.run.river, n = r.region.length;
@@ -9,7 +9,7 @@ function riverPanel(view, canvas) {
   for (const s of stores) legend.append(key('c' + ((s - 1) % 9), 's' + s));
   if (r.store.includes(0)) legend.append(key('nobody', 'no leader'));
 
-  // A region that is filtered by gets all of the height, with a little of its neighbours.
+  // A selected region fills the height, apart from a margin that shows its neighbors.
   const range = () => {
     let low = 0, high = strips;
     if (view.region >= 0) {
@@ -37,11 +37,11 @@ function riverPanel(view, canvas) {
         const b = place(panel, i, span);
         shown.push([i, b]);
         g.globalAlpha = view.region >= 0 && r.region[i] !== view.region ? .25 : 1;
-        g.fillStyle = r.store[i] > 0 ? hueOf(r.store[i] - 1) : colour('line');
+        g.fillStyle = r.store[i] > 0 ? hueOf(r.store[i] - 1) : color('line');
         g.fillRect(b.x, b.y, Math.max(b.w, .7), b.h);
       }
       g.globalAlpha = 1;
-      if (shown.length < 4000) shown.forEach(([i, b]) => banks(panel, r, i, b));
+      if (shown.length < 4000) shown.forEach(([i, b]) => drawBounds(panel, r, i, b));
     },
     hit: (panel, x, y) => {
       const span = range();
@@ -58,11 +58,11 @@ function riverPanel(view, canvas) {
   });
 }
 
-// banks draws the borders of a piece, which open where a region begins; a line where the leader changes; and its name.
-function banks(panel, r, i, b) {
+// drawBounds draws the boundaries of a rectangle, a line at a leader change, and its label.
+function drawBounds(panel, r, i, b) {
   const {g, view} = panel;
   const bank = Math.min(2, b.h / 4), mouth = Math.min(10, Math.max(b.w / 2, 0));
-  g.fillStyle = colour('card');
+  g.fillStyle = color('card');
   for (const [y, inward] of [[b.y, 1], [b.y + b.h, -1]]) {
     g.beginPath();
     g.moveTo(b.x, y);
@@ -75,7 +75,7 @@ function banks(panel, r, i, b) {
   const from = Math.max(b.x, panel.left), room = Math.min(b.x + b.w, panel.left + panel.width) - from;
   if (b.h < 15 || room < 30) return;
   const name = view.run.regions[r.region[i]], text = `${name}  s${r.store[i]}`;
-  g.font = '600 11px ' + colour('sans');
+  g.font = '600 11px ' + color('sans');
   g.textAlign = 'left';
   g.fillStyle = inkOn(hueOf(Math.max(r.store[i] - 1, 0)));
   const fits = [text, name].find((s) => g.measureText(s).width < room - 12);

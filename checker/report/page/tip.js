@@ -1,4 +1,4 @@
-// What is under the pointer, in words.
+// The tooltip for the item under the pointer.
 
 const tip = {
   box: document.getElementById('tip'),

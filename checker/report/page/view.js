@@ -1,4 +1,4 @@
-// What is looked at: a stretch of time and filters. Everything that draws listens to it.
+// The current view: a time range and filters. All panels subscribe to its changes.
 
 class View {
   constructor(run) {
@@ -6,7 +6,7 @@ class View {
     this.from = 0;
     this.to = run.end;
     this.filter = {key: '', client: '', region: '', kind: '', outcome: ''};
-    // mark is the violation that is looked at: its operations are those that count, and its key is meant exactly.
+    // mark is the selected violation. Its operations are highlighted, and its key must match exactly.
     this.mark = null;
     this.listeners = [];
     this.hoverers = [];
@@ -14,7 +14,7 @@ class View {
     this.select();
   }
 
-  // changed draws everything anew, once before the next frame.
+  // changed schedules one redraw before the next frame.
   changed() {
     if (this.waiting) return;
     this.waiting = true;
@@ -24,7 +24,7 @@ class View {
     });
   }
 
-  // zoom shows a stretch of time; one that is too short, or reaches beyond the run, is put right.
+  // zoom shows a time range, clamped to a minimum width and to the duration of the run.
   zoom(from, to) {
     const end = this.run.end;
     const width = Math.min(Math.max(to - from, Math.min(200, end)), end);
@@ -34,7 +34,7 @@ class View {
     this.changed();
   }
 
-  // by zooms by a factor around a moment.
+  // by zooms by a factor around the given time.
   by(factor, around = (this.from + this.to) / 2) {
     this.zoom(around - (around - this.from) * factor, around + (this.to - around) * factor);
   }
@@ -58,16 +58,16 @@ class View {
     this.filter = {key: mark.key < 0 ? '' : this.run.Ops.keys[mark.key], client: '', region: this.run.regions?.[mark.region] ?? '', kind: '', outcome: ''};
     this.mark = mark;
     this.select();
-    const room = Math.max((mark.to - mark.from) * .6, mark.ops.length > 0 ? 2000 : 50000);
-    this.zoom(mark.from - room, mark.to + room);
+    const margin = Math.max((mark.to - mark.from) * .6, mark.ops.length > 0 ? 2000 : 50000);
+    this.zoom(mark.from - margin, mark.to + margin);
   }
 
   hover(t) { for (const f of this.hoverers) f(t); }
 
-  // region is the place of the region that is filtered by, -1 for all.
+  // region returns the index of the selected region, or -1 for all regions.
   get region() { return this.filter.region === '' ? -1 : this.run.regions.indexOf(this.filter.region); }
 
-  // keyMatches says which of the keys the filter lets through: those that contain its text, and scans over it.
+  // keyMatches reports for each key whether it contains text, or is a scan range that covers it.
   keyMatches(text) {
     return this.run.Ops.keys.map((k) => {
       if (this.mark ? k === text : k.includes(text)) return true;
@@ -76,7 +76,7 @@ class View {
     });
   }
 
-  // select finds the operations that the filters let through.
+  // select finds the operations that match the filters.
   select() {
     const ops = this.run.Ops, f = this.filter;
     const keys = f.key === '' ? null : this.keyMatches(f.key);
@@ -94,12 +94,12 @@ class View {
       chosen[n++] = i;
     }
     this.chosen = chosen.subarray(0, n);
-    // latest is the last end of those up to a place, which only rises: the first that matters is found by halving.
+    // latest is the running maximum of the end times, for a binary search in visible.
     this.latest = new Float64Array(n);
     for (let k = 0, m = 0; k < n; k++) this.latest[k] = m = Math.max(m, ops.end[chosen[k]]);
   }
 
-  // visible calls f with each chosen operation that is within the stretch of time, in order.
+  // visible calls f with each matching operation in the time range, in order.
   visible(f) {
     const ops = this.run.Ops;
     let low = 0, high = this.chosen.length;

@@ -10,7 +10,7 @@ import (
 
 // Porcupine checks the unmodified steps with porcupine and an independent model. The second result
 // is false if the check exceeded limit; 0 means no limit.
-func Porcupine(steps []register.Step, limit time.Duration) (explained, judged bool) {
+func Porcupine(steps []register.Step, limit time.Duration) (explained, checked bool) {
 	ops := make([]porcupine.Operation, len(steps))
 	for i := range steps {
 		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}

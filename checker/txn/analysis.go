@@ -181,7 +181,7 @@ func (j *analysis) doubt(key int32, value string) {
 	j.off[key] = true
 	j.doubts++
 	if j.doubts == 1 {
-		j.doubted = fmt.Sprintf("%s was written to %s more than once, and read, so nobody can tell whose it was",
+		j.doubted = fmt.Sprintf("%s was written to %s more than once, so the writer of a read is ambiguous",
 			value, checker.KeyName(j.keys[key]))
 	}
 }
