@@ -53,7 +53,7 @@ func (k *keyed) sum() (never, late finding) {
 			sure += n
 		default:
 			more := map[int64]bool{}
-			// tidy:maporder the result is a set
+			//tidy:maporder the result is a set
 			for sum := range sums {
 				more[sum], more[sum+n] = true, true
 			}

@@ -269,7 +269,7 @@ func (s *sight) fracturedLists() arc {
 			}
 		}
 	}
-	// tidy:maporder each entry is sorted independently
+	//tidy:maporder each entry is sorted independently
 	for _, of := range all {
 		slices.SortFunc(of, func(a, b both) int { return cmp.Compare(a.version, b.version) })
 		for i := 1; i < len(of); i++ {
