@@ -21,10 +21,10 @@ import (
 	"ordeal/world/secure"
 )
 
-// benchPrefix begins the keys that a bench writes, and benchEnd is behind them.
+// The benchmark writes keys in the range [benchPrefix, benchEnd).
 const benchPrefix, benchEnd = "ordeal-bench/", "ordeal-bench0"
 
-// benchOptions say what load to make.
+// benchOptions configure the benchmark's load.
 type benchOptions struct {
 	lasts                time.Duration
 	clients, keys, bytes int
@@ -55,7 +55,7 @@ func (o benchOptions) validate() error {
 	return nil
 }
 
-// run measures a cluster.
+// run benchmarks a cluster.
 func (o benchOptions) run(ctx context.Context, places daemon.Topology, id *secure.Identity, out io.Writer) error {
 	if err := o.validate(); err != nil {
 		return err
@@ -72,13 +72,13 @@ func (o benchOptions) run(ctx context.Context, places daemon.Topology, id *secur
 	return errors.Join(bench(ctx, c, o, out), c.Close())
 }
 
-// took counts how long calls took, in microseconds with an error of 3 % at most, so that a long bench needs no more memory
-// than a short one.
+// took is a latency histogram in microseconds. Its buckets have a relative error of at most 3%, so
+// memory use does not grow with the duration of the benchmark.
 type took map[uint64]int
 
 func (t took) add(d time.Duration) {
 	us := uint64(max(d.Microseconds(), 1))
-	const digits = 6 // binary ones
+	const digits = 6 // significant bits
 	rest := max(bits.Len64(us)-digits, 0)
 	t[us>>rest<<rest]++
 }
@@ -90,7 +90,7 @@ func (t took) count() (n int) {
 	return n
 }
 
-// at returns how many milliseconds a share of the calls took at most.
+// at returns the latency at the given quantile, in milliseconds.
 func (t took) at(share float64) (ms float64) {
 	left := int(share * float64(t.count()))
 	var last uint64
@@ -103,7 +103,7 @@ func (t took) at(share float64) (ms float64) {
 	return float64(last) / 1000
 }
 
-// measured is what clients saw.
+// measured holds the latencies and errors that clients observed.
 type measured struct {
 	get, put took
 	failures int
@@ -122,9 +122,10 @@ func (m *measured) add(o measured) {
 	}
 }
 
-// bench makes load until its time is up or ctx ends, prints what came of it, and deletes its keys.
+// bench generates load until the duration elapses or ctx is canceled, prints the results, and
+// deletes its keys.
 func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer) error {
-	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // connects
+	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
 		return err
 	}
 	all := measured{get: took{}, put: took{}}
@@ -158,7 +159,7 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }
 
-// load is one client.
+// load runs one client until end and returns its measurements.
 func load(ctx context.Context, c *client.Client, o benchOptions, end time.Time) measured {
 	m := measured{get: took{}, put: took{}}
 	value := make([]byte, o.bytes)

@@ -13,10 +13,11 @@ import (
 	"ordeal/harness"
 )
 
-// orderShown is how many operations of an order that explains them a page shows.
+// orderShown is the maximum number of operations of a linearization that a report shows.
 const orderShown = 60
 
-// history is what a page draws: nil where operations have no place in a history of ours.
+// history returns the history for the report's timeline, or nil if the operations cannot be
+// converted to a checker.History.
 func (c *checking) history(f *formats.File, model *formats.Model) *checker.History {
 	if c.report == "" {
 		return nil
@@ -32,7 +33,8 @@ func (c *checking) history(f *formats.File, model *formats.Model) *checker.Histo
 	return h
 }
 
-// writeReport writes the page, if one is asked for. as says what the history was judged as.
+// writeReport writes the HTML report if one was requested. as names the model or isolation level
+// that was checked.
 func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r *checker.Result) error {
 	if c.report == "" {
 		return nil

@@ -21,10 +21,11 @@ const staleRead = `{:type :invoke, :process 0, :f :write, :value 1, :time 100000
 {:type :ok, :process 1, :f :read, :value 1, :time 6000000}
 `
 
-// tags are what people do not read of a page.
+// tags matches HTML tags.
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// TestCheckDemandsLessOfReads: a FAIL names what holds, and that is OK where it is asked for. Each leaves a page.
+// TestCheckDemandsLessOfReads checks that a FAIL names the weaker level that holds, that the
+// history passes at that level, and that both checks write a report.
 func TestCheckDemandsLessOfReads(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -47,7 +48,7 @@ func TestCheckDemandsLessOfReads(t *testing.T) {
 	}
 }
 
-// TestCheckReportsTransactions: their circle is on the page.
+// TestCheckReportsTransactions checks that the report shows the dependency cycle.
 func TestCheckReportsTransactions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -67,7 +68,8 @@ func TestCheckReportsTransactions(t *testing.T) {
 	require.Contains(t, string(html), `class="arrow"`)
 }
 
-// TestCheckDemandsWhatTheRunDid: a history that was OK in its run is not judged by more afterwards.
+// TestCheckDemandsWhatTheRunDid checks that a run's history is checked at the run's consistency
+// level by default.
 func TestCheckDemandsWhatTheRunDid(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -88,7 +90,8 @@ func TestCheckDemandsWhatTheRunDid(t *testing.T) {
 	require.Empty(t, c.level)
 }
 
-// TestCheckJudgesTheHistoryAlone: a run that broke an invariant may have a sound history. The command says so.
+// TestCheckJudgesTheHistoryAlone checks that the command prints a note if the history is valid but
+// its run violated an invariant.
 func TestCheckJudgesTheHistoryAlone(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

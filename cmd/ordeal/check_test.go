@@ -55,7 +55,8 @@ func TestCheckStandardInput(t *testing.T) {
 	}
 }
 
-// TestCheckPrintsACommandThatWorks follows the commands in the messages until there is a verdict.
+// TestCheckPrintsACommandThatWorks runs the commands that error messages suggest until it gets a
+// verdict.
 func TestCheckPrintsACommandThatWorks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

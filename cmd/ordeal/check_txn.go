@@ -12,8 +12,8 @@ import (
 	"ordeal/harness"
 )
 
-// transactional says whether a history is judged as transactions of several operations: where it has some, or where a
-// level was asked for.
+// transactional reports whether f is checked for isolation, which is the case if it has
+// multi-operation transactions or a level was requested.
 func (c *checking) transactional(f *formats.File) bool {
 	return c.level != "" || c.model == nil && f.Transactional()
 }
@@ -22,7 +22,7 @@ func (c *checking) levelOf(f *formats.File) txn.Level {
 	if c.level == "" {
 		return f.Level()
 	}
-	level, _ := txn.ParseLevel(c.level) // it was parsed before
+	level, _ := txn.ParseLevel(c.level) // already validated
 	return level
 }
 

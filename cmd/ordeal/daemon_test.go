@@ -17,8 +17,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// TestDaemonsKnowEachOther: nodes and those who ask them show certificates; others are not talked to. Monitoring needs
-// none.
+// TestDaemonsKnowEachOther checks that nodes reject peers and clients without a trusted
+// certificate, and that the monitoring endpoint needs none.
 func TestDaemonsKnowEachOther(t *testing.T) {
 	t.Parallel()
 	dir, at := t.TempDir(), make([]string, 5)

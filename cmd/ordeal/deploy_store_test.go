@@ -12,7 +12,7 @@ import (
 	"go.yaml.in/yaml/v3"
 )
 
-// requireSettings says whether a node takes these arguments and variables as they stand.
+// requireSettings requires that a node accepts the given arguments and environment variables.
 func requireSettings(t *testing.T, args, env []string) {
 	t.Helper()
 	cmd := exec.Command(binary, append(args, "-check-config")...)
@@ -64,7 +64,8 @@ func TestUnits(t *testing.T) {
 	}
 }
 
-// TestStatefulSets: a test of module tools decodes the manifest strictly.
+// TestStatefulSets checks the containers' arguments. A test in the tools module validates the
+// manifest's schema.
 func TestStatefulSets(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(deploy, "kubernetes", "store.yaml"))

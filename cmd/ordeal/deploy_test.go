@@ -18,7 +18,7 @@ import (
 
 const deploy, workflows = "../../examples/deploy", "../../.github/workflows"
 
-// workflow is what these tests read of a workflow of a CI.
+// workflow holds the fields of a CI workflow that these tests inspect.
 type workflow struct {
 	Jobs map[string]struct {
 		Needs, If string
@@ -44,8 +44,8 @@ func readWorkflow(t *testing.T, dir, name string) (w workflow) {
 	return w
 }
 
-// requireTaken says whether the command takes these arguments: names and types of flags as far as -h, and for nightly
-// their values, by a night that is over before it begins.
+// requireTaken requires that ordeal accepts args. It checks flag names and types by appending -h.
+// For nightly it also checks the values, with a run whose duration has already elapsed.
 func requireTaken(t *testing.T, args []string) {
 	t.Helper()
 	code, stdout, stderr := ordeal(t, t.TempDir(), append(slices.Clone(args), "-h")...)
@@ -72,8 +72,8 @@ func TestRequireTakenRejects(t *testing.T) {
 	require.Equal(t, harness.ExitUsage, code)
 }
 
-// TestKubernetesManifest: the arguments of the container are taken, and shards are numbered as the job numbers its
-// pods. A test of module tools decodes the manifests strictly.
+// TestKubernetesManifest checks that the container's arguments are valid and that shard numbers
+// match the job's pod indexes. A test in the tools module validates the manifests' schema.
 func TestKubernetesManifest(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile(filepath.Join(deploy, "kubernetes", "nightly.yaml"))
@@ -99,7 +99,7 @@ func TestKubernetesManifest(t *testing.T) {
 			} `yaml:"jobTemplate"`
 		}
 	}
-	// Keys of Kubernetes are in camel case, those that yaml looks for in lower case.
+	// Kubernetes keys are camel case, but the yaml package expects lower case.
 	lower := regexp.MustCompile(`(?m)^(\s*-?\s*)completionMode:`).ReplaceAllString(job, "${1}completionmode:")
 	require.NoError(t, yaml.Unmarshal([]byte(lower), &m))
 	spec := m.Spec.JobTemplate.Spec
@@ -123,8 +123,8 @@ func TestKubernetesManifest(t *testing.T) {
 	requireTaken(t, args)
 }
 
-// TestWorkflows: all commands of ordeal in the workflows are taken, for all shards there are, scripts exist, and go test is
-// asked for targets that exist.
+// TestWorkflows checks that the workflows' ordeal commands are valid for all shards, and that the
+// scripts and go test targets they refer to exist.
 func TestWorkflows(t *testing.T) {
 	t.Parallel()
 	w := readWorkflow(t, workflows, "nightly.yml")
@@ -172,10 +172,10 @@ func (w workflow) commands(job string) (text string) {
 	return strings.TrimSpace(text)
 }
 
-// target is a fuzz target of a package, whose path begins with ./.
+// target is a fuzz target. Its package path begins with "./".
 type target struct{ pkg, name string }
 
-// fuzzTargets are those of the module.
+// fuzzTargets returns all fuzz targets in the module.
 func fuzzTargets(t *testing.T) []target {
 	declared := regexp.MustCompile(`(?m)^func (Fuzz\w+)\(f \*testing\.F\)`)
 	var all []target
@@ -204,8 +204,8 @@ func fuzzTargets(t *testing.T) []target {
 	return all
 }
 
-// TestFuzzTargetsAreRun: the workflow, ClusterFuzzLite and the page about testing name every fuzz target, and no
-// others.
+// TestFuzzTargetsAreRun checks that the workflow, ClusterFuzzLite and TESTING.md each list exactly
+// the module's fuzz targets.
 func TestFuzzTargetsAreRun(t *testing.T) {
 	t.Parallel()
 	want := fuzzTargets(t)
@@ -234,7 +234,7 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 		page = append(page, target{m[1], m[2]})
 	}
 	require.ElementsMatch(t, want, page)
-	// A name that is also the beginning of another one's would ask for two.
+	// -fuzz takes a pattern, so a name that is a prefix of another would match both targets.
 	for _, a := range want {
 		for _, b := range want {
 			require.False(t, a.pkg == b.pkg && a.name != b.name && strings.HasPrefix(b.name, a.name), "-fuzz=%s is also %s", a.name, b.name)

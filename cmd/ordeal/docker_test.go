@@ -21,7 +21,7 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// containerWait bounds the wait for a container, on a busy machine.
+// containerWait is the timeout for a container. It allows for a busy machine.
 const containerWait = 2 * time.Minute
 
 // docker runs the Docker client and returns its exit code and output.
@@ -47,8 +47,8 @@ func buildImage(t *testing.T) (name string) {
 		}
 		return nil
 	}
-	// The documented build compiles nearly everything again. Linking the compiled packages statically
-	// is much faster, where the C library allows it.
+	// The documented build compiles nearly everything again. Linking the compiled packages
+	// statically is much faster, where the C library allows it.
 	if testutil.Long || build(nil, "-ldflags=-s -w -linkmode=external -extldflags=-static") != nil {
 		require.NoError(t, build([]string{"CGO_ENABLED=0"}, "-trimpath"))
 	}
@@ -59,7 +59,8 @@ func buildImage(t *testing.T) (name string) {
 	return name
 }
 
-// deployment is containers of the image on one volume, with the restrictions of the manifests.
+// deployment runs containers of the image on a shared volume, with the same restrictions as the
+// manifests.
 type deployment struct {
 	t             *testing.T
 	image, volume string
@@ -81,7 +82,7 @@ func (d deployment) start(args string) string {
 	return name
 }
 
-// wait requires the exit code of a container, and returns its output.
+// wait waits for a container to exit with the code want, and returns its output.
 func (d deployment) wait(name string, want int) string {
 	d.t.Helper()
 	_, code := docker(d.t, "wait", name)
@@ -90,7 +91,7 @@ func (d deployment) wait(name string, want int) string {
 	return logs
 }
 
-// read returns a file of the volume, or "" if it does not exist.
+// read returns the contents of a file on the volume, or "" if it does not exist.
 func (d deployment) read(container, file string) string {
 	out, _ := exec.Command("docker", "cp", container+":/data/"+file, "-").Output()
 	archive := tar.NewReader(bytes.NewReader(out))

@@ -17,17 +17,18 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// root is the module's folder, where the README is.
+// root is the module's root directory.
 const root = "../.."
 
-// sample is a command of a text, with what it prints there.
+// sample is a command in a document, together with the output shown for it.
 type sample struct {
 	command string
 	want    []string
 }
 
-// samplesOf reads the blocks of a text that are called console. A line with "$ " is a command, the others are what it
-// prints; of those "..." stands for any number of lines, and "…" for any part of one.
+// samplesOf parses the console blocks of a document. Lines that start with "$ " are commands, and
+// the others are output. In the output, "..." matches any number of lines and "…" matches any part
+// of a line.
 func samplesOf(text string) (samples []sample) {
 	for _, block := range regexp.MustCompile("(?ms)^```console\n(.*?)^```$").FindAllStringSubmatch(text, -1) {
 		for line := range strings.Lines(block[1]) {
@@ -43,8 +44,8 @@ func samplesOf(text string) (samples []sample) {
 	return samples
 }
 
-// masks take away what is another in each version of the code, or on each machine: hashes, numbers, and how wide columns
-// are because of them.
+// masks normalize output that varies between revisions or machines: hashes, numbers and column
+// widths.
 var masks = []struct {
 	what *regexp.Regexp
 	by   string
@@ -62,7 +63,7 @@ func mask(text string) string {
 	return text
 }
 
-// isPrinted says whether a command has printed what a sample shows.
+// isPrinted reports whether a command's output matches the lines of a sample.
 func isPrinted(want []string, printed string) bool {
 	var pattern strings.Builder
 	for _, line := range want {
@@ -99,10 +100,10 @@ func TestIsPrinted(t *testing.T) {
 	}
 }
 
-// ownNames are those by which texts call the command: from a checkout, in its folder, and anywhere.
+// ownNames are the ways in which documents invoke the command.
 var ownNames = []string{"go run ./cmd/ordeal ", "./ordeal ", "ordeal "}
 
-// ownArgs are the arguments of a command line of ordeal; there are none if it is one of another program.
+// ownArgs returns the arguments of an ordeal command line, or nil if the line runs another program.
 func ownArgs(line string) []string {
 	line, _, _ = strings.Cut(line, " #")
 	for _, name := range ownNames {
@@ -113,16 +114,17 @@ func ownArgs(line string) []string {
 	return nil
 }
 
-// page runs the samples of one text, all in one folder and in their order, as a reader would.
+// page runs the samples of one document in order and in one directory, as a reader would.
 type page struct {
 	dir string
-	// example is the program that `go run .` means, since a `cd` to its folder.
+	// example is the binary that `go run .` refers to after a `cd` to its directory.
 	example string
 }
 
-// print returns what a command prints.
+// print runs a sample's command and returns its output.
 func (p *page) print(t *testing.T, s sample) string {
-	if name, ok := strings.CutPrefix(s.command, "cat "); ok { // the reader has this file
+	if name, ok := strings.CutPrefix(s.command, "cat "); ok {
+		// create the file with the contents shown
 		require.NoError(t, os.WriteFile(filepath.Join(p.dir, name), []byte(strings.Join(s.want, "\n")+"\n"), 0o644))
 		return strings.Join(s.want, "\n")
 	}
@@ -137,19 +139,20 @@ func (p *page) print(t *testing.T, s sample) string {
 	if s.command == "go run ." {
 		cmd := exec.Command(p.example)
 		cmd.Dir = p.dir
-		out, _ := cmd.Output() // the exit code is that of the verdict, which it prints
+		out, _ := cmd.Output() // the exit code reflects the verdict, which is also printed
 		return strings.ReplaceAll(string(out), p.example, "go run .")
 	}
 	args := ownArgs(s.command)
 	require.NotEmpty(t, args, "samples are commands of ordeal, cat FILE, or cd FOLDER and go run .")
 	if args[0] == "run" && !strings.Contains(s.command, "-seeds=") {
-		args = append(args, "-seeds=1", "-shrink=0") // whichever of several fails first would be chance
+		// with several seeds, the first failure would be nondeterministic
+		args = append(args, "-seeds=1", "-shrink=0")
 	}
 	_, out, _ := ordeal(t, p.dir, args...)
 	return strings.ReplaceAll(out, binary, "ordeal")
 }
 
-// texts are the README and all pages of docs.
+// texts returns the README and all pages in docs, by file name.
 func texts(t *testing.T) map[string]string {
 	paths, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	require.NoError(t, err)
@@ -163,7 +166,7 @@ func texts(t *testing.T) map[string]string {
 	return found
 }
 
-// TestSamples: what the texts show as printed is printed.
+// TestSamples checks that the commands in the documents print the output shown there.
 func TestSamples(t *testing.T) {
 	t.Parallel()
 	for name, text := range texts(t) {
@@ -187,7 +190,8 @@ func TestSamples(t *testing.T) {
 	}
 }
 
-// commandsOf are all command lines of ordeal in a text, in blocks and within sentences, but for those with a placeholder.
+// commandsOf returns the ordeal command lines in a document's code blocks and inline code, except
+// those with placeholders.
 func commandsOf(text string) (commands []string) {
 	for _, found := range regexp.MustCompile("(?m)^(?:\\$ )?((?:go run \\./cmd/|\\./)?ordeal .*)$|`((?:\\./)?ordeal [^`]+)`").FindAllStringSubmatch(text, -1) {
 		line := strings.TrimSpace(found[1] + found[2])
@@ -198,7 +202,7 @@ func commandsOf(text string) (commands []string) {
 	return commands
 }
 
-// valuesTaken looks at the values of a run's flags, which -h does not.
+// valuesTaken validates the flag values of `ordeal run`, which -h does not do.
 func valuesTaken(args []string) error {
 	d := storeDriver()
 	fs := d.FlagSet
@@ -206,7 +210,7 @@ func valuesTaken(args []string) error {
 	for _, arg := range args {
 		name, value, _ := strings.Cut(strings.TrimLeft(arg, "-"), "=")
 		if fs.Lookup(name) == nil {
-			continue // one of the command itself
+			continue // a flag of the command, not of the driver
 		}
 		if err := fs.Set(name, cmp.Or(value, "true")); err != nil {
 			return err
@@ -215,7 +219,7 @@ func valuesTaken(args []string) error {
 	return d.Open(context.Background())
 }
 
-// TestCommandsAreTaken: each command of the texts exists, with all its flags.
+// TestCommandsAreTaken checks that every command and flag in the documents exists.
 func TestCommandsAreTaken(t *testing.T) {
 	t.Parallel()
 	var all []string
@@ -227,7 +231,7 @@ func TestCommandsAreTaken(t *testing.T) {
 	require.Greater(t, len(all), 20)
 	require.Error(t, valuesTaken([]string{"-nemesis=fly"}))
 	for _, line := range all {
-		if line == "ordeal test" { // a mention, without a system
+		if line == "ordeal test" { // mentioned without a system
 			line += " etcd"
 		}
 		code, _, stderr := ordeal(t, t.TempDir(), append(ownArgs(line), "-h")...)
@@ -238,7 +242,7 @@ func TestCommandsAreTaken(t *testing.T) {
 	}
 }
 
-// TestReadmeCommands runs what the README begins with, with less to do.
+// TestReadmeCommands runs shortened versions of the README's first commands.
 func TestReadmeCommands(t *testing.T) {
 	t.Parallel()
 	text := texts(t)["README.md"]

@@ -2,7 +2,7 @@ package main
 
 import "ordeal/cluster/journal"
 
-// step explains an event where it comes first. function is the one in file that makes it.
+// step explains the first occurrence of an event. file and function locate the code that logs it.
 type step struct{ file, function, about string }
 
 var steps = map[string]step{

@@ -14,12 +14,12 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// lesson is something to watch in a small simulated run: what its nodes log is shown with an explanation of each step,
-// and the source file in which it is made.
+// lesson is a topic of `ordeal explain`. It shows the node logs of a small simulated run, with an
+// explanation and a source location for each step.
 type lesson struct {
 	Name, About string
-	// regions and schedule make the run. The part that is shown begins with the first line of the event from, once the
-	// schedule has begun, and ends with the last line of the event to that comes within takes.
+	// regions and schedule configure the run. The excerpt starts at the first from event after the
+	// schedule has begun, and ends at the last to event within takes of that.
 	regions  int
 	schedule string
 	from, to string
@@ -49,19 +49,19 @@ var lessons = []lesson{
 	},
 }
 
-// aboutWidth is how many characters a line of an explanation has.
+// aboutWidth is the column at which explanations are wrapped.
 const aboutWidth = 100
 
-// lessonNames are those of all lessons.
+// lessonNames returns the names of all lessons.
 func lessonNames() []string {
 	return xslices.Map(lessons, func(l lesson) string { return l.Name })
 }
 
-// chaosBegins is before the first fault of a lesson's schedule, and after the cluster has started, in virtual time. The
-// first region has all its replicas by then.
+// chaosBegins is a virtual time between cluster startup and the first fault of any lesson. By then
+// the first region is fully replicated.
 const chaosBegins = 400 * time.Millisecond
 
-// config is the run of a lesson: four stores, three replicas, one client, and nothing drawn.
+// config returns the lesson's run: four stores, three replicas, one client and no randomized knobs.
 func (l *lesson) config() simtest.Config {
 	return simtest.Config{
 		Workload: "register", Seed: 1, Duration: l.takes + 2*time.Second, Stores: 4, Replicas: 3, Regions: l.regions,
@@ -69,7 +69,7 @@ func (l *lesson) config() simtest.Config {
 	}
 }
 
-// showLesson makes the run of a lesson and tells it.
+// showLesson runs the named lesson and writes the annotated log to w.
 func showLesson(name string, w io.Writer) error {
 	i := slices.IndexFunc(lessons, func(l lesson) bool { return l.Name == name })
 	if i < 0 {
@@ -97,7 +97,7 @@ func showLesson(name string, w io.Writer) error {
 	return nil
 }
 
-// part are the lines that a lesson is about.
+// part returns the excerpt of lines that the lesson shows.
 func (l *lesson) part(lines []nodelog.Line) []nodelog.Line {
 	first := slices.IndexFunc(lines, func(x nodelog.Line) bool {
 		return x.Event == l.from && time.Duration(x.At) > chaosBegins

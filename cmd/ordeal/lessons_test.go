@@ -13,7 +13,7 @@ import (
 
 func TestLessons(t *testing.T) {
 	t.Parallel()
-	// What each of them must show, in this order.
+	// The events that each lesson must show, in order.
 	want := map[string][]string{
 		"split":    {"split-asked", "split-proposed", "split-applied", "elected", "region-reported"},
 		"merge":    {"merge-proposed", "merge-frozen", "merge-commit-proposed", "merge-applied", "region-reported"},
@@ -36,7 +36,8 @@ func TestLessons(t *testing.T) {
 	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "want one of split, merge, election, replace")
 }
 
-// The files that a lesson names have the functions that it names.
+// TestStepsAreWhereLessonsSay checks that the functions that lessons refer to exist in the named
+// files.
 func TestStepsAreWhereLessonsSay(t *testing.T) {
 	t.Parallel()
 	for event, s := range steps {

@@ -19,7 +19,7 @@ import (
 	"ordeal/harness"
 )
 
-// binary is the command as people run it.
+// binary is the path of the ordeal executable that TestMain builds.
 var binary string
 
 func TestMain(m *testing.M) {
@@ -38,7 +38,7 @@ func TestMain(m *testing.M) {
 	os.Exit(code)
 }
 
-// ordeal runs the command in a folder; outside of the source tree it is its own worker.
+// ordeal runs the binary in dir. Outside the source tree, the binary acts as its own worker.
 func ordeal(t *testing.T, dir string, args ...string) (code int, stdout, stderr string) {
 	t.Helper()
 	cmd := exec.Command(binary, args...)
@@ -53,7 +53,7 @@ func ordeal(t *testing.T, dir string, args ...string) (code int, stdout, stderr 
 	return cmd.ProcessState.ExitCode(), out.String(), errs.String()
 }
 
-// history is a history file of two clients of one key; the second line is a read of read.
+// history returns a JSONL history of two clients on one key: a put, then a get that returns read.
 func history(t *testing.T, read string) string {
 	h := &checker.History{Ops: []checker.Op{
 		{ID: 1, Client: 1, Kind: "put", Key: "k", Value: "v1", Invoke: 1, Return: 2, Outcome: "ok"},
@@ -211,8 +211,8 @@ func TestCheckJudgesHistories(t *testing.T) {
 	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 judged, on 1 keys; edn, judged as register)")
 }
 
-// TestCheckJudgesObjects: a history of a set goes in as a log of Jepsen and out as ours and as edn, and has one
-// verdict.
+// TestCheckJudgesObjects checks that a set history keeps its verdict when it is converted from a
+// Jepsen log to JSONL and EDN.
 func TestCheckJudgesObjects(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -232,7 +232,8 @@ func TestCheckJudgesObjects(t *testing.T) {
 	require.Contains(t, stderr, "want one of increment, get for model counter")
 }
 
-// TestCheckJudgesTransactions: write skew is allowed or not, as -consistency says.
+// TestCheckJudgesTransactions checks that -consistency determines whether write skew is a
+// violation.
 func TestCheckJudgesTransactions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -258,8 +259,8 @@ func TestCheckJudgesTransactions(t *testing.T) {
 	require.Contains(t, stderr, "want strict-serializable, ")
 }
 
-// TestCheckJudgesWhatThereIs: a file that ends in half a line, as after a crash, has a verdict; one that is malformed
-// has not.
+// TestCheckJudgesWhatThereIs checks that a truncated last line, as left by a crash, does not
+// prevent OK, but that a malformed line does.
 func TestCheckJudgesWhatThereIs(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -16,7 +16,7 @@ import (
 	"ordeal/harness"
 )
 
-// TestMembersAreChanged: a PD member joins and another one is removed, while the cluster runs.
+// TestMembersAreChanged adds one PD member to a running cluster and removes another.
 func TestMembersAreChanged(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -47,7 +47,7 @@ func TestMembersAreChanged(t *testing.T) {
 		"-pd="+strings.Join(peers, ","), "-pd-clients="+strings.Join(clients, ","),
 		"-listen="+freePort(t), "-clients="+freePort(t))}
 	joined.cmd.Dir, joined.cmd.Stdout, joined.cmd.Stderr = dir, joined, joined
-	_, err = joined.cmd.StdinPipe() // it ends with this process
+	_, err = joined.cmd.StdinPipe() // closing stdin stops the node when this process exits
 	require.NoError(t, err)
 	require.NoError(t, joined.cmd.Start())
 	t.Cleanup(func() { joined.end(t, syscall.SIGTERM) })
@@ -56,13 +56,13 @@ func TestMembersAreChanged(t *testing.T) {
 		return len(all) == 4 && !all[3].Learner
 	}, upMax, 100*time.Millisecond)
 
-	// One leaves, another one is killed: that works only if the new one counts.
+	// After removing one member and killing another, PD has a quorum only if the new member votes.
 	require.Equal(t, "OK", ctl("remove-member", "pd1"))
 	require.Equal(t, []member{{ID: 2}, {ID: 3}, {ID: 4}}, members())
 	gone := "pd1 ended: it was removed from the placement driver"
 	require.Eventually(t, func() bool { return strings.Contains(c.String(), gone) }, upMax, 20*time.Millisecond)
 	c.kill(t, "pd2")
-	ctl("split", "m") // needs ids
+	ctl("split", "m") // requires PD to allocate IDs
 	require.Equal(t, "1", ctl("get", "a"))
 	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new one may lead")
 	code, _, errs := ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd1.toml"))
@@ -73,7 +73,7 @@ func TestMembersAreChanged(t *testing.T) {
 	require.Contains(t, errs, "there is no member pd1")
 }
 
-// freePort is an address that nobody listens at.
+// freePort returns an unused local address.
 func freePort(t *testing.T) string {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0")

@@ -26,7 +26,7 @@ up, the same command begins the next night, with the seeds that follow.
 `
 
 func nightlyMain(args []string) int {
-	// -system decides which other flags exist, so it is taken out before they are parsed.
+	// -system determines which other flags exist, so it is extracted before they are parsed.
 	i := slices.IndexFunc(args, func(arg string) bool { return arg == "-system" || arg == "--system" || isFlag(arg, "system=") })
 	if i < 0 {
 		d := storeDriver()

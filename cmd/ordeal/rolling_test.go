@@ -23,31 +23,34 @@ import (
 var rollingRounds = flag.Int("rolling.rounds", 1, "how often TestRollingRestarts restarts all nodes, one after the other")
 
 const (
-	// rollingWriters are clients that write and read a key each, in regions of their own.
+	// rollingWriters is the number of clients. Each writes and reads one key in its own region.
 	rollingWriters = 8
-	// rollingPace is the time between two writes of one client: the load is that of a cluster in use, not the highest.
+	// rollingPace is the interval between a client's writes. It produces moderate load, not peak
+	// load.
 	rollingPace = 10 * time.Millisecond
-	// rollingDeadline is that of each call, far above what one takes on a machine that has other things to do.
+	// rollingDeadline is the timeout of each call. It is generous even for a busy machine.
 	rollingDeadline = 10 * time.Second
-	// rollingSlack is how much later than its deadline a call may return on a machine that has other things to do.
+	// rollingSlack is how long after its deadline a call may return on a busy machine.
 	rollingSlack = 5 * time.Second
-	// rollingUnknown is the share of calls whose outcome may be unknown: a process may be too slow to end in order.
+	// rollingUnknown is the tolerated fraction of indeterminate calls, since a process may be too
+	// slow to shut down gracefully.
 	rollingUnknown = 0.01
-	// rollingNodeMax is how long the restart of one node may take.
+	// rollingNodeMax is the timeout for restarting one node.
 	rollingNodeMax = time.Minute
 )
 
-// rolling is what one writer has seen.
+// rolling holds the observations of one writer.
 type rolling struct {
 	calls, unknown int
 	worst          time.Duration
 	worstAt        time.Time
-	// wrong is what must not happen.
+	// wrong lists the violations.
 	wrong []string
 }
 
-// TestRollingRestarts restarts all nodes of a cluster, one after the other, as an operator does for an upgrade. Meanwhile
-// clients write and read: no acknowledged write may be lost, and every call must be answered within its deadline.
+// TestRollingRestarts restarts the nodes of a cluster one at a time, as in an upgrade, while
+// clients write and read. No acknowledged write may be lost, and every call must return by its
+// deadline.
 func TestRollingRestarts(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -103,7 +106,7 @@ func TestRollingRestarts(t *testing.T) {
 	require.LessOrEqual(t, float64(total.unknown), rollingUnknown*float64(total.calls))
 }
 
-// run writes ever higher numbers to a key that nobody else writes, and reads them again.
+// run writes increasing numbers to a key that only this client writes, and reads them back.
 func (r *rolling) run(kv *client.Client, key []byte, stop <-chan struct{}) {
 	acked, sent := 0, 0
 	pace := time.NewTicker(rollingPace)
@@ -127,7 +130,8 @@ func (r *rolling) run(kv *client.Client, key []byte, stop <-chan struct{}) {
 		if err != nil {
 			continue
 		}
-		// A write of unknown outcome may show or not, even later, but what was acknowledged stays.
+		// An indeterminate write may become visible at any time, but an acknowledged write must
+		// persist.
 		got, _ := strconv.Atoi(string(bytes.TrimSpace(value)))
 		if got < acked || got > sent {
 			r.wrong = append(r.wrong, fmt.Sprintf("key %s is %q after %d was acknowledged and %d sent", key, value, acked, sent))

@@ -15,9 +15,10 @@ import (
 )
 
 const (
-	// serveAddr is the default address: reachable from this machine only.
+	// serveAddr is the default listen address, which is reachable only from this machine.
 	serveAddr = "127.0.0.1:7474"
-	// serveHeader is the time limit for a request's header, serveEnd that for open requests at the end.
+	// serveHeader is the timeout for reading a request header, and serveEnd is the shutdown grace
+	// period.
 	serveHeader, serveEnd = 10 * time.Second, 2 * time.Second
 )
 
@@ -58,7 +59,7 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 	context.AfterFunc(ctx, func() {
 		end, cancel := context.WithTimeout(context.Background(), serveEnd)
 		defer cancel()
-		_ = server.Shutdown(end) // what has not been sent by then is not waited for
+		_ = server.Shutdown(end) // responses still in flight after the grace period are dropped
 	})
 	if err := server.Serve(l); !errors.Is(err, http.ErrServerClosed) {
 		return failed(err)

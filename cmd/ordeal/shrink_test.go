@@ -12,8 +12,9 @@ import (
 	"ordeal/harness"
 )
 
-// TestShrunkRunLeavesNoGoFile runs the README's failing command. A Go file in its output would
-// become a part of `go test ./...`. The commands that it prints must repeat the failure.
+// TestShrunkRunLeavesNoGoFile runs the README's failing command. It checks that the printed
+// commands reproduce the failure, and that the output contains no Go file, which `go test ./...`
+// would pick up.
 func TestShrunkRunLeavesNoGoFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSimulatedProcessesRepeat tries our own store with its real processes in simulated time, and repeats that.
+// TestSimulatedProcessesRepeat runs the store's real processes in simulated time and replays the
+// run.
 func TestSimulatedProcessesRepeat(t *testing.T) {
 	t.Parallel()
 	run := func(args ...string) string {

@@ -23,7 +23,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// systems are those that can be tried by name.
+// systems maps the names of the built-in systems to their adapters.
 var systems = map[string]func() process.Adapter{
 	"etcd": etcd.New, "nats": nats.New, "ordeal": ordealkv.New, "redis": redis.New, "zookeeper": zookeeper.New,
 	"postgres": sqldb.NewPostgres, "sql": sqldb.New,
@@ -67,7 +67,7 @@ func testMain(args []string) int {
 }
 
 // systemDriver returns the driver of a built-in system. If system is the directory of a user's
-// adapter, it builds that program and replaces this process by it, with the given arguments.
+// adapter, it builds that program and execs it with args.
 func systemDriver(system string, args []string) (*harness.Driver, error) {
 	if strings.ContainsRune(system, os.PathSeparator) || system == "." {
 		bin, err := buildAdapter(system)

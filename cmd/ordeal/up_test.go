@@ -17,10 +17,10 @@ import (
 	"ordeal/harness"
 )
 
-// upMax is how long a cluster may take to start, or to stop, on a machine that has much to do.
+// upMax is the timeout for a cluster to start or stop. It allows for a busy machine.
 const upMax = time.Minute
 
-// cluster is an `ordeal up` that runs.
+// cluster is a running `ordeal up` process.
 type cluster struct {
 	cmd *exec.Cmd
 	mu  sync.Mutex
@@ -40,7 +40,7 @@ func (c *cluster) String() string {
 	return c.out.String()
 }
 
-// startCluster runs `ordeal up` in a folder until the test ends, and returns once it is ready.
+// startCluster runs `ordeal up` in dir until the test ends. It returns once the cluster is ready.
 func startCluster(t *testing.T, dir string) *cluster {
 	t.Helper()
 	c := &cluster{cmd: exec.Command(binary, "up", "-port=0")}
@@ -55,18 +55,18 @@ func startCluster(t *testing.T, dir string) *cluster {
 	return c
 }
 
-// end ends the command and returns its exit code.
+// end signals the process, waits for it and returns its exit code.
 func (c *cluster) end(t *testing.T, how syscall.Signal) int {
 	t.Helper()
 	require.NoError(t, c.cmd.Process.Signal(how))
-	// The processes that it has started hold its output, so all have ended when Wait returns.
+	// The nodes inherit the output pipe, so Wait returns only after all of them have exited.
 	late := time.AfterFunc(upMax, func() { _ = c.cmd.Process.Kill() })
 	defer late.Stop()
 	_ = c.cmd.Wait()
 	return c.cmd.ProcessState.ExitCode()
 }
 
-// kill kills one of the nodes with signal 9.
+// kill sends SIGKILL to the named node.
 func (c *cluster) kill(t *testing.T, name string) {
 	t.Helper()
 	found := regexp.MustCompile(`(?m)^  ` + name + ` +process (\d+)`).FindStringSubmatch(c.String())
@@ -76,7 +76,8 @@ func (c *cluster) kill(t *testing.T, name string) {
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))
 }
 
-// TestUp: a cluster that one command starts keeps its data when processes are killed, and when it starts again.
+// TestUp checks that a cluster started by `ordeal up` keeps its data when nodes are killed and when
+// it is restarted.
 func TestUp(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
@@ -92,7 +93,7 @@ func TestUp(t *testing.T) {
 	require.Equal(t, harness.ExitUnknown, code, out)
 	require.Contains(t, errs, "folder ordeal-data is in use by process "+strconv.Itoa(c.cmd.Process.Pid))
 
-	// One node of each kind may go, the leader above all.
+	// The cluster tolerates the loss of one store, even the leader, and one PD member.
 	var regions []struct {
 		Leader uint64 `json:"leader_store"`
 	}
@@ -108,7 +109,7 @@ func TestUp(t *testing.T) {
 	require.Equal(t, "-cold", ctl("get", "--", "temperature"))
 	require.Equal(t, "OK", ctl("--", "delete", "temperature"))
 
-	// Regions are split, led and merged as people say.
+	// Exercise the administrative commands.
 	code, out, errs = ordeal(t, dir, "ctl", "bench", "-for=100ms", "-clients=2", "-keys=10")
 	require.Equal(t, harness.ExitOK, code, errs)
 	require.Regexp(t, `(?s)^\d+ calls/s by 2 clients.*get .*p99 .*put `, out)
@@ -126,7 +127,7 @@ func TestUp(t *testing.T) {
 	require.Equal(t, harness.ExitUnknown, code)
 	require.Contains(t, errs, "add a store first")
 
-	// Nodes end with the command that has started them, however it ends.
+	// The nodes exit with their parent, even if it is killed.
 	c.end(t, syscall.SIGKILL)
 	c = startCluster(t, dir)
 	require.Equal(t, "2", ctl("get", "a"))

@@ -9,7 +9,7 @@ import (
 	"ordeal/harness"
 )
 
-// version prints what this program was built from.
+// version prints the program's revision, toolchain and source tree.
 func version(w io.Writer) {
 	fmt.Fprintf(w, "ordeal %s\n%s %s/%s\n", harness.Revision(), runtime.Version(), runtime.GOOS, runtime.GOARCH)
 	if tree, err := runner.SourceTree(); err == nil {

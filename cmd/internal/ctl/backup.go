@@ -13,19 +13,20 @@ import (
 	"ordeal/system/kvclient"
 )
 
-// pageMax is how long the cluster may take for one page of a backup, and pageTries how often that fits into an operation.
+// pageMax is the timeout for one page of a backup. The timeout of a whole operation is pageTries
+// times as long.
 const (
 	pageMax   = 5 * time.Second
 	pageTries = 4
 )
 
 const (
-	// barrierMax is for how long versions are kept for a backup that has stopped, and barrierEvery how often a backup says that
-	// it goes on.
+	// barrierMax is the TTL of a backup's GC barrier, and barrierEvery is the interval at which the
+	// backup renews it.
 	barrierMax, barrierEvery = 10 * time.Minute, time.Minute
 )
 
-// job is a backup or a restore that tells how far it is.
+// job returns a backup or restore job that reports its progress.
 func (s *session) job(dir string) (*backup.Job, error) {
 	began := time.Now()
 	c := s.client(kvclient.Options{CallTimeout: pageMax, OpTimeout: pageTries * pageMax})
@@ -40,7 +41,8 @@ func (s *session) job(dir string) (*backup.Job, error) {
 	return j, err
 }
 
-// freeze has a backup of a cluster for transactions read everything as of now. release lets go of the old versions.
+// freeze makes a backup of a transactional cluster read at the current timestamp. Calling release
+// removes the GC barrier that protects the old versions.
 func (s *session) freeze(j *backup.Job) (release func(), err error) {
 	c, txn := j.Client.(*kvclient.TxnClient)
 	if !txn {
@@ -61,17 +63,18 @@ func (s *session) freeze(j *backup.Job) (release func(), err error) {
 		tell(t, at)
 		if time.Since(last) > barrierEvery {
 			last = time.Now()
-			_, _ = s.c.SafePoints(nil, barrier) // it is tried again, and reads fail if versions are gone
+			// retried later; reads fail if versions were collected
+			_, _ = s.c.SafePoints(nil, barrier)
 		}
 	}
-	return func() { _, _ = s.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // else it expires
+	return func() { _, _ = s.c.SafePoints(nil, &pdpb.GCBarrierInfo{BarrierId: barrier.GetBarrierId()}) }, nil // on failure the barrier expires
 }
 
 func amount(t backup.Total) string {
 	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
 }
 
-// resumes says of a command that was interrupted what to do.
+// resumes replaces a cancellation error with instructions for resuming.
 func resumes(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted: say the same again, and it goes on")

@@ -1,5 +1,6 @@
-// Package ctl is the command line of a running cluster: it reads and writes keys, shows regions and stores, and gives
-// orders. It talks to the nodes as any client does, so what it can't do, nobody can.
+// Package ctl implements the command-line client of a running cluster. It reads and writes keys,
+// lists regions and stores, and runs administrative commands. It uses only the API that is
+// available to every client.
 package ctl
 
 import (
@@ -23,52 +24,52 @@ import (
 	"ordeal/world/secure"
 )
 
-// callMax bounds one request of an operation, so that a node that stands still does not take all of its time. A write is
-// not sent again, so it may take all.
+// callMax is the timeout of one request, so that a stalled node cannot use up the timeout of the
+// whole operation. Writes are not retried and may use all of it.
 const callMax = 500 * time.Millisecond
 
-// endMax is how long a command may take to end in order when it is interrupted.
+// endMax is the grace period for a command to exit after an interrupt.
 const endMax = time.Second
 
-// Options say which cluster is asked, and how.
+// Options configure the connection to the cluster and the output.
 type Options struct {
 	Places daemon.Topology
-	// Cluster is the id of the cluster that the caller has named, or 0.
+	// Cluster is the expected cluster ID, or 0 if the caller specified none.
 	Cluster uint64
-	// Identity is what the nodes are shown; nil if nothing is encrypted.
+	// Identity holds the client's TLS credentials. If nil, connections are not encrypted.
 	Identity *secure.Identity
 	// Timeout bounds one operation.
 	Timeout time.Duration
-	// JSON prints for programs.
+	// JSON selects machine-readable output.
 	JSON bool
 	Out  io.Writer
-	// Progress gets how far a long command is.
+	// Progress receives progress reports from long-running commands.
 	Progress io.Writer
 }
 
-// ErrNo says that the answer is no: there is no such key, or the value was not swapped.
+// ErrNo indicates a negative result, such as a missing key or a failed compare-and-swap.
 var ErrNo = errors.New("no")
 
-// usageError is a mistake in the arguments.
+// usageError reports invalid arguments.
 type usageError struct{ text string }
 
 func (e *usageError) Error() string { return e.text }
 
-// IsUsage says whether err is a mistake in the arguments.
+// IsUsage reports whether err was caused by invalid arguments.
 func IsUsage(err error) bool {
 	var u *usageError
 	return errors.As(err, &u)
 }
 
-// verb is one thing to ask for.
+// verb is a subcommand of ctl.
 type verb struct {
 	name, args, about string
-	// least and most are how many arguments there may be.
+	// least and most bound the number of arguments.
 	least, most int
 	run         func(*session, []string) error
 }
 
-// verbs in the order of the help.
+// verbs lists the subcommands in the order in which the help shows them.
 var verbs = []verb{
 	{"get", "KEY", "print a value", 1, 1, onKeys(get)},
 	{"put", "KEY VALUE", "write a value", 2, 2, onKeys(put)},
@@ -96,7 +97,7 @@ var verbs = []verb{
 	{"schedulers", "[add|remove NAME]", "show or change what the placement driver balances by", 0, 2, schedulers},
 }
 
-// Verbs explains what can be asked for, a line each.
+// Verbs returns the help text for the subcommands, one per line.
 func Verbs() string {
 	var b strings.Builder
 	for _, v := range verbs {
@@ -105,7 +106,7 @@ func Verbs() string {
 	return b.String()
 }
 
-// session is one command under way.
+// session holds the state of a running command.
 type session struct {
 	Options
 	ctx   context.Context
@@ -115,7 +116,8 @@ type session struct {
 	asker *daemon.StatusClient
 }
 
-// Run does what args say. It fails with ErrNo, or with an error that says what became of it.
+// Run runs the subcommand in args. A negative result wraps ErrNo, and IsUsage identifies invalid
+// arguments.
 func Run(ctx context.Context, o Options, args []string) error {
 	v, err := find(args)
 	if err != nil {
@@ -153,7 +155,8 @@ func Run(ctx context.Context, o Options, args []string) error {
 	return errors.Join(err, w.Shutdown())
 }
 
-// allRefuse returns a real.Config.Refused that reports when all members of PD have refused: waiting won't help then.
+// allRefuse returns a real.Config.Refused callback that sends an error to report once all PD
+// members have refused the connection, at which point retrying is pointless.
 func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, error) {
 	var mu sync.Mutex
 	return func(to world.NodeID, err error) {
@@ -168,16 +171,16 @@ func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, err
 	}
 }
 
-// client returns a client that finds PD members which joined later.
+// client returns a client that also discovers PD members that joined later.
 func (s *session) client(o kvclient.Options) *kvclient.Client {
 	o.PDChanged = s.learnMembers
 	return kvclient.New(s.p, s.Places.PDs(), o)
 }
 
-// verifyVerb is what needs no cluster.
+// verifyVerb is the only subcommand that needs no cluster.
 const verifyVerb = "verify"
 
-// Alone says whether args ask for something that needs no cluster.
+// Alone reports whether the subcommand in args runs without a cluster.
 func Alone(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
 
 func find(args []string) (verb, error) {
@@ -196,7 +199,7 @@ func find(args []string) (verb, error) {
 	return verb{}, &usageError{fmt.Sprintf("there is no %q; there are:\n%s", args[0], Verbs())}
 }
 
-// print prints v as JSON, or calls plain.
+// print writes v as JSON if JSON output was requested, and otherwise calls plain.
 func (s *session) print(v any, plain func()) error {
 	if !s.JSON {
 		plain()
@@ -205,7 +208,7 @@ func (s *session) print(v any, plain func()) error {
 	return json.NewEncoder(s.Out).Encode(v)
 }
 
-// table prints rows, the first one as a header.
+// table prints rows in aligned columns. The first row is the header.
 func (s *session) table(rows ...[]any) {
 	w := tabwriter.NewWriter(s.Out, 0, 0, 2, ' ', 0)
 	for _, row := range rows {

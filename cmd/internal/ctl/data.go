@@ -12,16 +12,16 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// scanMax is how many pairs a scan prints.
+// scanMax is the maximum number of pairs that a scan prints.
 const scanMax = 100
 
-// pair is a key with its value, as JSON has it: in base64.
+// pair is a key-value pair. JSON encodes both in base64.
 type pair struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
 }
 
-// text is how people read bytes: as they are if they can be printed, else quoted.
+// text returns b unchanged if it is printable, and quoted otherwise.
 func text(b []byte) string {
 	printable := utf8.Valid(b) && len(b) > 0
 	for _, r := range string(b) {
@@ -33,7 +33,7 @@ func text(b []byte) string {
 	return fmt.Sprintf("%q", b)
 }
 
-// keys reads and writes single keys: a client.Client, or a client.TxnClient.
+// keys is the subset of methods shared by client.Client and client.TxnClient.
 type keys interface {
 	Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error)
 	Put(key, value []byte) (*ordealpb.ServedAt, error)
@@ -43,13 +43,14 @@ type keys interface {
 		swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error)
 }
 
-// takesTxn says whether the cluster takes transactional calls instead of raw ones.
+// takesTxn reports whether the cluster serves the transactional API instead of the raw API.
 func (s *session) takesTxn() (bool, error) {
 	all, err := s.c.Stores()
 	return slices.ContainsFunc(all, daemon.TakesTxn), err
 }
 
-// regionKey is a key as the borders of regions have it: encoded, in a cluster for transactions.
+// regionKey returns key in the form used for region boundaries, which is MVCC-encoded in a
+// transactional cluster.
 func (s *session) regionKey(key string) ([]byte, error) {
 	txn, err := s.takesTxn()
 	if txn {
@@ -58,7 +59,7 @@ func (s *session) regionKey(key string) ([]byte, error) {
 	return []byte(key), err
 }
 
-// onKeys has a command run with the client for the calls that the cluster takes.
+// onKeys adapts run to use the raw or the transactional client, whichever the cluster serves.
 func onKeys(run func(*session, keys, []string) error) func(*session, []string) error {
 	return func(s *session, args []string) error {
 		txn, err := s.takesTxn()
@@ -97,7 +98,7 @@ func remove(s *session, c keys, args []string) error {
 	return s.done()
 }
 
-// done says that an order was carried out.
+// done prints that the command succeeded.
 func (s *session) done() error {
 	return s.print(map[string]bool{"ok": true}, func() { fmt.Fprintln(s.Out, "OK") })
 }

@@ -30,7 +30,7 @@ func operators(s *session, _ []string) error {
 	})
 }
 
-// doctor says what is wrong with the cluster, the worst first.
+// doctor prints the cluster's problems, most severe first.
 func doctor(s *session, _ []string) error {
 	found, v := s.asker.Diagnose(s.ctx, s.Places, s.probe)
 	if err := s.print(map[string][]string{"wrong": found}, func() {
@@ -49,13 +49,14 @@ func doctor(s *session, _ []string) error {
 	return nil
 }
 
-// probesMax is how many regions are read at a time.
+// probesMax is the number of regions that are probed concurrently.
 const probesMax = 64
 
-// probe reads in each region, and returns the errors by region. A proc stops at its first error, which has taken the whole
-// timeout: regions that no proc has come to have daemon.ErrNotProbed.
+// probe reads from each region and returns the errors by region ID. A proc stops at its first
+// error, which has used up the whole timeout. Regions that no proc reached are mapped to
+// daemon.ErrNotProbed.
 func (s *session) probe(regions []daemon.RegionView) map[uint64]error {
-	txn, _ := s.takesTxn() // without an answer of PD the reads fail, and say so
+	txn, _ := s.takesTxn() // if PD is unreachable, the reads below report it
 	errs, next := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions)), atomic.Int64{}
 	var probes sync.WaitGroup
 	for range min(probesMax, len(regions)) {

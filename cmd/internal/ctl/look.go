@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// regionView is a region as JSON has it.
+// regionView is the JSON representation of a region.
 type regionView struct {
 	ID       uint64   `json:"id"`
 	Start    []byte   `json:"start"`
@@ -95,7 +95,7 @@ func regionOf(s *session, args []string) error {
 	return s.showRegions([]regionView{viewOf(&pdpb.Region{Region: r, Leader: leader})})
 }
 
-// storeView is a store as JSON has it.
+// storeView is the JSON representation of a store.
 type storeView struct {
 	ID       uint64 `json:"id"`
 	State    string `json:"state"`

@@ -9,11 +9,11 @@ import (
 	"ordeal/world/real"
 )
 
-// memberView is a PD member as JSON has it.
+// memberView is the JSON representation of a PD member.
 type memberView struct {
 	ID     uint64 `json:"id"`
 	Leader bool   `json:"leader"`
-	// Learner says that it has no vote yet, since it has not caught up.
+	// Learner is true while the member is catching up and cannot vote.
 	Learner bool   `json:"learner"`
 	Peers   string `json:"peers"`
 	Clients string `json:"clients"`
@@ -58,7 +58,7 @@ func members(s *session, _ []string) error {
 
 func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id) }
 
-// removeMember takes the name of a member, such as pd3, or its number.
+// removeMember removes the PD member with the given name (such as pd3) or number.
 func removeMember(s *session, args []string) error {
 	id, err := number("member", strings.TrimPrefix(args[0], string(daemon.RolePD)))
 	if err != nil {
@@ -80,12 +80,12 @@ func removeMember(s *session, args []string) error {
 	return fmt.Errorf("%w: there is no member %s", ErrNo, memberName(id))
 }
 
-// learnMembers notes where the members are that PD has now.
+// learnMembers records the addresses of the current PD members.
 func (s *session) learnMembers(list *ordealpb.PDMembers) {
 	s.Places = s.Options.reachMembers(s.w, list)
 }
 
-// reachMembers has the world reach new members, and returns the places with them.
+// reachMembers registers the addresses of new members with w and returns the updated topology.
 func (o Options) reachMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
 	p := o.Places.WithMembers(list, o.Places.PD)
 	for _, at := range p.PD {

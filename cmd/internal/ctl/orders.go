@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// number reads the id of a region or a store.
+// number parses the ID of a region, store or member.
 func number(what, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
@@ -19,7 +19,7 @@ func number(what, text string) (uint64, error) {
 	return id, nil
 }
 
-// regionAndStore finds the region that args[0] names, and reads the store in args[1].
+// regionAndStore looks up the region in args[0] and parses the store ID in args[1].
 func (s *session) regionAndStore(args []string) (*metapb.Region, uint64, error) {
 	id, err := number("region", args[0])
 	if err != nil {
@@ -107,7 +107,7 @@ func (s *session) changePeer(r *metapb.Region, how pdpb.ConfChangeType, m *metap
 	return s.done()
 }
 
-// order has PD begin something, and prints what.
+// order asks PD to start an operator and prints its description.
 func (s *session) order(req *ordealpb.OperatorRequest) error {
 	what, err := s.c.Order(req)
 	if err != nil {

@@ -10,11 +10,12 @@ import (
 	"ordeal/world/real"
 )
 
-// reachEvery is how often ctl asks where stores are.
+// reachEvery is the interval at which ctl refreshes store addresses.
 const reachEvery = 200 * time.Millisecond
 
-// reach learns where stores are that a node did not name: one that has just started does not know all, and others came
-// later than the file that `ordeal up` has written.
+// reach returns a proc that keeps discovering store addresses. The initial topology can be
+// incomplete: a node that has just started does not know all stores, and stores may have joined
+// after `ordeal up` wrote its file.
 func (o Options) reach(w *real.World) func(world.Proc) {
 	return func(p world.Proc) {
 		c := kvclient.New(p, o.Places.PDs(), kvclient.Options{
@@ -23,7 +24,7 @@ func (o Options) reach(w *real.World) func(world.Proc) {
 		for ; ; p.Sleep(reachEvery) {
 			all, err := c.Stores()
 			if err != nil {
-				continue // the command will say so
+				continue // the command itself reports the error
 			}
 			for _, s := range all {
 				at := daemon.PlaceOf(s)

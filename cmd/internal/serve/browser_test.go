@@ -23,7 +23,7 @@ func TestBrowserListFitsScreens(t *testing.T) {
 	})
 }
 
-// TestBrowserShowsNewRuns: the list follows runs that end while it is looked at.
+// TestBrowserShowsNewRuns checks that an open list picks up newly finished runs.
 func TestBrowserShowsNewRuns(t *testing.T) {
 	t.Parallel()
 	server, dir := folder(t)

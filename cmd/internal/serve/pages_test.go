@@ -12,7 +12,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestPagesOfHistoriesAreListed: a page without a summary is there by its folder, and one that is not ours is not.
+// TestPagesOfHistoriesAreListed checks that a report without a summary is listed under its
+// directory, and that unrelated HTML files are not.
 func TestPagesOfHistoriesAreListed(t *testing.T) {
 	t.Parallel()
 	s, dir := folder(t)
@@ -32,7 +33,7 @@ func TestPagesOfHistoriesAreListed(t *testing.T) {
 	require.Contains(t, body, "4 of 4")
 }
 
-// TestReportsLeadOn: a report has a link to the list.
+// TestReportsLeadOn checks that a served report links to the list of runs.
 func TestReportsLeadOn(t *testing.T) {
 	t.Parallel()
 	s, dir := folder(t)

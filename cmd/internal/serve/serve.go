@@ -1,6 +1,6 @@
-// Package serve shows a directory in a browser: the index of package results, and each run's
-// report. It only reads, and serves only summaries and the files of runs. No path leads out of the
-// folder, by dots or by symbolic links: os.Root ensures that.
+// Package serve serves a results directory over HTTP: the index from package results and the report
+// of each run. It is read-only and serves only summaries and run artifacts. os.Root prevents paths
+// from escaping the directory through ".." or symbolic links.
 package serve
 
 import (
@@ -22,7 +22,7 @@ import (
 //go:embed update.js
 var files embed.FS
 
-// served are the files of a run that are served, with their types.
+// served maps the names of servable run artifacts to their content types.
 var served = map[string]string{
 	harness.ReportFile: "text/html; charset=utf-8", harness.SummaryFile: "application/json",
 	harness.ScheduleFile: "text/plain; charset=utf-8",
@@ -30,10 +30,10 @@ var served = map[string]string{
 	harness.EventsFile: "text/plain; charset=utf-8",
 }
 
-// server shows the runs below a folder.
+// server serves the runs under a directory.
 type server struct{ root *os.Root }
 
-// Handler serves the runs below a folder, until closed.
+// Handler returns a handler that serves the runs under root until root is closed.
 func Handler(root *os.Root) http.Handler {
 	s := &server{root}
 	mux := http.NewServeMux()
@@ -49,7 +49,7 @@ func Handler(root *os.Root) http.Handler {
 	})
 }
 
-// list shows the runs that match the filters of the query.
+// list renders the runs that match the query's filters.
 func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	p := results.NewPage(s.root.FS(), s.root.Name(), func(dir string) string { return runner.ReplayCommand(path.Join(s.root.Name(), dir)) })
 	p.Served, p.Query = true, r.URL.Query()
@@ -60,7 +60,7 @@ func (s *server) list(w http.ResponseWriter, r *http.Request) {
 	}
 }
 
-// file serves a file of a run.
+// file serves one artifact of a run.
 func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	name := r.PathValue("path")
 	kind, allowed := served[path.Base(name)]
@@ -94,8 +94,8 @@ func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	http.ServeContent(w, r, "", time.Time{}, bytes.NewReader(report))
 }
 
-// status is the HTTP status for an error of a path: whatever can't be opened is not found, inside or outside of the
-// folder.
+// status returns the HTTP status for an error from opening a path. Except for permission errors it
+// is 404, whether the path is inside or outside the directory.
 func status(err error) int {
 	if errors.Is(err, fs.ErrPermission) {
 		return http.StatusForbidden

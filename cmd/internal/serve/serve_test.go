@@ -16,7 +16,8 @@ import (
 	"ordeal/harness"
 )
 
-// folder is an out folder with three runs, one below another one, beside a secret.
+// folder serves an output directory with three runs, one of them nested. The parent directory holds
+// a file that must not be served.
 func folder(t *testing.T) (server *httptest.Server, dir string) {
 	t.Helper()
 	above := t.TempDir()
@@ -50,7 +51,7 @@ func folder(t *testing.T) (server *httptest.Server, dir string) {
 	return server, dir
 }
 
-// get asks for a path as it is: the client would tidy up dots.
+// get requests path verbatim, because http.Client would normalize dot segments.
 func get(t *testing.T, s *httptest.Server, path string) (code int, body string) {
 	t.Helper()
 	req, err := http.NewRequestWithContext(t.Context(), http.MethodGet, s.URL, nil)
@@ -88,7 +89,7 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	}
 }
 
-// Nothing but the files of runs is served, and nothing from outside of the folder.
+// TestFilesAreThoseOfRuns checks that only run artifacts inside the directory are served.
 func TestFilesAreThoseOfRuns(t *testing.T) {
 	t.Parallel()
 	s, dir := folder(t)
