@@ -20,7 +20,7 @@ import (
 // userCase is a case of testdata/cases.txt.
 type userCase struct {
 	name, args, right string
-	// needs is a flag without which the history is not judged, and which the answer must print.
+	// needs is a flag without which the history cannot be checked. The output must suggest it.
 	needs string
 	words []string
 	files []string
@@ -64,7 +64,7 @@ func userCases(t *testing.T) []*userCase {
 	return all
 }
 
-// answer is the verdict, or refused, and all that is said.
+// answer checks the case and returns the verdict, or "refused", and all messages.
 func (c *userCase) answer(t *testing.T) (verdict, said string) {
 	t.Helper()
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
@@ -122,8 +122,8 @@ func (c *userCase) answer(t *testing.T) (verdict, said string) {
 	return string(r.Verdict), strings.Join(all, "\n")
 }
 
-// TestUserCases: histories as people have them are judged right, or refused with a sentence that gets their owner
-// further.
+// TestUserCases checks that real-world histories get the right verdict, or are refused with an
+// actionable message.
 func TestUserCases(t *testing.T) {
 	t.Parallel()
 	cases := userCases(t)
@@ -149,7 +149,7 @@ func TestUserCases(t *testing.T) {
 	}
 }
 
-// TestPackedFilesAndFolders: what people name may be packed, or a folder.
+// TestPackedFilesAndFolders checks that compressed files and directories can be read.
 func TestPackedFilesAndFolders(t *testing.T) {
 	t.Parallel()
 	text := []byte(lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read 1"))

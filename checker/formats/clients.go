@@ -6,13 +6,14 @@ import (
 	"strings"
 )
 
-// clients are those of all files, in the order in which they turned up.
+// clients holds the clients of all files, in order of first appearance.
 type clients struct {
 	places map[client]int32
 	all    []client
 }
 
-// client is who does one thing after the other. Clients of two files are two, whatever their names.
+// client identifies a sequential process. Clients in different files are distinct even if they have
+// the same name.
 type client struct {
 	file int32
 	name string
@@ -41,15 +42,17 @@ func (r *reader) client(process *value, typ, f string, line int) (index int32, c
 	return 0, false
 }
 
-// numbers are what clients are called in a history. Most files number them already, and then those numbers stay; who
-// has a name, or the number of a client of an earlier file, gets one that is free, and is in renamed.
+// numbers returns the number of each client in the history. Clients that are already numbered keep
+// their numbers. A client that has a name, or whose number is taken by an earlier file, gets an
+// unused number, and renamed describes those assignments.
 func (s *clients) numbers(files []string) (numbers []int, renamed string) {
-	const most = 20 // new numbers that are listed
+	const most = 20 // maximum number of assignments listed
 	var names []string
 	taken, free := map[int]bool{none: true}, 0
 	for _, c := range s.all {
 		n, err := strconv.Atoi(strings.TrimPrefix(c.name, "c"))
-		if err != nil || taken[n] || n < 0 || n > processMax-len(s.all) { // such as a number that a system gives its threads
+		if err != nil || taken[n] || n < 0 || n > processMax-len(s.all) {
+			// for example, an operating system's thread ID
 			n = none
 		}
 		numbers, taken[n], free = append(numbers, n), true, max(free, n+1)

@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-// TestEDNValues: what stands in a file, and how it is printed.
+// TestEDNValues checks how EDN values are parsed and printed.
 func TestEDNValues(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
@@ -33,10 +33,11 @@ func TestEDNValues(t *testing.T) {
 	}
 }
 
-// registerKinds are what is done to registers.
+// registerKinds lists the register operations.
 var registerKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Scan}
 
-// drawHistory is a history of clients of a few registers, or other objects; what reads saw is anything.
+// drawHistory generates a history of the given operation kinds on a few keys. Reads return
+// arbitrary values.
 func drawHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
 	text := func(name string) string {
 		return rapid.SampledFrom([]string{"", "a", "3", "b64:x", "\xff", "q\"\\\n"}).Draw(t, name)
@@ -80,7 +81,7 @@ func drawHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
 	return checker.Merge(recorders...)
 }
 
-// answer fills in the outputs of an operation.
+// answer generates the outputs of an operation.
 func answer(t *rapid.T, o *checker.Op, text func(string) string, kinds []checker.OpKind) {
 	if o.Kind == checker.CAS || o.Kind == checker.CAD {
 		o.Swapped = rapid.Bool().Draw(t, "swapped")
@@ -103,7 +104,7 @@ func answer(t *rapid.T, o *checker.Op, text func(string) string, kinds []checker
 	}
 }
 
-// TestEDNIsReadBack: what is written for Jepsen has the same verdict and the same operations.
+// TestEDNIsReadBack checks that a round trip through EDN preserves the operations and the verdict.
 func TestEDNIsReadBack(t *testing.T) {
 	t.Parallel()
 	verdicts := map[checker.Verdict]int{}
@@ -127,7 +128,7 @@ func TestEDNIsReadBack(t *testing.T) {
 	require.Positive(t, verdicts[checker.FAIL])
 }
 
-// TestEDNOfObjectsIsReadBack: the same of lists, sets and counters.
+// TestEDNOfObjectsIsReadBack checks the EDN round trip for lists, sets and counters.
 func TestEDNOfObjectsIsReadBack(t *testing.T) {
 	t.Parallel()
 	for name, kinds := range map[string][]checker.OpKind{
@@ -147,7 +148,7 @@ func TestEDNOfObjectsIsReadBack(t *testing.T) {
 			require.NoError(t, err)
 			require.Nil(t, f.Broken, b.String())
 			if objects.For(h) == nil {
-				return // reads alone do not say of what
+				return // reads alone do not identify the model
 			}
 			model, err := ParseModel(name)
 			require.NoError(t, err)
@@ -172,7 +173,8 @@ func TestEDNOfObjectsIsReadBack(t *testing.T) {
 	}
 }
 
-// TestKVAgreesWithPorcupine: the search for an order of appends says what porcupine says.
+// TestKVAgreesWithPorcupine checks that the search for an order of appends reaches the same verdict
+// as porcupine.
 func TestKVAgreesWithPorcupine(t *testing.T) {
 	t.Parallel()
 	type input struct{ f, text string }
@@ -197,7 +199,7 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 		for i := range rapid.IntRange(1, 7).Draw(t, "ops") {
 			f := rapid.SampledFrom([]string{"get", "put", "append"}).Draw(t, "f")
 			text := samples.Draw(t, "text")
-			// No two events are at the same time.
+			// All events have distinct times.
 			from := int64(rapid.IntRange(0, 9).Draw(t, "from"))*100 + int64(2*i)
 			to := from + int64(rapid.IntRange(0, 6).Draw(t, "takes"))*100 + 1
 			sure := f == "get" || rapid.IntRange(0, 3).Draw(t, "sure") > 0
@@ -222,8 +224,8 @@ func TestKVAgreesWithPorcupine(t *testing.T) {
 	require.Positive(t, answers[false])
 }
 
-// FuzzEDN: a history may come from anywhere. Whatever is in the file, it is refused, or judged without a panic, and
-// what is written of it has the same verdict.
+// FuzzEDN checks that arbitrary input is either refused or checked without a panic, and that a
+// round trip preserves the verdict.
 func FuzzEDN(f *testing.F) {
 	for _, text := range []string{logOf("3"), ednOf("1"), kvOf("ab"), "[{:process 0 :type :inv", listOf("1 2"), setOf("2"), counterOf("2"), "#{#_#a \\c \"\\u00e9\" ##NaN}"} {
 		f.Add([]byte(text))
@@ -231,7 +233,8 @@ func FuzzEDN(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		for _, format := range []Format{EDN, Log} {
 			file, err := Read(bytes.NewReader(data), format)
-			if err != nil || file.Len() > 16 { // more may rightly take longer than the fuzzer waits
+			if err != nil || file.Len() > 16 {
+				// longer histories can legitimately exceed the fuzzer's timeout
 				continue
 			}
 			for i := range Models {

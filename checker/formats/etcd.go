@@ -11,13 +11,13 @@ import (
 	"ordeal/checker/revision"
 )
 
-// etcdRecord is an operation with a request of etcd's, as its robustness tests have them.
+// etcdRecord is an operation recorded by etcd's robustness tests.
 type etcdRecord struct {
 	call       *call
 	in, answer *value
 }
 
-// etcdRequests are the types of requests.
+// etcdRequests lists the request types.
 var etcdRequests = []string{"range", "txn", "leaseRevoke", "leaseGrant", "defragment", "compact"}
 
 func isEtcd(input *value) bool {
@@ -25,7 +25,7 @@ func isEtcd(input *value) bool {
 	return slices.Contains(etcdRequests, typ) && input.kind == kindMap
 }
 
-// at is what is inside maps, one name after the other; nothing if it is not there.
+// at returns the value at a path of keys in nested maps, or a nil value if the path does not exist.
 func (v *value) at(path ...string) *value {
 	for _, name := range path {
 		if v == nil {
@@ -42,7 +42,7 @@ func (v *value) at(path ...string) *value {
 	return orNothing(v)
 }
 
-// etcdLeases has the puts that named a lease, by the ID of the lease.
+// etcdLeases maps a lease ID to the puts attached to that lease.
 type etcdLeases map[string][]*value
 
 // addEtcd converts the requests to operations on single keys, with their revisions.
@@ -63,7 +63,8 @@ func (r *reader) addEtcd() *Broken {
 			return &Broken{Line: line, Err: err}
 		}
 		if refusal := r.etcd[i].answer.at("ClientError").text; len(calls) == 0 {
-			what := cmp.Or(refusal, "requests that touch no key") // a refusal may have been wrong
+			// the rejection itself may have been incorrect
+			what := cmp.Or(refusal, "requests that touch no key")
 			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", Hides: refusal != ""})
 		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
@@ -94,7 +95,7 @@ func (v *value) integer() int64 {
 	return n
 }
 
-// etcdValue returns the text of a value, or the hash that stands for a long one.
+// etcdValue returns the text of a value, or the hash that replaces a long value.
 func etcdValue(v *value) *value {
 	if text := v.at("Value"); text.text != "" {
 		return text
@@ -105,12 +106,13 @@ func etcdValue(v *value) *value {
 	return &value{kind: kindString}
 }
 
-// unknown says that the client does not know whether the request was carried out.
+// unknown reports whether the outcome of the request is indeterminate.
 func (r *etcdRecord) unknown() bool {
 	return r.call.outcome != checker.Ok || r.answer.at("Error").text != "" || r.answer.at("Persisted").text == "true"
 }
 
-// branch is what a transaction did, or may have done; failed reports whether a condition was false.
+// branch returns the operations that a transaction executed or may have executed. failed reports
+// whether a condition was false.
 func (r *etcdRecord) branch() (ops []value, failed bool) {
 	success, failure := r.in.at("Txn", "OperationsOnSuccess").items, r.in.at("Txn", "OperationsOnFailure").items
 	if r.unknown() {
@@ -158,7 +160,7 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 		}
 		c.revision.AsOf, c.revision.Compacted = asOf, refusal != ""
 		if asOf == 0 && r.answer.at("Revision").text == "-1" {
-			c.outcome = checker.Unknown // it need not be up to date
+			c.outcome = checker.Unknown // the read may be stale
 		}
 		return []call{c}, nil
 	case typ == "txn":
@@ -166,7 +168,8 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	case typ != "defragment": // a lease is granted or revoked at a revision
 		all = append(all, r.check(revision.Compare, noKey))
 		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
-			// To the check of values, this may delete the key while it holds the value of the put.
+			// For the value check, the revocation may delete the key while it holds the put's
+			// value.
 			c := r.part("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nothing))
 			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
 			all = append(all, c)

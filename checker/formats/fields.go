@@ -9,17 +9,17 @@ import (
 	"ordeal/checker"
 )
 
-// field is what a field of a line tells of an operation. A map is read through the table below alone, whether it is edn
-// or JSON, an event or a whole operation.
+// field is the meaning of a field in the input. All maps are interpreted through fieldTable,
+// whether they are EDN or JSON, events or whole operations.
 type field uint8
 
 const (
 	fieldUnknown field = iota
-	// fieldIgnored can't change the verdict, fieldExpiry can, and no model knows what it means.
+	// fieldIgnored cannot change the verdict. fieldExpiry can, but no model supports it.
 	fieldIgnored
 	fieldExpiry
 	fieldClient
-	// fieldThread stands for the client where there is no other.
+	// fieldThread identifies the client if there is no client field.
 	fieldThread
 	fieldKind
 	fieldKey
@@ -27,25 +27,26 @@ const (
 	fieldRead
 	fieldExpect
 	fieldNew
-	// fieldSaw is what a compare-and-set found that did not swap, in files that WriteEDN wrote.
+	// fieldSaw is the value that a failed compare-and-set observed, in files written by WriteEDN.
 	fieldSaw
-	// fieldStart marks what WriteEDN says of the start.
+	// fieldStart marks the initial state in files written by WriteEDN.
 	fieldStart
 	fieldFound
-	// fieldFence is the number that a lock gives to its holder.
+	// fieldFence is the fencing token that a lock gives to its holder.
 	fieldFence
-	// fieldOffset is that of a record in a stream, fieldFinal marks reads after all replicas had time to converge.
+	// fieldOffset is the offset of a record in a stream. fieldFinal marks reads after all replicas
+	// had time to converge.
 	fieldOffset
 	fieldFinal
-	// fieldRevision is the revision of the store, fieldModified that of the last change of the key, and
-	// fieldVersion counts the changes of the key. fieldAsOf and fieldIfVersion are what a request
-	// names: the past state to read, the condition of a write, or the bound of a compaction.
+	// fieldRevision is the store's revision, fieldModified is the revision of the key's last
+	// change, and fieldVersion counts the key's changes. fieldAsOf and fieldIfVersion are request
+	// arguments: the past state to read, the condition of a write, or the bound of a compaction.
 	fieldRevision
 	fieldModified
 	fieldVersion
 	fieldAsOf
 	fieldIfVersion
-	// fieldOutcome is invoke, ok, fail or info, or another word for one of them; fieldOk is true or false.
+	// fieldOutcome is invoke, ok, fail, info or a synonym. fieldOk is a boolean.
 	fieldOutcome
 	fieldOk
 	fieldError
@@ -61,8 +62,8 @@ const (
 
 // fieldRow is a row of fieldTable.
 type fieldRow struct {
-	// name is the meaning in -fields. others are its aliases, in lower case and without _ and -. The
-	// name of a time may end in its unit.
+	// name is the meaning in -fields. others are its aliases, in lower case and without _ and -.
+	// The name of a time may end in its unit.
 	name, others string
 	// only lists the operations that can have the field, or is nil for all.
 	only []checker.OpKind
@@ -108,18 +109,18 @@ var fieldTable = [fieldCount]fieldRow{
 	fieldOutput:    {name: "output", others: "response result got returned answer"},
 }
 
-// units are those in which times are counted, in nanoseconds, by how the names of their fields end. Some endings only say
-// that it is a time.
+// units maps the suffixes of time field names to their units in nanoseconds. A unit of 0 marks a
+// suffix that only identifies the field as a time.
 var units = []struct {
 	end  string
 	unit int64
 }{{"nanos", 1}, {"ns", 1}, {"micros", 1e3}, {"us", 1e3}, {"millis", 1e6}, {"ms", 1e6}, {"seconds", 1e9}, {"sec", 1e9},
 	{"time", 0}, {"timestamp", 0}, {"ts", 0}, {"at", 0}}
 
-// fieldName is a field as a file calls it.
+// fieldName is a field with the name that it has in the file.
 type fieldName struct {
 	field
-	// unit is that of a time, or 0 if the name does not say it.
+	// unit is the unit of a time in nanoseconds, or 0 if the name does not specify one.
 	unit int64
 	name string
 }
@@ -143,10 +144,11 @@ func fieldOf(name string) fieldName {
 	return fieldName{}
 }
 
-// Fields says what fields of a file mean, by their names there, where the table does not know them.
+// Fields maps nonstandard field names in a file to their meanings.
 type Fields map[string]field
 
-// ParseFields reads what a user says: key=account,value=result.
+// ParseFields parses the value of -fields, a list of MEANING=NAME pairs such as
+// key=account,value=result.
 func ParseFields(text string) (Fields, error) {
 	fields := Fields{}
 	for _, pair := range strings.FieldsFunc(text, isComma) {
@@ -160,7 +162,7 @@ func ParseFields(text string) (Fields, error) {
 	return fields, nil
 }
 
-// field returns the meaning of a field, after -fields.
+// field returns the meaning of a field, taking -fields into account.
 func (r *reader) field(key *value) *fieldName {
 	as := r.known[key.text]
 	if as == nil {

@@ -20,7 +20,8 @@ import (
 
 var misread = flag.Int("misread", testutil.Size(500, 20_000), "how many histories of a sound store are read with fields renamed, dropped and added")
 
-// soundHistory is what clients of a few registers saw, each of which acts when an operation is invoked.
+// soundHistory returns a linearizable history of a few registers, in which each operation takes
+// effect at its invocation.
 func soundHistory(r *rand.Rand) *checker.History {
 	h, held := &checker.History{}, map[string]string{}
 	for i := range 4 + r.IntN(12) {
@@ -45,7 +46,7 @@ func soundHistory(r *rand.Rand) *checker.History {
 	return h
 }
 
-// line is a JSON object whose fields are in order.
+// line is a JSON object with ordered fields.
 type line []struct {
 	name string
 	v    any
@@ -67,7 +68,7 @@ func (l line) String() string {
 	return "{" + strings.Join(all, ",") + "}\n"
 }
 
-// shapes write a history as others do.
+// shapes render a history in the layouts that other tools use.
 var shapes = []func(h *checker.History) []line{
 	func(h *checker.History) (all []line) { // events
 		for i := range h.Ops {
@@ -118,9 +119,9 @@ var shapes = []func(h *checker.History) []line{
 		}
 		return all
 	},
-	func(h *checker.History) (all []line) { // our own
+	func(h *checker.History) (all []line) { // Ordeal's format
 		var b bytes.Buffer
-		_ = checker.WriteJSONL(&b, h) // to memory
+		_ = checker.WriteJSONL(&b, h) // writing to a buffer cannot fail
 		for text := range strings.Lines(b.String()) {
 			dec, l := json.NewDecoder(strings.NewReader(text)), line{}
 			_, _ = dec.Token()
@@ -136,13 +137,15 @@ var shapes = []func(h *checker.History) []line{
 	},
 }
 
-// strangeNames are what others may call a field. What is added has a name that says nothing.
+// strangeNames are nonstandard field names. Added fields use only the first addedNames, which have
+// no meaning in fieldTable.
 var strangeNames = []string{"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag", "result", "state", "seen", "ts", "got", "v"}
 
 const addedNames = 10
 
-// spoilFields renames or drops a field, and then may add another one. Our own lines leave out what is nothing, so that
-// nobody can know what was dropped there; and without any key, all registers are one.
+// spoilFields renames or drops a field, and may add another. It only renames in cases where a drop
+// is undetectable: Ordeal's format omits empty fields, and without keys all registers appear to be
+// one.
 //
 // truths are the entries of -fields that describe the changes correctly.
 func spoilFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
@@ -181,8 +184,8 @@ func spoilFields(r *rand.Rand, all []line, ours bool) (what string, truths []str
 
 var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
 
-// checkFollowing checks a history like a user who knows what its fields mean: it runs each printed
-// command whose flags are among the truths. It returns "" if the history remains refused.
+// checkFollowing checks a history like a user who knows its fields: it runs each suggested command
+// whose flags are among the truths. It returns "" if the history is still refused.
 func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, said string) {
 	t.Helper()
 	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}
@@ -203,9 +206,8 @@ func checkFollowing(t *testing.T, text, fields string, truths []string) (_ check
 	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), said
 }
 
-// TestSoundStoresAreNeverBlamed: a field that has another name, is missing or means something else is passed over,
-// asked for or refused, but never explained by a violation. Without any key, all registers are one, which nobody can
-// know.
+// TestSoundStoresAreNeverBlamed checks that a renamed, missing or unrelated field never causes a
+// FAIL for a valid history. Dropping all keys is excluded because it is undetectable.
 func TestSoundStoresAreNeverBlamed(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(9, 9))

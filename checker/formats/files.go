@@ -17,14 +17,14 @@ import (
 	"github.com/klauspost/compress/zstd"
 )
 
-// historyNames are the patterns for the history in the directory of a run or a test, the best first. The
-// last is for etcd's robustness tests. Each name may end in .gz or .zst.
+// historyNames are the patterns for the history in the directory of a run or a test, in order of
+// preference. The last is for etcd's robustness tests. Each name may end in .gz or .zst.
 var historyNames = []string{"history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log", "client-*/operations.json"}
 
 // stdinName is the name of standard input in messages.
 const stdinName = "standard input"
 
-// Files are the files of one history.
+// Files holds the open files of one history.
 type Files struct{ Sources []Source }
 
 // Close closes all files except standard input.
@@ -59,7 +59,7 @@ func OpenFiles(names []string, stdin io.Reader) (*Files, error) {
 	return f, nil
 }
 
-// find returns the file of that name, or the files of the history in the directory of that name.
+// find returns name if it is a file, or the history files in it if it is a directory.
 func find(name string) ([]string, error) {
 	if info, err := os.Stat(name); err != nil || !info.IsDir() {
 		return []string{name}, err
@@ -79,13 +79,13 @@ func find(name string) ([]string, error) {
 		name, strings.Join(historyNames, ", "))
 }
 
-// byteOrderMark begins files that some editors write.
+// byteOrderMark is the prefix that some editors add to UTF-8 files.
 const byteOrderMark = "\ufeff"
 
 const (
-	// peekBytes is how much of a file is looked at to recognise it.
+	// peekBytes is the number of bytes inspected to detect a file's format.
 	peekBytes = 1 << 16
-	// headShown is how much of it a message shows.
+	// headShown is the number of leading bytes that an error quotes.
 	headShown = 40
 )
 
@@ -107,7 +107,7 @@ func open(r io.Reader, format Format) (*bufio.Reader, Format, error) {
 	}
 	buf = bufio.NewReaderSize(r, peekBytes)
 	if head, _ := buf.Peek(len(byteOrderMark)); string(head) == byteOrderMark {
-		_, _ = buf.Discard(len(byteOrderMark)) // they are there
+		_, _ = buf.Discard(len(byteOrderMark)) // cannot fail after Peek
 	}
 	if format != Auto && format != "" {
 		return buf, format, nil

@@ -12,24 +12,24 @@ import (
 	"ordeal/checker/txn"
 )
 
-// Format names a kind of files.
+// Format is the name of a history file format.
 type Format string
 
-// The formats.
+// Supported formats.
 const (
-	// Auto looks at how the file begins.
+	// Auto detects the format from the start of the file.
 	Auto Format = "auto"
-	// JSONL is Ordeal's own.
+	// JSONL is Ordeal's own format.
 	JSONL Format = "jsonl"
-	// EDN has the events of a Jepsen test, or of porcupine's key-value stores.
+	// EDN holds Jepsen events or porcupine's key-value histories.
 	EDN Format = "edn"
-	// JSON has the same events.
+	// JSON holds the same events as EDN, in JSON.
 	JSON Format = "json"
-	// Records has operations with the times of their call and return, as porcupine keeps them.
+	// Records holds operations with call and return times, as porcupine represents them.
 	Records Format = "records"
-	// Log has lines of a Jepsen log.
+	// Log is a Jepsen log.
 	Log Format = "log"
-	// Sessions has transactions in the order of their sessions, as checkers of isolation read them.
+	// Sessions holds transactions in session order, as isolation checkers such as PolySI read them.
 	Sessions Format = "sessions"
 )
 
@@ -46,67 +46,71 @@ func oneOf[S ~string](option, name string, valid ...S) (S, error) {
 	return "", fmt.Errorf("unknown %s %q: want one of %s", option, name, listed(valid, func(s S) string { return string(s) }))
 }
 
-// Broken says where a file could not be read any further.
+// Broken is an error that marks where parsing of a file stopped.
 type Broken struct {
 	// Line counts from 1.
 	Line int
-	// Cut says that only the last line is missing something, as after a crash of who wrote it.
+	// Cut is true if only the last line is incomplete, as after a crash of the writer.
 	Cut bool
 	Err error
 }
 
 func (b *Broken) Error() string { return fmt.Sprintf("line %d: %v", b.Line, b.Err) }
 
-// Unwrap returns what is wrong with the line.
+// Unwrap returns the underlying parse error.
 func (b *Broken) Unwrap() error { return b.Err }
 
-// Options say what a file does not say itself, or not clearly. The zero value lets the file decide.
+// Options specify properties of a history that its files leave open. With the zero value, all of
+// them are inferred.
 type Options struct {
 	Format Format
 	Order  Order
 	Values Values
-	// Initial is what registers hold at the start.
+	// Initial is the initial value of registers.
 	Initial Initial
-	// Fields says what fields mean that have other names than those that are known.
+	// Fields maps nonstandard field names to their meanings.
 	Fields Fields
-	// Ops does the same for the names of operations.
+	// Ops maps nonstandard operation names to their meanings.
 	Ops Ops
-	// Flags are the flags of `ordeal check` that commands in messages repeat.
+	// Flags are the flags of `ordeal check` to include in suggested commands.
 	Flags []string
 }
 
-// File is a history as it was read, from one file or several.
+// File is a parsed history from one or more files.
 type File struct {
 	Options
-	// Broken is nil if all was read.
+	// Broken is nil if the input was read completely.
 	Broken *Broken
 	// Skipped counts the lines of a log that hold no operation of a client.
 	Skipped int
-	// says is what people should know of how the file was understood.
+	// says holds warnings about how the input was interpreted.
 	says []string
-	// files are the names of all files.
+	// files holds the names of all input files.
 	files     []string
 	unchecked []Unchecked
-	// inferred is set if reads determined the initial value, which makes the keys depend on each other.
+	// inferred is set if reads determined the initial value, which makes the keys depend on each
+	// other.
 	inferred bool
 	// versioned is set if the fields have versions of keys, but no revisions of the store.
 	versioned bool
-	// untimed says that only the transactions of each client are in order.
+	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
 	// rows counts the maps that were read, and whole is set if they are whole operations.
 	rows  int
 	whole bool
-	// model is the result of findObjects. shaped and converted cache those of shape and history.
+	// model is the result of findObjects. shaped and converted cache the results of shape and
+	// history.
 	model     string
 	shaped    Values
 	converted map[*Model]checker.Operations
-	// ops is of a JSONL file, calls of all others; unsorted says that what is missing in a broken file may have come
-	// before what is there.
+	// ops holds the operations of a JSONL file, and calls those of all other formats. unsorted is
+	// set if the unread part of a broken file may precede the part that was read.
 	ops *checker.Packed
 	// lines has the line of each operation in ops.
 	lines []int32
 	calls []call
-	// taken is how many calls have become transactions, which are in made, and are no more here.
+	// taken counts the calls that were converted to the transactions in made and removed from
+	// calls.
 	taken    int
 	made     *txn.History
 	unsorted bool
@@ -116,7 +120,8 @@ type File struct {
 	txns     txnsSeen
 }
 
-// Len is the number of operations read, or of transactions, once those are made.
+// Len returns the number of operations read, or the number of transactions once they have been
+// built.
 func (f *File) Len() int {
 	switch {
 	case f.ops != nil && f.made != nil:
@@ -127,13 +132,13 @@ func (f *File) Len() int {
 	return f.taken + len(f.calls)
 }
 
-// Source is a file of a history.
+// Source is one input of a history. Name identifies it in messages.
 type Source struct {
 	Name string
 	io.Reader
 }
 
-// Read reads one file, which says itself what there is to know.
+// Read reads a history from a single input, with default options. See ReadAll.
 func Read(r io.Reader, format Format) (*File, error) {
 	return ReadAll([]Source{{"the file", r}}, Options{Format: format})
 }
@@ -141,15 +146,16 @@ func Read(r io.Reader, format Format) (*File, error) {
 // reader reads the files of one history.
 type reader struct {
 	*File
-	// asked is the format that was asked for.
+	// asked is the requested format.
 	asked Format
-	// many says that there are several files.
+	// many is set if there are several files.
 	many bool
-	// file is the place of the present one.
+	// file is the index of the current file.
 	file    int32
 	clients clients
 	pairs   pairing
-	// known are the fields that have turned up. endsInOutput says that outputs are words for how operations ended.
+	// known caches the fields seen so far. endsInOutput is set if the output field holds the
+	// outcome.
 	known        map[string]*fieldName
 	endsInOutput bool
 	// words caches the results of word.
@@ -157,16 +163,17 @@ type reader struct {
 	// row is the current map.
 	row row
 	recent
-	// etcd are requests of all files, since one client may depend on what another one wrote.
+	// etcd holds the requests of all files, since one client may depend on another's writes.
 	etcd []etcdRecord
-	// packed are the operations of a JSONL file, op is the current one, and opFields has its fields.
+	// packed holds the operations of a JSONL file, op is the current one, and opFields has its
+	// fields.
 	packed   checker.Packer
 	op       checker.Op
 	opFields map[string]any
 }
 
-// ReadAll reads files that are one history, as far as they can be read. The error is about a reader, or about a file
-// whose format can't be told; what is wrong with its content is in File.Broken.
+// ReadAll reads one history from sources, up to the first malformed line. It returns an error if a
+// reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
 	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
@@ -216,7 +223,7 @@ func (r *reader) read(s Source) error {
 	}
 }
 
-// stop records where a file could not be read any further. It returns only errors of the input stream.
+// stop records where parsing stopped. It returns only errors of the input stream.
 func (r *reader) stop(err error) error {
 	if err == nil || errors.As(err, &r.Broken) || errors.Is(err, io.EOF) {
 		return nil
@@ -224,8 +231,9 @@ func (r *reader) stop(err error) error {
 	return fmt.Errorf("read history: %w", err)
 }
 
-// readMaps reads events or whole operations. If the size of the file is known, it estimates the number
-// of calls from the first ones, since a slice that grows to a million calls wastes time and memory.
+// readMaps reads events or whole operations. If the size of the file is known, it estimates the
+// number of calls from the first ones, since a slice that grows to a million calls wastes time and
+// memory.
 func (r *reader) readMaps(s Source, edn *ednReader) error {
 	var size int64
 	if file, ok := s.Reader.(fs.File); ok {
@@ -241,7 +249,7 @@ func (r *reader) readMaps(s Source, edn *ednReader) error {
 	}))
 }
 
-// finish puts everything in its order once all is read.
+// finish pairs and orders the operations after all input has been read.
 func (r *reader) finish() error {
 	if r.Format == JSONL {
 		r.ops = r.packed.Packed()
@@ -281,14 +289,14 @@ func (r *reader) finish() error {
 	return r.refuseOps()
 }
 
-// say adds to what people should know.
+// say adds a warning, unless it is empty or a duplicate.
 func (f *File) say(what string) {
 	if what != "" && !slices.Contains(f.says, what) {
 		f.says = append(f.says, what)
 	}
 }
 
-// Says is what people should know of how the file was understood, beside the verdict.
+// Says returns warnings about how the input was interpreted.
 func (f *File) Says() []string {
 	if f.names.mixed != "" {
 		return append(slices.Clone(f.says), fmt.Sprintf("%s occurs as a text and as something else, which is taken for the same", f.names.mixed))

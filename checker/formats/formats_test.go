@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 )
 
-// lines joins lines, each with its end.
+// lines joins its arguments, terminating each with a newline.
 func lines(l ...string) string { return strings.Join(l, "\n") + "\n" }
 
 func read(t *testing.T, text string) *File {
@@ -21,7 +21,7 @@ func read(t *testing.T, text string) *File {
 	return f
 }
 
-// judge reads a whole file and judges it by the model that it seems to be made for.
+// judge parses text and checks it against the inferred model.
 func judge(t *testing.T, text string) (*File, checker.Result) {
 	t.Helper()
 	f := read(t, text)
@@ -31,7 +31,7 @@ func judge(t *testing.T, text string) (*File, checker.Result) {
 }
 
 var (
-	// logOf is a register in lines of a log, in which the last read sees what it is given.
+	// logOf returns a Jepsen log of one register whose last read returns saw.
 	logOf = func(saw string) string {
 		return lines(
 			"INFO  jepsen.core - Running test",
@@ -50,7 +50,7 @@ var (
 			"INFO  jepsen.util - 0\t:ok\t:read\t"+saw,
 		)
 	}
-	// ednOf is two registers in a vector, with times, tags and comments.
+	// ednOf returns an EDN vector for two registers, with times, tags and comments.
 	ednOf = func(saw string) string {
 		return `[{:index 0, :time 1000, :process 0, :type :invoke, :f :write, :value ["x" 1]} ; a comment
  #jepsen.history.Op{:index 1 :time 2000 :process :nemesis :type :info :f :start :value #{:n1 "n2"}}
@@ -63,7 +63,7 @@ var (
 ]
 `
 	}
-	// kvOf is a key of a store that strings are appended to.
+	// kvOf returns a history of string appends to one key.
 	kvOf = func(saw string) string {
 		return lines(
 			`{:process 0, :type :invoke, :f :get, :key "k", :value nil}`,
@@ -114,7 +114,8 @@ func TestHistoriesFromElsewhere(t *testing.T) {
 	require.Equal(t, checker.Unknown, h.At(1, nil).Outcome, "it has no end")
 }
 
-// TestMalformedFiles: the line, what is wrong with it, and how much was read.
+// TestMalformedFiles checks the line and the error reported for malformed input, and that the
+// preceding operations are kept.
 func TestMalformedFiles(t *testing.T) {
 	t.Parallel()
 	const good = "{:process 0 :type :invoke :f :write :value 1}\n{:process 0 :type :ok :f :write :value 1}\n"
@@ -181,7 +182,8 @@ func TestMalformedFiles(t *testing.T) {
 	}
 }
 
-// TestHabitsOfJepsen: what histories of Jepsen's tests have beside operations, and ways in which they write the same.
+// TestHabitsOfJepsen checks that nemesis events are skipped and that alternative spellings of
+// values are equal.
 func TestHabitsOfJepsen(t *testing.T) {
 	t.Parallel()
 	text := func(saw string) string {
@@ -202,8 +204,8 @@ func TestHabitsOfJepsen(t *testing.T) {
 	}
 }
 
-// TestLinesOfOthers: who writes our format need not keep the rule that no value is written twice, and may use an editor
-// that marks its files.
+// TestLinesOfOthers checks JSONL from other writers, which may repeat values and use a byte order
+// mark or CRLF.
 func TestLinesOfOthers(t *testing.T) {
 	t.Parallel()
 	const twice = `{"client":1,"kind":"put","key":"x","value":"a","invoke_ns":1,"return_ns":2,"outcome":"ok"}
@@ -218,7 +220,8 @@ func TestLinesOfOthers(t *testing.T) {
 	}
 }
 
-// TestOperationsThatAModelHasNot: what a model has no place for is an error, not left out.
+// TestOperationsThatAModelHasNot checks that an operation that the model does not support is an
+// error rather than being ignored.
 func TestOperationsThatAModelHasNot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, invoke, end, want string }{
@@ -251,7 +254,8 @@ func TestOperationsThatAModelHasNot(t *testing.T) {
 	require.ErrorContains(t, err, "auto, jsonl, edn, json, records, log, sessions")
 }
 
-// TestTextOfNumbers: many stores keep text only, so what was written as 1 may be read as "1". That is said.
+// TestTextOfNumbers checks that 1 and "1" are equal, since many stores keep only strings, and that
+// this causes a warning.
 func TestTextOfNumbers(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -269,8 +273,8 @@ func TestTextOfNumbers(t *testing.T) {
 	}
 }
 
-// TestCutFilesAreJudged: a read may have seen a write whose line is missing, which is no violation; and a contradiction
-// among what is there is one, whatever is missing.
+// TestCutFilesAreJudged checks that a read of a write that is missing from a truncated file is not
+// a violation, but that a contradiction that no missing line can explain is.
 func TestCutFilesAreJudged(t *testing.T) {
 	t.Parallel()
 	history := func(read string) string {
@@ -285,7 +289,7 @@ func TestCutFilesAreJudged(t *testing.T) {
 		require.NoError(t, checker.WriteJSONL(&b, h))
 		return b.String()
 	}
-	// cutIn ends a file in the middle of line n.
+	// cutIn truncates text in the middle of line n.
 	cutIn := func(text string, n int) string {
 		all := strings.SplitAfter(text, "\n")
 		return strings.Join(all[:n-1], "") + all[n-1][:30]

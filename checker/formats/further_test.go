@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 )
 
-// eventsOf makes events of lines of "client type f value".
+// eventsOf converts lines of the form "client type f value" to EDN events.
 func eventsOf(lines string) string {
 	var b strings.Builder
 	for i, line := range strings.Split(strings.TrimSpace(lines), "\n") {
@@ -21,8 +21,8 @@ func eventsOf(lines string) string {
 	return b.String()
 }
 
-// TestFurtherObjects: files of locks, queues, stacks and banks are recognised and judged, and read again after they
-// were written.
+// TestFurtherObjects checks model inference, verdicts and round trips for locks, queues, stacks and
+// banks.
 func TestFurtherObjects(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -61,7 +61,8 @@ func TestFurtherObjects(t *testing.T) {
 	}
 }
 
-// TestLockNames: a value by itself may be the name of a lock or not, which only a flag can say, where it matters.
+// TestLockNames checks that -values decides whether a bare value names a lock, and is required only
+// if that matters.
 func TestLockNames(t *testing.T) {
 	t.Parallel()
 	const two = "0 invoke acquire :a\n0 ok acquire :a\n1 invoke acquire :b\n1 ok acquire :b"
@@ -86,7 +87,8 @@ func TestLockNames(t *testing.T) {
 	}
 }
 
-// TestFences: numbers that a lock gives out rise, but for the client's own. One that never changes needs a flag.
+// TestFences checks that fencing tokens must increase, unless they are client numbers, and that a
+// constant result requires a flag.
 func TestFences(t *testing.T) {
 	t.Parallel()
 	for second, want := range map[string]checker.Verdict{"8": checker.OK, "7": checker.UNKNOWN, "6": checker.FAIL, "{:fence 6}": checker.FAIL, "\"lease 6\"": checker.OK} {
@@ -102,7 +104,7 @@ func TestFences(t *testing.T) {
 	require.Equal(t, checker.OK, r.Verdict)
 }
 
-// TestFurtherObjectsThatAreNone: what such an object has no place for is named, with its line.
+// TestFurtherObjectsThatAreNone checks that errors name the invalid operation and its line.
 func TestFurtherObjectsThatAreNone(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, lines, want string }{

@@ -14,8 +14,8 @@ import (
 	"ordeal/checker"
 )
 
-// knossosRegister is what Knossos has as cas-register: it holds nil at the start, and a read of nil is right whatever
-// it holds.
+// knossosRegister mirrors Knossos's cas-register: it starts as nil, and a read of nil is valid in
+// any state.
 var knossosRegister = porcupine.Model{
 	Init: func() any { return "nil" },
 	Step: func(state, in, _ any) (bool, any) {
@@ -41,7 +41,8 @@ type knossosOp struct {
 	ended bool
 }
 
-// asKnossos judges a file of one register as Knossos does: what failed did not happen, what is unknown may have.
+// asKnossos checks a single-register history as Knossos does: failed operations did not happen, and
+// indeterminate ones may have.
 func asKnossos(t require.TestingT, text []byte) bool {
 	edn := newEDN(bytes.NewReader(text), false)
 	open := map[string]int{}
@@ -78,8 +79,8 @@ func asKnossos(t require.TestingT, text []byte) bool {
 	return porcupine.CheckOperations(knossosRegister, counted)
 }
 
-// TestKnossosAgrees: whoever gives our files to Knossos has our verdict, above all where a read found nothing though
-// there was something.
+// TestKnossosAgrees checks that Knossos's semantics give exported histories the same verdict,
+// especially if a read missed an existing value.
 func TestKnossosAgrees(t *testing.T) {
 	t.Parallel()
 	verdicts := map[checker.Verdict]int{}
@@ -89,7 +90,7 @@ func TestKnossosAgrees(t *testing.T) {
 			o := &h.Ops[i]
 			o.Key = ""
 			if o.Kind == checker.CAS && o.Outcome == checker.Ok {
-				o.Swapped = true // it has no place for what a failed one saw
+				o.Swapped = true // Knossos cannot represent the value that a failed cas observed
 			}
 		}
 		var b bytes.Buffer
@@ -102,7 +103,8 @@ func TestKnossosAgrees(t *testing.T) {
 	require.Positive(t, verdicts[checker.FAIL])
 }
 
-// TestElleReadsLists: Elle knows lists as transactions only.
+// TestElleReadsLists checks that list operations are exported as transactions, the only form that
+// Elle accepts.
 func TestElleReadsLists(t *testing.T) {
 	t.Parallel()
 	h := &checker.History{Ops: []checker.Op{
@@ -119,7 +121,7 @@ func TestElleReadsLists(t *testing.T) {
 	), b.String())
 }
 
-// TestStartIsWritten: what registers held at the start is told to others, and to ourselves.
+// TestStartIsWritten checks that initial values are exported in both EDN and JSONL.
 func TestStartIsWritten(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines("0 :invoke :read nil", "0 :ok :read 7", "0 :invoke :cas [7 8]", "0 :ok :cas [7 8]"))

@@ -8,12 +8,12 @@ import (
 	"ordeal/checker"
 )
 
-// leftovers counts the parts of an operation that its model does not check. in and out are its argument
-// and result, without key and version.
+// leftovers counts the parts of an operation that its model does not check. in and out are its
+// argument and result, without key and version.
 func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	if c.incomplete() {
 		u := missing
-		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may leave out that it expects nil
+		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
 		r.f.skipPart(c, c.f+".value", u)
 	}
 	n, isNumber := in.number()
@@ -35,14 +35,14 @@ func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	}
 }
 
-// The usual reasons for skipPart.
+// Common reasons for skipPart.
 var (
 	missing = Unchecked{Reason: "missing, and taken for nil", Explains: true}
 	unused  = Unchecked{Reason: "no model checks it", Hides: true, Explains: true}
 )
 
-// skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its name, as
-// in -fields=ignore=write.result.
+// skipPart counts an unchecked part of an operation. The user can declare it irrelevant by its
+// name, as in -fields=ignore=write.result.
 func (f *File) skipPart(c *call, name string, u Unchecked) {
 	u.What, u.Flag, u.local = name, "-fields=ignore="+name, true
 	if f.Fields[name] == fieldIgnored {
@@ -52,8 +52,8 @@ func (f *File) skipPart(c *call, name string, u Unchecked) {
 	f.skip(int(c.line()), u)
 }
 
-// fenceOf returns the number that a successful acquire returned, or nil. named is set if the number is
-// declared to be a fence.
+// fenceOf returns the number that a successful acquire returned, or nil. named is set if the number
+// is declared to be a fence.
 func fenceOf(c *call, in, out *value) (fence *value, named bool) {
 	if c.saw != nil {
 		out, named = c.saw, true
@@ -69,12 +69,12 @@ const fencedLock = "fencedlock"
 
 // locks applies the rules for the bare values of locks.
 //
-// An argument of acquire is the name of a lock with -values=keyed, and irrelevant with -values=plain.
-// Without either, all arguments must be equal.
+// An argument of acquire is the name of a lock with -values=keyed, and irrelevant with
+// -values=plain. Without either, all arguments must be equal.
 //
-// A number that acquire returns is a fence, unless each is the number of its client. A result that never
-// changes cannot be told from a status code, whatever the number, so it is unchecked until a flag
-// declares its meaning.
+// A number that acquire returns is a fencing token, unless it always equals the client's number. A
+// constant result is indistinguishable from a status code, so it is unchecked until a flag declares
+// its meaning.
 func (r *convert) locks() error {
 	var named, first *call
 	count, own, numbers := 0, true, map[string]bool{}

@@ -15,7 +15,8 @@ import (
 	"ordeal/world"
 )
 
-// plantStaleRead appends two writes and a read of the first, and returns the number of operations before them.
+// plantStaleRead appends two writes and a read of the first, and returns the number of operations
+// before them.
 func plantStaleRead(h *checker.History) (before int) {
 	before = len(h.Ops)
 	for i, o := range []checker.Op{
@@ -35,8 +36,8 @@ type step struct {
 	in, out any
 }
 
-// workload generates a sequential history. next returns the i-th operation, given the elements that the
-// object holds; violation is a wrong continuation of any history.
+// workload generates a sequential history. next returns the i-th operation, given the elements that
+// the object holds. violation returns an invalid continuation of any history.
 type workload struct {
 	next      func(write bool, i int, held *[]int) step
 	violation func(held []int) []step
@@ -114,7 +115,7 @@ var workloads = map[string]workload{
 	"register transactions": transactions("w", func(held *[]int) any { return (*held)[len(*held)-1] }),
 }
 
-// draw returns a history of the workload as events, or as whole operations.
+// draw generates a history of the workload as events, or as whole operations.
 func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
 	var steps []step
 	var held []int
@@ -154,7 +155,7 @@ func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
 	return m
 }
 
-// drawRegisters returns a history of registers in one of the shapes.
+// drawRegisters generates a history of registers in one of the shapes.
 func drawRegisters(t *rapid.T, valid bool) mutant {
 	h := soundHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 	shape := rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")
@@ -183,7 +184,7 @@ type mutant struct {
 	planted int
 	// ours is set for Ordeal's own format, in which an absent field means nothing was there.
 	ours bool
-	// removed is set once a mutation has taken away a part of the violation.
+	// removed is set once a mutation has removed part of the violation.
 	removed bool
 }
 
@@ -193,7 +194,8 @@ var (
 	opFields      = []string{"f", "op", "kind"}
 )
 
-// each calls change for the lines of one operation, or of all, that have a field of one of the names.
+// each calls change for the lines of one operation, or of all, that have a field of one of the
+// names.
 func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op int)) {
 	only := rapid.IntRange(-len(m.ops), len(m.ops)-1).Draw(t, "only")
 	for i := range m.ops {
@@ -209,8 +211,8 @@ func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op in
 	}
 }
 
-// takes reports whether an operation removes an element or frees a lock. While one is open, it explains
-// a lost element or a second holder.
+// takes reports whether an operation removes an element or frees a lock. While one is open, it
+// explains a lost element or a second holder.
 func takes(l line) bool { return takers.MatchString(l.String()) }
 
 var takers = regexp.MustCompile(`"(pop|dequeue|release)"`)
@@ -224,7 +226,8 @@ func (m *mutant) mutate(t *rapid.T) {
 		to := rapid.SampledFrom(unknownFields).Draw(t, "to")
 		m.each(t, []string{name}, func(l *line, at, _ int) { (*l)[at].name = to })
 	case "drop field":
-		if m.ours || name == "key" || slices.Contains(unknownFields, name) { // without keys, it is a history of one register
+		if m.ours || name == "key" || slices.Contains(unknownFields, name) {
+			// without keys, it is a history of one register
 			return
 		}
 		m.each(t, []string{name}, func(l *line, at, op int) {
@@ -272,8 +275,8 @@ func (m *mutant) mutate(t *rapid.T) {
 	}
 }
 
-// TestMutationsNeverFlipTheVerdict renames, drops and adds fields and operations. No valid history may
-// become FAIL, and no invalid one OK unless the violation itself was removed.
+// TestMutationsNeverFlipTheVerdict renames, drops and adds fields and operations. No valid history
+// may become FAIL, and no invalid one OK unless the violation itself was removed.
 func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 	t.Parallel()
 	draws := map[string]func(*rapid.T, bool) mutant{"registers": drawRegisters}

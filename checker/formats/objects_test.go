@@ -10,8 +10,8 @@ import (
 )
 
 var (
-	// listOf is what Elle has of two lists, in transactions of one operation, of which the last read sees what it is
-	// given.
+	// listOf returns an Elle history of two lists with single-operation transactions, whose last
+	// read returns saw.
 	listOf = func(saw string) string {
 		return lines(
 			`{:process 0, :type :invoke, :f :txn, :value [[:append 7 1]], :time 10, :index 0}`,
@@ -24,7 +24,8 @@ var (
 			`{:process 0, :type :ok, :f :txn, :value [[:r 7 [`+saw+`]]], :time 80, :index 7}`,
 		)
 	}
-	// appendOf is the same with one function for each kind, and keys as jepsen.independent has them.
+	// appendOf is like listOf, but with plain operations and keys in the style of
+	// jepsen.independent.
 	appendOf = func(saw string) string {
 		return lines(
 			`{:process 0, :type :invoke, :f :append, :value ["x" 1]}`,
@@ -35,7 +36,7 @@ var (
 			`{:process 0, :type :ok, :f :read, :value ["x" [`+saw+`]]}`,
 		)
 	}
-	// setOf is what Jepsen's set tests have.
+	// setOf returns a history like those of Jepsen's set tests.
 	setOf = func(saw string) string {
 		return lines(
 			"INFO  jepsen.util - 0\t:invoke\t:add\t1",
@@ -48,7 +49,7 @@ var (
 			"INFO  jepsen.util - 0\t:ok\t:read\t#{"+saw+"}",
 		)
 	}
-	// counterOf is what Jepsen's counter tests have.
+	// counterOf returns a history like those of Jepsen's counter tests.
 	counterOf = func(saw string) string {
 		return lines(
 			`{:process 0, :type :invoke, :f :add, :value 1}`,
@@ -62,7 +63,7 @@ var (
 	}
 )
 
-// TestObjectsFromElsewhere: files say by themselves what they are about, and have their verdict.
+// TestObjectsFromElsewhere checks model inference and verdicts for histories from other tools.
 func TestObjectsFromElsewhere(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -98,7 +99,7 @@ func TestObjectsFromElsewhere(t *testing.T) {
 	}
 }
 
-// TestObjectsThatAreNone: what a model has no place for is named, with its line.
+// TestObjectsThatAreNone checks that errors name the invalid operation and its line.
 func TestObjectsThatAreNone(t *testing.T) {
 	t.Parallel()
 	op := func(f, in, out string) string {
@@ -126,7 +127,8 @@ func TestObjectsThatAreNone(t *testing.T) {
 	}
 }
 
-// TestObjectsCutOff: what was over before the cut is judged, and a file that is broken before its end is never OK.
+// TestObjectsCutOff checks that operations completed before a truncation are checked, and that a
+// file broken before its last line is never OK.
 func TestObjectsCutOff(t *testing.T) {
 	t.Parallel()
 	first := `{"id":1,"client":1,"kind":"append","key":"k","value":"a","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"

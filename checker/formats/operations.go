@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 )
 
-// convert makes operations of a model out of those of a file.
+// convert converts the calls of a file to operations of a model.
 type convert struct {
 	f      *File
 	of     *Model
@@ -22,12 +22,13 @@ type convert struct {
 	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
 	// record without one.
 	offsets, unnumbered bool
-	// stored has the kinds of the values that are written to registers, and found the first read of each.
+	// stored records the kinds of values written to registers, and found the first read of each
+	// kind.
 	stored [kindMap + 1]bool
 	found  [kindMap + 1]*call
 }
 
-// at says where an operation stands.
+// at prefixes err with the name and location of c.
 func (f *File) at(c *call, err error) error {
 	if len(f.files) > 1 {
 		return fmt.Errorf("the :%s of line %d of %s: %w", c.f, c.line(), f.files[c.began.file], err)
@@ -35,7 +36,8 @@ func (f *File) at(c *call, err error) error {
 	return fmt.Errorf("the :%s of line %d: %w", c.f, c.line(), err)
 }
 
-// history makes a history of operations of a model. The error names the operation that has no place in one.
+// history converts the file to operations of model m. The error identifies the first unsupported
+// operation.
 func (f *File) history(m *Model) (checker.Operations, error) {
 	if f.ops != nil {
 		return f.ops, nil
@@ -55,7 +57,7 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	return h, err
 }
 
-// operations makes one operation of each call.
+// operations converts each call to one operation.
 func (r *convert) operations() (h checker.Operations, err error) {
 	f := r.f
 	if r.of.Name != "bank" {
@@ -91,7 +93,7 @@ func (r *convert) operations() (h checker.Operations, err error) {
 	return packer.Packed(), nil
 }
 
-// op reads what was done and what came of it.
+// op fills in the kind, arguments and result of op from c.
 func (r *convert) op(c *call, op *checker.Op) error {
 	if len(c.ops) == 1 {
 		return r.single(c, op)
@@ -161,7 +163,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 	return err
 }
 
-// read reads what a read found.
+// read parses the result of a read.
 func (r *convert) read(out *value, op *checker.Op) (err error) {
 	if r.of.Name == "bank" {
 		op.Pairs, err = r.balances(out)
@@ -182,7 +184,7 @@ func (r *convert) read(out *value, op *checker.Op) (err error) {
 	return err
 }
 
-// key takes the key off an operation's value.
+// key splits the key from an operation's argument and result.
 func (r *convert) key(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
@@ -191,7 +193,7 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 	}
 	if from == nil && r.values.keyed() {
 		tuple := in
-		if tuple.kind == kindNil { // only its end may say which key it read
+		if tuple.kind == kindNil { // the key of a read may appear only in its completion
 			tuple = out
 		}
 		switch {
@@ -212,10 +214,12 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 	return r.f.names.key(from), in, out, nil
 }
 
-// declinable are the operations for which the result false means :fail, unless false is also the argument.
+// declinable are the operations for which the result false means :fail, unless false is also the
+// argument.
 var declinable = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release, checker.Enqueue, checker.Push, checker.Transfer}
 
-// cas reads [expected new]. One that failed had no effect; where the file says what it saw, that is evidence.
+// cas parses [expected new]. A failed cas had no effect, but the value that it observed is checked
+// if the file records it.
 func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 	if !in.pair() {
 		return fmt.Errorf("its value is %.60s: want [expected new], or [key [expected new]]", in)
@@ -237,7 +241,7 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 	return nil
 }
 
-// scan reads a scan as WriteEDN writes it.
+// scan parses a scan in the form that WriteEDN writes.
 func (r *convert) scan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
@@ -282,7 +286,7 @@ func (r *convert) elements(v *value) (texts []string, err error) {
 	return texts, err
 }
 
-// whole reads a whole number. An increment without one is by 1.
+// whole parses an integer. A nil value means 1, the default increment.
 func whole(v *value) (string, error) {
 	if n, ok := v.number(); ok || v.kind == kindNil {
 		return fmt.Sprint(map[bool]int64{true: n, false: 1}[ok]), nil
@@ -290,7 +294,7 @@ func whole(v *value) (string, error) {
 	return "", fmt.Errorf("its value is %.60s: want a whole number", v)
 }
 
-// transfer reads {:from account, :to account, :amount n}.
+// transfer parses {:from account, :to account, :amount n}.
 func (r *convert) transfer(v *value) ([]checker.KV, error) {
 	if changes := v.at("changes"); changes.kind != kindNil {
 		return r.balances(changes)
@@ -302,7 +306,7 @@ func (r *convert) transfer(v *value) ([]checker.KV, error) {
 	return []checker.KV{{Key: r.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: r.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
 }
 
-// balances reads {account n, account n}.
+// balances parses {account n, account n}.
 func (r *convert) balances(v *value) ([]checker.KV, error) {
 	if v.kind != kindMap || len(v.items) == 0 {
 		return nil, fmt.Errorf("it returned %.60s: want the balances of all accounts, {account n, account n}", v)

@@ -10,7 +10,8 @@ import (
 	"ordeal/checker"
 )
 
-// TestOwnFormatAgreesWithEncodingJSON verifies that every field is read as checker.ReadJSONL reads it.
+// TestOwnFormatAgreesWithEncodingJSON verifies that every field is read as checker.ReadJSONL reads
+// it.
 func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -35,7 +36,7 @@ func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
 	})
 }
 
-// TestOwnFormatRejectsWrongTypes verifies that a value of the wrong type ends the reading.
+// TestOwnFormatRejectsWrongTypes verifies that parsing stops at a value of the wrong type.
 func TestOwnFormatRejectsWrongTypes(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`, `"return_ns":1e3`} {

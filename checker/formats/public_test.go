@@ -15,12 +15,12 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// expected finds in porcupine's own tests what they expect of a history.
+// expected extracts the expected verdicts from porcupine's tests.
 var expected = regexp.MustCompile(`check(Jepsen|Kv)\(t, (?:(\d+)|"(.+?)"), (true|false)`)
 
-// TestPublicHistories: histories that Jepsen took of etcd, and those of key-value stores that come with porcupine, have
-// the verdict that porcupine's tests expect, whoever judges them. The frontier alone may not come to an end, but is
-// never wrong.
+// TestPublicHistories checks that every engine agrees with porcupine's tests on the Jepsen etcd
+// histories and the key-value histories that ship with porcupine. Only the frontier engine may
+// return UNKNOWN.
 func TestPublicHistories(t *testing.T) {
 	t.Parallel()
 	dir, err := exec.Command("go", "list", "-m", "-f", "{{.Dir}}", "github.com/anishathalye/porcupine").Output()
@@ -42,7 +42,7 @@ func TestPublicHistories(t *testing.T) {
 		text, err := os.ReadFile(filepath.Join(root, "test_data", name))
 		require.NoError(t, err)
 		engines := []checker.Engine{checker.Auto}
-		if len(judged)%testutil.Size(5, 1) == 0 { // the short form tries the others on a sample
+		if len(judged)%testutil.Size(5, 1) == 0 { // short mode runs the other engines on a sample
 			engines = append(engines, checker.Porcupine, checker.Frontier)
 		}
 		for _, engine := range engines {

@@ -11,7 +11,7 @@ import (
 	"ordeal/checker"
 )
 
-// txnLines are events of transactions on lists of up to 32 elements, one client after the other.
+// txnLines returns the events of sequential transactions on short lists.
 func txnLines(txns int) string {
 	r := rand.New(rand.NewPCG(1, 1))
 	var b strings.Builder
@@ -41,7 +41,8 @@ func txnLines(txns int) string {
 	return b.String()
 }
 
-// TestWindowBoundaries verifies that the result does not depend on where the window of the parser ends.
+// TestWindowBoundaries verifies that the result does not depend on where the window of the parser
+// ends.
 func TestWindowBoundaries(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(2, 2))
@@ -106,7 +107,7 @@ func BenchmarkRead(b *testing.B) {
 	}
 }
 
-// BenchmarkCheckRecords reads and checks register operations as porcupine keeps them.
+// BenchmarkCheckRecords reads and checks register operations in porcupine's format.
 func BenchmarkCheckRecords(b *testing.B) {
 	const ops, keys = 1_000_000, 1000
 	var text strings.Builder

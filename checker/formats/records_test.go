@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 )
 
-// etcdLines are requests of two clients, of which the last read sees what it is given.
+// etcdLines returns the requests of two clients. The last read returns saw.
 func etcdLines(saw string) (one, other string) {
 	put := func(call, ret, value, revision string) string {
 		return `{"ClientId":1,"Input":{"Type":"txn","Range":null,"Txn":{"Conditions":null,"OperationsOnSuccess":[{"Type":"put-operation","Put":{"Key":"k","Value":{"Value":"` +
@@ -42,7 +42,7 @@ func TestEtcdRequests(t *testing.T) {
 	}
 }
 
-// TestEtcdConditions: a write may ask for the revision that its key has; who read or wrote that one says what it was.
+// TestEtcdConditions checks transactions that are conditional on a key's mod revision.
 func TestEtcdConditions(t *testing.T) {
 	t.Parallel()
 	record := func(call, ret, input, output string) string {
@@ -75,8 +75,8 @@ func TestEtcdConditions(t *testing.T) {
 	}
 }
 
-// TestEtcdRevisions: an answer from an older revision is stale, though its own key has not changed since; a refusal may
-// be about what another client wrote, in a file of its own.
+// TestEtcdRevisions checks that a response at an old revision is stale even if its key has not
+// changed since, and that conditions are checked against writes in other clients' files.
 func TestEtcdRevisions(t *testing.T) {
 	t.Parallel()
 	put := func(key, call, ret, revision string) string {
@@ -151,7 +151,7 @@ func TestEtcdPast(t *testing.T) {
 	}
 }
 
-// TestRecordsOfOthers: an operation with a name, a key and a value, in whatever names a tool gives them.
+// TestRecordsOfOthers checks that whole operations are understood under various field names.
 func TestRecordsOfOthers(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
@@ -170,7 +170,8 @@ func TestRecordsOfOthers(t *testing.T) {
 	}
 }
 
-// TestRecordsThatAreNone: the line, what stands there, and what is wanted.
+// TestRecordsThatAreNone checks that errors for invalid records give the line, the value and the
+// expected form.
 func TestRecordsThatAreNone(t *testing.T) {
 	t.Parallel()
 	const good = `{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Return":2}` + "\n"

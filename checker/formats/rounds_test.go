@@ -12,8 +12,8 @@ import (
 	"ordeal/checker/txn"
 )
 
-// TestSessionsInRounds: 4,000 transactions that were made one after the other, of which only the order of each session is
-// known, since their lines are sorted in rounds, are serializable.
+// TestSessionsInRounds checks that 4,000 sequentially executed transactions are found serializable
+// when the file preserves only the order within each session.
 func TestSessionsInRounds(t *testing.T) {
 	t.Parallel()
 	const sessions, each, size, keys = 20, 200, 15, 10_000

@@ -11,10 +11,10 @@ import (
 	"ordeal/checker"
 )
 
-// row is one map of a file, sorted by the meanings of its fields. Its values are valid until the
+// row is one map of a file, indexed by the meanings of its fields. Its values are valid until the
 // next map is read; see reader.keep.
 type row struct {
-	// of has the value for each meaning, or nil, and as the name under which the file has it.
+	// of holds the value for each meaning, or nil, and as holds the field's name in the file.
 	of [fieldCount]*value
 	as [fieldCount]*fieldName
 	// extra are the fields that no model checks.
@@ -35,7 +35,7 @@ type extraField struct {
 	*value
 }
 
-// unuse makes a field unknown that has no meaning for this operation.
+// unuse marks a field as unknown because it has no meaning for this operation.
 func (w *row) unuse(f field) {
 	if v := w.of[f]; v != nil && (v.kind != kindString || v.text != "") {
 		w.extra = append(w.extra, extraField{w.as[f].name, fieldUnknown, v})
@@ -85,8 +85,8 @@ func (r *reader) readRow(v *value, line int) *row {
 	return w
 }
 
-// nests reports whether a map in the value field holds more fields rather than data: it belongs to a
-// lock, which stores no data, or it has a key, an expiry or a revision.
+// nests reports whether a map in the value field holds more fields rather than data: it belongs to
+// a lock, which stores no data, or it has a key, an expiry or a revision.
 func (r *reader) nests(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
 		if f := r.field(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.of[fieldKey] == nil ||
@@ -124,7 +124,7 @@ func (r *reader) output(w *row) {
 	w.set(as, w.as[fieldOutput], out)
 }
 
-// put sorts the fields of a map into the row.
+// put adds the fields of a map to the row.
 func (r *reader) put(w *row, fields *value) {
 	for i := 0; i+1 < len(fields.items); i += 2 {
 		as, v := r.field(&fields.items[i]), &fields.items[i+1]
@@ -194,7 +194,7 @@ func (r *reader) lacks(w *row, f field, fits func(*value) bool, problem string) 
 
 func isTime(v *value) bool { return new(mark).readTime(v, 1) == nil }
 
-// take reads one map: an event, or a whole operation with the times of its call and return.
+// take parses one map: an event, or a whole operation with call and return times.
 func (r *reader) take(v *value, line int) error {
 	if v.kind != kindMap {
 		return fmt.Errorf("no event: it is no map, but %.60s", v)
@@ -207,7 +207,7 @@ func (r *reader) take(v *value, line int) error {
 	case w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil:
 		return r.lacks(w, fieldCall, isTime, "an operation without the time of its call: "+r.show(v))
 	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].item(1).kind == kindWord):
-		return nil // WriteEDN tells other checkers that a register starts empty
+		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
 	}
 	return r.event(w, typ)
 }
@@ -254,7 +254,8 @@ func (r *reader) event(w *row, typ string) error {
 	return r.add(&e)
 }
 
-// unknownEnding refuses a type of events or an outcome that is not in the table, and proposes a meaning.
+// unknownEnding returns the error for an event type or outcome that is not in the table, and
+// suggests a meaning.
 func (r *reader) unknownEnding(v *value, likely string) error {
 	return &NotUnderstoodError{fmt.Sprintf("its :type is %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
 		v, likely, r.command("-ops="+r.word(v)+"="+likely))}
@@ -265,7 +266,8 @@ func (w *row) failedWith() bool {
 	return !orNothing(w.of[fieldError]).empty() && !w.is(fieldError, "false")
 }
 
-// body reads the name of the operation, and its argument or result, into an event whose type is set.
+// body reads the name of the operation, and its argument or result, into an event whose type is
+// set.
 func (r *reader) body(w *row, e *event) error {
 	if e.f = w.f; e.f == "" {
 		return r.lacks(w, fieldKind, (*value).named, fmt.Sprintf("an operation without a name, such as :f :read: %.200s", r.show(w.all)))
@@ -294,10 +296,10 @@ func (r *reader) body(w *row, e *event) error {
 
 func pairOf(a, b *value) *value { return &value{kind: kindList, items: []value{*a, *b}} }
 
-// anonymous is the client of whole operations that name none.
+// anonymous is the client of whole operations that have no client field.
 var anonymous = &value{kind: kindAtom, text: "0"}
 
-// operation reads a whole operation, as porcupine keeps it.
+// operation parses a whole operation, as in porcupine's format.
 func (r *reader) operation(w *row) error {
 	c := call{in: nothing, out: nothing, outcome: checker.Unknown, began: w.mark}
 	var isClient bool
@@ -346,7 +348,9 @@ func (c *call) times(w *row) error {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("its return was at %.60s: %w", ret, err)
 	case err != nil || ended.time <= 0 && ended.since(&c.began) < 0:
-		return nil // tools write the greatest time, or none, for an operation that never returned
+		// tools write the maximum time, zero or a negative time for an operation that never
+		// returned
+		return nil
 	case ended.since(&c.began) < 0:
 		return fmt.Errorf("it returned at %s, before its call at %s", ret, w.of[fieldCall])
 	}
@@ -354,8 +358,8 @@ func (c *call) times(w *row) error {
 	return nil
 }
 
-// ended returns the type of the completion of a whole operation. An operation that did not succeed may
-// have taken effect, except for a compare-and-set that reports that it did not swap.
+// ended returns the type of the completion of a whole operation. An operation that did not succeed
+// may have taken effect, except for a compare-and-set that reports that it did not swap.
 func (r *reader) ended(w *row, returned bool) (string, error) {
 	typ, status := wasOk, w.of[fieldOutcome]
 	if status != nil {

@@ -11,9 +11,10 @@ import (
 	"ordeal/checker/txn"
 )
 
-// Checkers of isolation have histories of sessions, whose transactions are in order, and in which nothing else is known
-// of time. PolySI, Plume, IsoVista and AWDIT read lines of calls, r(key,value,session,transaction) and w(…), in which
-// transaction -1 was aborted; dbcop has a list of sessions in JSON.
+// Isolation checkers use histories of sessions. Transactions are ordered within a session, and
+// there is no other timing information. PolySI, Plume, IsoVista and AWDIT read lines of the form
+// r(key,value,session,transaction) and w(…), in which transaction -1 is aborted. dbcop uses a JSON
+// list of sessions.
 
 var callLine = regexp.MustCompile(`^([rw])\((-?\d+),(-?\d+),(-?\d+),(-?\d+)\)$`)
 
@@ -34,7 +35,7 @@ func (r *reader) readCalls(buf *bufio.Reader) error {
 	}))
 }
 
-// session adds a transaction to a session.
+// session appends a transaction to the named session and returns the index of its call.
 func (r *reader) session(name string, line int, committed bool) (place int) {
 	client, _ := r.client(&value{kind: kindString, text: "c" + name}, invoked, txnCall, line)
 	place = len(r.pairs.calls)
@@ -49,7 +50,7 @@ func (r *reader) session(name string, line int, committed bool) (place int) {
 	return place
 }
 
-// did adds what a transaction did; a read of "" found nothing.
+// did appends a read or a write to a transaction. A read of "" means that the key was absent.
 func (c *call) did(wrote bool, key, val string) {
 	op := txn.Op{Kind: txn.Read, Key: key, Known: c.outcome == checker.Ok}
 	if wrote {
@@ -60,7 +61,8 @@ func (c *call) did(wrote bool, key, val string) {
 	c.ops = append(c.ops, op)
 }
 
-// readSessions reads dbcop's list of sessions, each of which is a list of transactions with their events.
+// readSessions reads dbcop's list of sessions, each of which is a list of transactions with their
+// events.
 func (r *reader) readSessions(v *value, line int) error {
 	for s, session := range v.at("data").items {
 		for _, t := range session.items {
@@ -70,7 +72,8 @@ func (r *reader) readSessions(v *value, line int) error {
 			}
 			place := r.session(fmt.Sprint(s), line, committed.text == "true")
 			for _, e := range t.at("events").items {
-				did := cmp.Or(e.get("Read"), e.get("Write"), &e) // older versions have a field "write" instead
+				// older versions have a field "write" instead
+				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
 				key, val := did.get("variable"), cmp.Or(did.get("version"), did.get("value"))
 				if key == nil || val == nil {
 					return fmt.Errorf(`%.80s is no event of a transaction: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())

@@ -7,18 +7,19 @@ import (
 	"ordeal/checker"
 )
 
-// Values says what the :value of an operation on registers is.
+// Values is the shape of the :value of register operations.
 type Values string
 
-// The values.
+// Supported shapes.
 const (
-	// AnyValues is the shape with which all operations are invoked; see shapeOf.
+	// AnyValues infers the shape from the invocations.
 	AnyValues Values = "auto"
-	// Plain is what a register holds; there is one register, or the keys are in :key.
+	// Plain is the bare value of a register. There is either one register, or the keys are in :key.
 	Plain Values = "plain"
-	// Keyed is [key value], as jepsen.independent has it.
+	// Keyed is [key value], as in jepsen.independent.
 	Keyed Values = "keyed"
-	// Versioned is [version value], and KeyedVersioned [key [version value]], as Jepsen's test of etcd has it.
+	// Versioned is [version value], and KeyedVersioned is [key [version value]], as in Jepsen's
+	// etcd test.
 	Versioned      Values = "versioned"
 	KeyedVersioned Values = "keyed-versioned"
 )
@@ -31,10 +32,10 @@ func ParseValues(name string) (Values, error) {
 func (v Values) keyed() bool     { return v == Keyed || v == KeyedVersioned }
 func (v Values) versioned() bool { return v == Versioned || v == KeyedVersioned }
 
-// pair says whether a value is a list of two.
+// pair reports whether v is a list of two items.
 func (v *value) pair() bool { return v.kind == kindList && len(v.items) == 2 }
 
-// triple says whether a value is a list of three.
+// triple reports whether v is a list of three items.
 func (v *value) triple() bool { return v.kind == kindList && len(v.items) == 3 }
 
 // shapeOf returns the shape of the argument with which a call is invoked. For an operation on x:
@@ -57,8 +58,8 @@ func shapeOf(c *call) Values {
 	return Keyed
 }
 
-// shape returns the shape of -values, or else the one that all invocations have. Results have no
-// part in the decision. The elements of an object may be anything if its reads are plain.
+// shape returns the shape of -values, or else the shape that all invocations have. Results are not
+// considered. The elements of an object may have any shape if its reads are plain.
 func (f *File) shape() (Values, error) {
 	if known := cmp.Or(f.shaped, f.Values, AnyValues); known != AnyValues {
 		return known, nil
@@ -87,13 +88,14 @@ func (f *File) shape() (Values, error) {
 
 func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 
-// refuseShape refuses a call whose value does not have the shape of the file, and offers another shape.
+// refuseShape returns the error for a call whose value does not have the file's shape, and suggests
+// another shape.
 func (f *File) refuseShape(c *call, other Values, problem string) error {
 	return f.at(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif they have no parts: %s",
 		problem, other, f.command("-values="+string(other)), f.command("-values=plain"))})
 }
 
-// item returns an item of a list, or nothing.
+// item returns item i of a list, or a nil value if there is none.
 func (v *value) item(i int) *value {
 	if v.kind != kindList || i >= len(v.items) {
 		return nothing

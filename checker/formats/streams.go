@@ -12,17 +12,19 @@ import (
 	"ordeal/world"
 )
 
-// steps reports whether a value is a list of operations on streams, as in Jepsen's test of Kafka:
-// [[:send key value] [:poll]], which ends as [[:send key [offset value]] [:poll {key [[offset value] ...]}]].
+// steps reports whether a value is a list of stream operations, as in Jepsen's Kafka test: [[:send
+// key value] [:poll]], which completes as [[:send key [offset value]] [:poll {key [[offset value]
+// ...]}]].
 func (v *value) steps() bool {
 	other := func(step value) bool { return ofObject(verbs[plainWord(step.item(0))]) != "stream" }
 	return v.kind == kindList && len(v.items) > 0 && !slices.ContainsFunc(v.items, other)
 }
 
-// streams makes an operation for each stream that was written or read. Other operations have no say, but for those that
-// choose what a client polls: it may begin anywhere then. Where clients subscribe, others may take over at any time.
+// streams converts each call to one operation per stream that it wrote or read. After a control
+// operation such as a seek, a client may poll from any offset. Once clients subscribe, another
+// consumer may take over a stream at any time.
 func (r *convert) streams() (checker.Operations, error) {
-	polled, subscribed := map[int][]string{}, false // by client, the streams
+	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
 	h := &checker.History{}
 	r.offsets = slices.ContainsFunc(r.f.calls, func(c call) bool {
 		_, isNumber := c.out.number()
@@ -62,7 +64,7 @@ func (r *convert) streams() (checker.Operations, error) {
 	return h, nil
 }
 
-// step reads what a call did.
+// step converts a call to stream operations.
 func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.steps() {
 		key, in := orNothing(c.key), c.in
@@ -90,7 +92,7 @@ func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 	return ops, nil
 }
 
-// records reads what was done to one stream, or polled from several.
+// records converts a send to one stream, or a poll of one or more streams.
 func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
 	op.Kind, op.Key = kind, r.f.names.key(key)
 	switch {
@@ -135,16 +137,18 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 
 // record is a record of a stream that has no offsets.
 type record struct {
-	// invoked and returned are the times of its send; returned is checker.Never unless that succeeded.
+	// invoked and returned are the times of its send; returned is checker.Never unless that
+	// succeeded.
 	invoked, returned world.Time
-	// next is the record that consumers received after it, and follows is set if it is such a record.
+	// next is the record that consumers received after it, and follows is set if it is such a
+	// record.
 	next    *record
 	follows bool
 	offset  int
 }
 
-// number gives offsets to the records of a history that has none, so that the model of streams can
-// check it. If any order of the records is valid, that of the offsets is.
+// number assigns offsets to the records of a history that has none, so that the stream model can
+// check it. If any order of the records is valid, the assigned order is valid too.
 func (r *convert) number(h *checker.History) error {
 	records, sent := map[checker.KV]*record{}, map[string][]*record{}
 	for i := range h.Ops {
@@ -190,7 +194,8 @@ func (r *convert) number(h *checker.History) error {
 	return nil
 }
 
-// adjacent reports whether the times of the sends, which are sorted by invocation, let b directly follow a.
+// adjacent reports whether the times of the sends, which are sorted by invocation, let b directly
+// follow a.
 func adjacent(all []*record, a, b *record) bool {
 	for i := sort.Search(len(all), func(i int) bool { return all[i].invoked > a.returned }); i < len(all) && all[i].invoked < b.invoked; i++ {
 		if all[i].returned < b.invoked {

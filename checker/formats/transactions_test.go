@@ -10,7 +10,7 @@ import (
 	"ordeal/checker/txn"
 )
 
-// TestTransactions: small operations of several kinds and names, and what is known of each.
+// TestTransactions checks the conversion of micro-operations and outcomes.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines(
@@ -33,7 +33,8 @@ func TestTransactions(t *testing.T) {
 	}, h.Txns)
 }
 
-// TestOwnTransactions: runs of the workload txn leave operations that say to which transaction they belong.
+// TestOwnTransactions checks that JSONL operations are grouped by their txn field, as the txn
+// workload records them.
 func TestOwnTransactions(t *testing.T) {
 	t.Parallel()
 	for saw, want := range map[string]checker.Verdict{`,"items":["1"]`: checker.OK, "": checker.FAIL} {
@@ -51,7 +52,8 @@ func TestOwnTransactions(t *testing.T) {
 	}
 }
 
-// TestTransactionsOfRegisters: a register is read as one value, and functions may have other names.
+// TestTransactionsOfRegisters checks register transactions, with alternative names for their
+// operations.
 func TestTransactionsOfRegisters(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines(
@@ -68,7 +70,8 @@ func TestTransactionsOfRegisters(t *testing.T) {
 	require.Equal(t, checker.AtLine(3), h.Txns[1].Invoke, "nobody kept time")
 }
 
-// TestTransactionsOfNoKind: what is neither lists nor registers is refused with both lines.
+// TestTransactionsOfNoKind checks that a mix of lists and registers is refused with both line
+// numbers.
 func TestTransactionsOfNoKind(t *testing.T) {
 	t.Parallel()
 	txnOf := func(in, out string) string {
@@ -86,7 +89,7 @@ func TestTransactionsOfNoKind(t *testing.T) {
 	require.ErrorContains(t, f.Broken, "want a list such as [[:append :x 1] [:r :y nil]]")
 }
 
-// TestListsShareMemory: most lists that are read are the beginning of a longer one.
+// TestListsShareMemory checks lists that are, or are not, a prefix of the longest list read.
 func TestListsShareMemory(t *testing.T) {
 	t.Parallel()
 	n, p := names{known: map[string]text{}}, prefixes{}
@@ -100,7 +103,8 @@ func TestListsShareMemory(t *testing.T) {
 	require.Equal(t, "1 2 3 4 5 6", strings.Join(p["k"], " "))
 }
 
-// TestPlainOperationsAsTransactions: whoever asks for a level of isolation may have operations without transactions.
+// TestPlainOperationsAsTransactions checks that plain operations become transactions when an
+// isolation level is requested.
 func TestPlainOperationsAsTransactions(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines(
@@ -119,7 +123,7 @@ func TestPlainOperationsAsTransactions(t *testing.T) {
 	require.Equal(t, []txn.Op{{Kind: txn.Read, Key: "x", Known: true, Saw: []string{"1", "2"}}}, h.Txns[2].Ops)
 }
 
-// TestStartOfTransactions: registers may hold something at the start, and then the first transaction writes it.
+// TestStartOfTransactions checks that a synthetic first transaction writes the initial values.
 func TestStartOfTransactions(t *testing.T) {
 	t.Parallel()
 	text := lines(
@@ -140,7 +144,7 @@ func TestStartOfTransactions(t *testing.T) {
 	require.Len(t, h.Txns, 2)
 }
 
-// TestTransactionsComeBack: transactions that are written for others are the same when they are read again.
+// TestTransactionsComeBack checks that exported transactions are read back unchanged.
 func TestTransactionsComeBack(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
@@ -163,7 +167,7 @@ func TestTransactionsComeBack(t *testing.T) {
 		require.NoError(t, err)
 		for i := range want.Txns {
 			want.Txns[i].Index, want.Txns[i].Err = i, ""
-			got.Txns[i].Index, got.Txns[i].Err = i, "" // texts get quotes
+			got.Txns[i].Index, got.Txns[i].Err = i, "" // errors are quoted on export
 		}
 		require.Equal(t, want, got, b.String())
 	}

@@ -8,18 +8,19 @@ import (
 	"ordeal/checker"
 )
 
-// Unchecked counts operations, fields or lines of one kind that have no part in the check.
+// Unchecked counts the operations, fields or lines of one kind that were excluded from the check.
 type Unchecked struct {
-	// What names them, such as `field "ttl"`, and Reason is why they are not checked.
+	// What describes the items, such as `field "ttl"`, and Reason explains why they are not
+	// checked.
 	What   string `json:"what"`
 	Reason string `json:"reason"`
 	Count  int    `json:"count"`
-	// Line is the first line that has one, or 0 if that is not known.
+	// Line is the line of the first occurrence, or 0 if it is unknown.
 	Line int `json:"line,omitempty"`
-	// Hides is set if they could hide a violation, and Explains if they could explain one.
+	// Hides is set if the items could hide a violation, and Explains if they could explain one.
 	Hides    bool `json:"could_hide,omitempty"`
 	Explains bool `json:"could_explain,omitempty"`
-	// Flag is the flag of `ordeal check` that settles them, if there is one.
+	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
 	Flag string `json:"flag,omitempty"`
 
 	// local is set if they could only explain violations on the keys of the calls marked doubtful.
@@ -37,10 +38,10 @@ func (u Unchecked) String() string {
 	return fmt.Sprintf("unchecked: %s (%d): %s", u.What, u.Count, u.Reason)
 }
 
-// uncheckedMax bounds the kinds that are listed by name, in case names are data.
+// uncheckedMax bounds the kinds that are listed by name, in case a file uses data as field names.
 const uncheckedMax = 50
 
-// skip counts one more of a kind, in a line, and returns the total.
+// skip counts one occurrence of u at the given line, and returns the running total for its kind.
 func (f *File) skip(line int, u Unchecked) *Unchecked {
 	if len(f.unchecked) >= uncheckedMax && !slices.ContainsFunc(f.unchecked, u.same) {
 		u = Unchecked{What: "others", Reason: "too many to list", Hides: true, Explains: true}
@@ -56,7 +57,7 @@ func (f *File) skip(line int, u Unchecked) *Unchecked {
 
 func (u *Unchecked) same(o Unchecked) bool { return u.What == o.What && u.Reason == o.Reason }
 
-// Unchecked lists what had no part in the last check.
+// Unchecked returns the input that was excluded from the last check.
 func (f *File) Unchecked() []Unchecked { return f.unchecked }
 
 // fieldReasons has the reason for each kind of field that is not checked.
@@ -79,17 +80,17 @@ func (f *File) skipField(name string, means field, v *value, line int, text func
 	return u.Explains
 }
 
-// conclude applies the rule for unchecked input: OK stands only if none of it could hide a
+// conclude applies the rule for unchecked input: OK is kept only if none of it could hide a
 // violation, and FAIL only if none of it could explain one. Otherwise the verdict becomes UNKNOWN,
-// or, if the table lacks a field that matters, the file is refused. h is the history that was
-// checked, or nil if its keys are not independent.
+// or, if an unknown field is the cause, the file is refused. h is the history that was checked, or
+// nil if its keys are not independent.
 func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 	var flags, causes []string
 	var unknown *Unchecked
 	failed, independent := r.Verdict == checker.FAIL, f.independent(r, h)
 	for i := range f.unchecked {
 		u := &f.unchecked[i]
-		if u.unknown != "" { // one value in every line is neither a key nor a result
+		if u.unknown != "" { // a field that is constant on every line is neither a key nor a result
 			u.Hides = u.varies || u.Count < f.rows
 		}
 		if failed && u.Explains && !(u.local && independent) || !failed && u.Hides {
@@ -132,13 +133,14 @@ func (f *File) independent(r *checker.Result, h checker.Operations) bool {
 	return !doubtful[""] && slices.ContainsFunc(r.Violations, func(v checker.Violation) bool { return v.Key != "" && !doubtful[v.Key] })
 }
 
-// NotUnderstoodError refuses a field or an operation that is not in the tables. The message has the
-// first line with it, and a command that maps it.
+// NotUnderstoodError reports an unknown field or operation. The message gives the first line on
+// which it occurs, and a command that maps it.
 type NotUnderstoodError struct{ message string }
 
 func (e *NotUnderstoodError) Error() string { return e.message }
 
-// refuseField refuses an unknown field. flags declare all fields irrelevant that matter.
+// refuseField returns the error for an unknown field. flags would declare all relevant unknown
+// fields irrelevant.
 func (f *File) refuseField(u *Unchecked, flags []string) error {
 	means := fieldKey
 	switch {
@@ -160,8 +162,8 @@ func (f *File) command(flags ...string) string {
 	return Command(slices.Concat(f.Flags, flags), f.files)
 }
 
-// Command returns a call of `ordeal check` that can be pasted into a shell. The lists of repeated
-// -fields and -ops flags are joined.
+// Command returns an `ordeal check` command line that can be pasted into a shell. Repeated -fields
+// and -ops flags are merged.
 func Command(flags, files []string) string {
 	words := []string{"ordeal", "check"}
 	for _, flag := range flags {

@@ -9,38 +9,39 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// kind is what a value of an edn file is.
+// kind is the type of an EDN value.
 type kind uint8
 
 const (
 	kindNil kind = iota
-	// kindAtom is a number, a symbol, a boolean or a character: its text is what stands in the file.
+	// kindAtom is a number, a symbol, a boolean or a character. Its text is the literal source
+	// text.
 	kindAtom
 	// kindWord is a keyword; its text has no colon.
 	kindWord
 	kindString
 	// kindList is a list, a vector or a set.
 	kindList
-	// kindMap holds keys and values in turn.
+	// kindMap holds alternating keys and values.
 	kindMap
 )
 
-// value is a value of an edn file. Tags are left out.
+// value is an EDN value without its tags.
 type value struct {
 	kind  kind
 	text  string
 	items []value
 }
 
-// absent says that a value stands for nothing.
+// absent reports whether v is nil or absentWord.
 func (v *value) absent() bool { return v.kind == kindNil || v.kind == kindWord && v.text == absentWord }
 
-// truth says whether a value is true or false.
+// truth reports whether v is a boolean.
 func (v *value) truth() bool {
 	return v.kind == kindAtom && (v.text == "true" || v.text == "false")
 }
 
-// saysEmpty reports whether the result of a queue or a stack is a word for nothing.
+// saysEmpty reports whether v is a keyword that denotes an empty queue or stack.
 func (v *value) saysEmpty() bool {
 	return v.kind == kindWord && (v.text == "empty" || v.text == "exhausted")
 }
@@ -81,12 +82,12 @@ func (c *recent) keep(v *value) *value {
 	return *slot
 }
 
-// named says whether a value can be a name by itself.
+// named reports whether v is a scalar that can serve as a name.
 func (v *value) named() bool {
 	return v.kind == kindAtom || v.kind == kindWord || v.kind == kindString
 }
 
-// name returns what a keyword is called, or a string that stands for one, as in JSON.
+// name returns the name of a keyword, or of a string that represents one in JSON.
 func (v *value) name() (string, bool) {
 	return strings.TrimPrefix(v.text, ":"), v.kind == kindWord || v.kind == kindString
 }
@@ -101,7 +102,7 @@ func (v *value) get(key string) *value {
 	return nil
 }
 
-// number reads an integer, or the text of one.
+// number parses an integer, or a string that contains one.
 func (v *value) number() (int64, bool) {
 	if v.kind != kindAtom && v.kind != kindString || v.text == "" || v.text[0] > '9' {
 		return 0, false
@@ -110,13 +111,13 @@ func (v *value) number() (int64, bool) {
 	return n, err == nil
 }
 
-// String prints the value as an edn file has it, on one line. That of equal values is equal.
+// String formats v as EDN on one line. Equal values have equal strings.
 func (v *value) String() string { return v.as("nil", " ", " ") }
 
-// JSON prints the value as a JSON file has it.
+// JSON formats v as JSON.
 func (v *value) JSON() string { return v.as("null", ",", ":") }
 
-// as prints a value with the given text for nil, between items, and between keys and values.
+// as formats v with the given text for nil, between items, and between keys and values.
 func (v *value) as(null, between, colon string) string {
 	var items []string
 	for i := range v.items {
@@ -143,17 +144,17 @@ func (v *value) as(null, between, colon string) string {
 
 var escaper = strings.NewReplacer(`"`, `\"`, `\`, `\\`, "\n", `\n`, "\r", `\r`, "\t", `\t`)
 
-// base64Prefix begins strings that hold bytes which a string of edn can't. As in checker's own files, a string that
-// begins like this itself is encoded as well.
+// base64Prefix marks strings that encode bytes which EDN cannot represent. As in Ordeal's own
+// format, a string that itself starts with the prefix is encoded too.
 const base64Prefix = "b64:"
 
-// names makes the strings of a history from values. Equal ones share their memory.
+// names converts values to the strings of a history, and interns them.
 //
-// Many stores keep text only, and return "3" for 3 and "a" for :a. So a string and another value that look the same are
-// the same.
+// Many stores keep only strings, and return "3" for 3 and "a" for :a. A string is therefore equal
+// to any other value with the same text.
 type names struct {
 	known map[string]text
-	// mixed is the first that occurred in both ways.
+	// mixed is the first text that occurred with two different types.
 	mixed string
 	// words is set once there was a keyword, whose text differs from that of the string it equals.
 	words bool
@@ -164,7 +165,8 @@ type text struct {
 	kind  kind
 }
 
-// namesMax bounds the strings and numbers in names.known: a file may have as many as it has operations.
+// namesMax bounds the strings and numbers in names.known: a file may have as many as it has
+// operations.
 const namesMax = 1 << 14
 
 // bytes returns the text of a scalar, decoded if it is in base64.

@@ -11,8 +11,8 @@ import (
 	"ordeal/checker/objects"
 )
 
-// verbs are the words for operations, in small letters without _ and -, and what they mean. Add is what sets and
-// counters have.
+// verbs maps operation names, in lower case and without _ and -, to their kinds. Add is used by
+// both sets and counters.
 var verbs = map[string]checker.OpKind{
 	"read": checker.Get, "get": checker.Get, "r": checker.Get,
 	"write": checker.Put, "put": checker.Put, "set": checker.Put, "w": checker.Put,
@@ -42,10 +42,12 @@ var endings = map[string]string{
 	"refused": unsure, "rejected": unsure, "lost": unsure, "err": unsure,
 }
 
-// eventWords are the endings that are the type of an event even in a field for the operation's name.
+// eventWords are the endings that are the type of an event even in a field for the operation's
+// name.
 var eventWords = []string{invoked, "invocation", "call", wasOk, "response", "return", failed, unsure}
 
-// ending returns the type for the outcome of a whole operation, which may be an HTTP status, or "".
+// ending returns the event type for the outcome of a whole operation, which may be an HTTP status.
+// It returns "" for an unknown outcome.
 func ending(word string) string {
 	switch {
 	case len(word) != 3 || word < "100" || word > "599":
@@ -56,10 +58,10 @@ func ending(word string) string {
 	return unsure
 }
 
-// marks removes the characters that do not distinguish names.
+// marks removes the punctuation that is insignificant in names.
 var marks = strings.NewReplacer("_", "", "-", "", "?", "", " ", "", ":", "")
 
-// plainWord returns the text of a scalar in lower case and without marks.
+// plainWord returns the text of a scalar in lower case and without punctuation.
 func plainWord(v *value) string { return marks.Replace(strings.ToLower(v.text)) }
 
 func (c *call) kind() checker.OpKind { return verbs[c.f] }
@@ -81,12 +83,12 @@ func wanted(kinds []checker.OpKind) string {
 	return strings.Replace(listed(kinds, func(k checker.OpKind) string { return ":" + cmp.Or(jepsenNames[k], string(k)) }), ", :cad", "", 1)
 }
 
-// listed joins the names of items by commas.
+// listed joins the names of items with commas.
 func listed[T any](items []T, name func(T) string) string {
 	return strings.Join(strings.Fields(joined("", items, "", name)), ", ")
 }
 
-// notOf refuses an operation that a model does not have.
+// notOf returns the error for an operation that the model does not support.
 func (r *convert) notOf(c *call, kind checker.OpKind) error {
 	also := ""
 	if other := ofObject(kind); other != "" {
@@ -96,8 +98,8 @@ func (r *convert) notOf(c *call, kind checker.OpKind) error {
 		r.of.Name, wanted(r.of.kinds), also, ModelNames(), r.f.command("-ops="+c.f+"=ignore"))}
 }
 
-// ofObject is the model that has an operation which is done to nothing else, or "". Words for changes of lists, sets and
-// counters are used for others as well.
+// ofObject returns the name of the model that an operation kind identifies, or "". The operations
+// of lists, sets and counters identify no model, because other models use the same names.
 func ofObject(kind checker.OpKind) string {
 	for i := range objects.All {
 		if kind != checker.Get && !objects.All[i].Collection() && slices.Contains(objects.All[i].Kinds, kind) {
@@ -108,9 +110,8 @@ func ofObject(kind checker.OpKind) string {
 }
 
 // findObjects returns the name of the model for the names of the operations, or "" for registers.
-// Two names belong to two models each, and
-// the type of what reads return selects one: append is for lists or else strings, and add is for numbers
-// or else sets.
+// Two names belong to two models each, and the type of what reads return selects one: append is for
+// lists or else strings, and add is for numbers or else sets.
 func (f *File) findObjects() string {
 	if f.ops != nil {
 		return cmp.Or(objects.For(f.ops), &objects.Object{}).Name
@@ -171,8 +172,8 @@ func isComma(r rune) bool { return r == ',' }
 
 func opNames() string { return ignored + ", " + strings.Join(slices.Sorted(maps.Keys(verbs)), ", ") }
 
-// word returns the name in the tables of an operation or of a type of events, after -ops. A name that
-// is in no table is returned as the file spells it, and the result is "" if v is no name.
+// word returns the canonical name of an operation or event type, taking -ops into account. An
+// unknown name is returned as the file spells it. The result is "" if v is not a name.
 func (r *reader) word(v *value) string {
 	if v == nil || !v.named() {
 		return ""
@@ -190,7 +191,7 @@ func (r *reader) word(v *value) string {
 	return word
 }
 
-// refuseOps refuses a file with operations that are not in the table, or returns nil.
+// refuseOps returns an error if the file has operations that are not in the table.
 func (f *File) refuseOps() error {
 	var first *call
 	var mapped, dropped []string
@@ -237,7 +238,8 @@ func (f *File) propose(name string) checker.OpKind {
 	switch {
 	case advances:
 		return map[bool]checker.OpKind{true: checker.Poll, false: checker.Send}[args == nil]
-	case args == nil && (returns || !others), args != nil && f.whole && !fresh: // the value field may hold the result
+	// the value field may hold the result
+	case args == nil && (returns || !others), args != nil && f.whole && !fresh:
 		return checker.Get
 	case args == nil:
 		return checker.Delete

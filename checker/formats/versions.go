@@ -11,10 +11,12 @@ import (
 	"ordeal/checker/revision"
 )
 
-// requested has the meaning that a field has in a request, if it differs from that in a response.
+// requested maps a field to its meaning in a request, where that differs from its meaning in a
+// response.
 var requested = [fieldCount]field{fieldRevision: fieldAsOf, fieldModified: fieldAsOf, fieldVersion: fieldIfVersion}
 
-// revisions returns the revisions and versions in a row, or nil. A negative number stands for none.
+// revisions returns the revisions and versions in a row, or nil. Negative numbers are treated as
+// absent.
 func (w *row) revisions() (all map[field]int64) {
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
 		if w.of[f] == nil {
@@ -30,8 +32,8 @@ func (w *row) revisions() (all map[field]int64) {
 	return all
 }
 
-// readRevisions gives the calls the revisions in their fields. If a file has only versions, each key
-// counts its own.
+// readRevisions sets the revisions of calls from their fields. If a file has only versions, they
+// are per key.
 func (f *File) readRevisions() {
 	var store, compacts, varies bool
 	for i := range f.calls {
@@ -52,7 +54,7 @@ func (f *File) readRevisions() {
 			f.say("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
 		}
 		if c.stated(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNothing(c.note).String(), "compacted") {
-			// In a file without compactions, the store may have compacted by itself.
+			// In a file without compactions, the store may have compacted automatically.
 			c.outcome, c.bare, c.revision.Compacted = checker.Ok, false, true
 		}
 	}
@@ -63,7 +65,8 @@ func (c *call) stated(store bool) {
 	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
 	maps.Copy(n, c.got)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
-		// If the response only repeats the request, a put has chosen its version; others name a state.
+		// If the response only echoes the request, a put has chosen its version. For other
+		// operations the field names a state.
 		if v, ok := c.asked[f]; ok && (v != n[f] || v == 0 || kind != checker.Put) {
 			maps.DeleteFunc(n, func(g field, w int64) bool { return g == f && w == v })
 			n[cmp.Or(requested[f], f)] = v
@@ -96,8 +99,9 @@ func (c *call) stated(store bool) {
 	}
 }
 
-// revisions returns the operations of h, which is the history of f after any initial values, with
-// their revisions and the scope of those. It returns nil if the file has no revisions.
+// revisions returns the operations of h with their revisions, and the scope of those revisions. h
+// is the history of f, including any initial values. The result is nil if the file has no
+// revisions.
 func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 	if f.ops != nil {
 		return revision.FromHistory(h), revision.Store
@@ -124,7 +128,8 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		}
 		*o = *c.revision
 		o.Op, o.Revision, o.Found = plain, c.revision.Revision, plain.Found || c.revision.Found
-		if !c.revision.Current() && plain.Return != checker.Never { // File.history has hidden it
+		if !c.revision.Current() && plain.Return != checker.Never {
+			// File.history replaced the outcome with Unknown
 			o.Outcome = c.outcome
 		}
 		if c.revision.Kind != "" {

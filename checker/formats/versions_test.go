@@ -10,7 +10,7 @@ import (
 	"ordeal/checker"
 )
 
-// sequential returns whole operations of one client with the given fields, one after the other.
+// sequential returns sequential whole operations of one client with the given fields.
 func sequential(fields ...string) string {
 	var all []string
 	for i, f := range fields {
