@@ -30,7 +30,7 @@ func has[A any](kv KV) bool {
 	return ok
 }
 
-// MissingFeature says why a client can't be used by a workload, "" if it can.
+// MissingFeature returns the reason why kv cannot run the workload, or "" if it can.
 func (w Workload) MissingFeature(kv KV) string {
 	for _, a := range w.needs {
 		if !a.has(kv) {
@@ -45,34 +45,35 @@ func Supported(kv KV) []string {
 	return namesOf(func(w Workload) bool { return w.MissingFeature(kv) == "" })
 }
 
-// In the interfaces below, the error of a call that changes something is that of a write (see KV).
-// For a real server, "a short wait" is process.ShortWait.
+// In the interfaces below, errors of mutating calls have the same meaning as errors of writes in
+// KV. For a real server, "a short wait" is process.ShortWait.
 
-// Queues is what the workload queue needs: queues that deliver each message at least once, in any order.
+// Queues is required by the queue workload. Each message is delivered at least once, in any order.
 type Queues interface {
 	Enqueue(ctx context.Context, queue, value string) error
-	// Take returns a message, or none after a short wait. A message that is not acknowledged within redeliverAfter is
-	// delivered again.
+	// Take returns a message, or none after a short wait. A message that is not acknowledged within
+	// redeliverAfter is delivered again.
 	Take(ctx context.Context, queue string, redeliverAfter time.Duration) (Message, error)
-	// Acknowledge removes a message for good.
+	// Acknowledge removes a message permanently.
 	Acknowledge(ctx context.Context, queue string, m Message) error
-	// Backlog counts the messages that are not acknowledged, taken or not.
+	// Backlog returns the number of unacknowledged messages, including those in flight.
 	Backlog(ctx context.Context, queue string) (int, error)
 }
 
-// Message is what Take returns. The zero value is no message.
+// Message is the result of Take. The zero value means that there was no message.
 type Message struct {
 	Found bool
 	Value string
-	// Receipt is what the system needs to acknowledge it.
+	// Receipt is the system's handle for acknowledging the message.
 	Receipt string
 }
 
-// Streams is what the workload stream needs: logs that keep all their records.
+// Streams is required by the stream workload. A stream is a log that retains all its records.
 type Streams interface {
-	// Append returns the offset of the new record. Offsets are above 0 and rise; they may have gaps.
+	// Append appends a record and returns its offset. Offsets are positive and increasing, and may
+	// have gaps.
 	Append(ctx context.Context, stream, value string) (offset int64, err error)
-	// Read returns the next records behind an offset, at most limit, or none after a short wait.
+	// Read returns up to limit records after an offset, or none after a short wait.
 	Read(ctx context.Context, stream string, after int64, limit int) ([]Record, error)
 }
 
@@ -82,28 +83,33 @@ type Record struct {
 	Value  string
 }
 
-// Watches is what the workload watch needs.
+// Watches is required by the watch workload.
 type Watches interface {
-	// Change writes a watched key, and returns the revision of the change. Revisions are above 0 and rise.
+	// Change writes a watched key and returns the revision of the change. Revisions are positive
+	// and increasing.
 	Change(ctx context.Context, key, value string) (revision int64, err error)
-	// Watch returns the next changes behind a revision, at most limit, or none after a short wait. The watch stays open
-	// while each call continues where the last one ended, and takes no more from the server than calls ask for.
-	// The error wraps ErrCompacted if the system says that it no longer has the next change.
+	// Watch returns up to limit changes after a revision, or none after a short wait. The watch
+	// stays open as long as each call continues where the previous one ended, and consumes no more
+	// from the server than the calls request. The error wraps ErrCompacted if the system reports
+	// that it no longer has the next change.
 	Watch(ctx context.Context, key string, after int64, limit int) ([]Record, error)
-	// Compact lets the system forget the changes before a revision. It need not do so.
+	// Compact allows, but does not require, the system to discard the changes before a revision.
 	Compact(ctx context.Context, revision int64) error
 }
 
-// ErrCompacted says that a watch can't go on from its revision.
+// ErrCompacted indicates that a watch cannot continue because its revision was compacted.
 var ErrCompacted = errors.New("the revision is compacted")
 
-// Locks is what the workload lock needs: locks with a lease. A client holds one lock at a time.
+// Locks is required by the lock workload. Locks have leases, and a client holds one lock at a time.
 //
-// If Lock or Renew succeeds, no other client may get the lock until ttl after the call began, or until Unlock.
+// If Lock or Renew succeeds, no other client may acquire the lock until ttl after the call began,
+// or until Unlock.
 type Locks interface {
-	// Lock takes a lock, or fails after a short wait. The fence rises with each holder; 0 says that there are no fences.
+	// Lock acquires a lock, or fails after a short wait. The fencing token increases with each
+	// holder, and is 0 if the system has none.
 	Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error)
-	// Renew extends the lease. It succeeds only if the client has held the lock all the time since Lock.
+	// Renew extends the lease. It succeeds only if the client has held the lock continuously since
+	// Lock.
 	Renew(ctx context.Context, name string, ttl time.Duration) error
 	Unlock(ctx context.Context, name string) error
 }

@@ -1,19 +1,22 @@
 package workloads
 
-// atomicity tracks whether the keys of a group were always written together. Batches are, and so is a range deletion
-// within one region. If a split has cut the group, its deletion has two parts, and once the regions are merged again
-// batches may come between them: from then on the group may look torn. Whether a deletion had one part or two is
-// known when it ends, so sightings during deletions wait until then.
+// atomicity tracks whether the keys of a group were always written atomically. Batches are atomic,
+// and so is a range deletion within one region. If a split has divided the group, a deletion has
+// two parts. Once the regions merge again, a batch can land between those parts, and from then on
+// the group may legitimately appear torn. The number of parts is known only when a deletion ends,
+// so reports of torn reads are deferred until then.
 type atomicity struct {
-	// deleting counts running deletions; cut says that one had, or may have had, several parts.
+	// deleting counts the deletions in progress. cut is set once a deletion had, or may have had,
+	// several parts.
 	deleting int
 	cut      bool
-	// torn are the sightings during deletions.
+	// torn holds the torn reads observed during deletions.
 	torn []string
 }
 
-// wholeness returns that of a group. Clients without a common key set don't see each other's deletions: for them,
-// batch does not suit regions that are split and merged again.
+// wholeness returns the atomicity tracker of a group. Clients that do not share a KeySet cannot see
+// each other's deletions, so for them the batch workload is unsuitable if regions split and merge
+// again.
 func (s *KeySet) wholeness(g group) *atomicity {
 	w := s.groups[g.prefix]
 	if w == nil {
@@ -23,13 +26,14 @@ func (s *KeySet) wholeness(g group) *atomicity {
 	return w
 }
 
-// seen records that a group looked torn, and returns what is certain by now.
+// seen records a torn read and returns those that are now known to be violations.
 func (w *atomicity) seen(torn string) (certain []string) {
 	w.torn = append(w.torn, torn)
 	return w.settle()
 }
 
-// deleted records that a deletion has ended, in one part if whole.
+// deleted records the end of a deletion, which was atomic if whole is set. It returns the torn
+// reads that are now known to be violations.
 func (w *atomicity) deleted(whole bool) (certain []string) {
 	w.deleting--
 	w.cut = w.cut || !whole

@@ -12,12 +12,15 @@ import (
 	"ordeal/cluster/simtest"
 )
 
-// TestBalance fills three stores with regions and lets three empty ones join while clients read and write, the
-// PD crashes again and again, and other faults come now and then. In the end all six must have as many
-// regions and leaders as each other, within 10 % of the mean or one; no region may have gone back to where it came from
-// without a cause, and not many more peers may have moved than was necessary, which cluster/simtest/joining.go computes;
-// besides all that every run is judged by. There is one run a seed; they take the workloads in turn, and 60 to 150
-// regions.
+// TestBalance fills three stores with regions and adds three empty ones while clients read and
+// write, PD crashes repeatedly, and other faults occur occasionally. In addition to the checks of
+// every run, it requires that:
+//
+//   - all six stores end with equal numbers of regions and leaders, within 10% of the mean or 1;
+//   - no region moves back to its previous store without cause;
+//   - the number of moved peers is close to the minimum that cluster/simtest/joining.go computes.
+//
+// There is one run per seed. The runs cycle through the workloads and use 60 to 150 regions.
 //
 //	go test ./workloads -nemesis=all -run=TestBalance -seeds=500
 func TestBalance(t *testing.T) {
@@ -39,5 +42,5 @@ func TestBalance(t *testing.T) {
 	}
 }
 
-// The regions of a run are spread over the range by its seed.
+// The seed selects a run's number of regions from this range.
 const balanceRegionsMin, balanceRegionsMax, balanceRegionsStep = 60, 150, 37

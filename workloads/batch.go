@@ -8,11 +8,12 @@ import (
 	"ordeal/checker"
 )
 
-// batch works on groups of keys that are only ever written together, by one BatchPut or DeleteRange. A read of a
-// whole group at one moment must find one batch or nothing; a mixture is reported at once. Each group has a
-// companion: a key that is written with its batches and deletions, and also alone, mostly by compares, so that
-// compares see the effects of batches and range deletions. Beside that, every key has its history, judged like any
-// other.
+// batch operates on groups of keys that are always written together, by one BatchPut or
+// DeleteRange. An atomic read of a group must observe one batch or nothing, and a mixture is
+// reported immediately. Each group has a companion key that is included in its batches and
+// deletions. The companion is also written alone, mostly by conditional writes, so that those
+// observe the effects of batches and range deletions. The history of every key is checked as usual
+// too.
 func batch(c *Ctx) {
 	b := &batchClient{hotSet: c.newHotSet("/b")}
 	b.members = func(key string) []string { return groupOf(key).all() }
@@ -22,24 +23,25 @@ func batch(c *Ctx) {
 // batchClient has a group in each slot. The last state of a slot is that of the group's companion.
 type batchClient struct {
 	hotSet
-	// torn says that this client has reported a torn batch; one is enough.
+	// torn is set once this client has reported a torn batch, to suppress further reports.
 	torn bool
 }
 
-// group is a few keys that belong together, and their companion; nobody uses other keys in their range.
+// group is a set of keys that are written together, plus their companion. No other keys lie in its
+// range.
 type group struct{ prefix string }
 
-// groupKeys is how many keys a group has.
+// groupKeys is the number of keys in a group.
 const groupKeys = 4
 
-// groupOf returns the group below a hot key. Most groups lie in one region; one that a split has
-// cut is not written any more.
+// groupOf returns the group under a hot key. Most groups lie in one region. A group that a split
+// has divided is no longer written.
 func groupOf(key string) group { return group{key + "/"} }
 
 func (g group) key(i int) string  { return fmt.Sprint(g.prefix, i) }
 func (g group) companion() string { return g.prefix + "n" }
 
-// end is behind the group's keys, and endOfAll behind the companion as well.
+// end returns the exclusive upper bound of the group's keys. endOfAll also covers the companion.
 func (g group) end() string      { return g.prefix + "a" }
 func (g group) endOfAll() string { return g.prefix + "~" }
 
@@ -51,20 +53,20 @@ func (g group) keys() []string {
 	return keys
 }
 
-// all are the group's keys and the companion.
+// all returns the group's keys and its companion.
 func (g group) all() []string { return append(g.keys(), g.companion()) }
 
-// What a client of batch does, in percent; the rest is reading one key.
+// The operation mix of batch, in percent. The remaining operations read one key.
 const (
 	batchRetiredPct = 2 // read a retired key
 	batchPutPct     = 27
 	batchDeletePct  = 1
-	// batchAlonePct is to write the companion alone.
+	// batchAlonePct is the share of writes to the companion alone.
 	batchAlonePct   = 18
 	batchGetPct     = 16
 	batchScanPct    = 16
 	batchReversePct = 16
-	// batchLimitMax bounds the limits of scans; some are less than a group.
+	// batchLimitMax bounds the limits of scans, some of which are smaller than a group.
 	batchLimitMax = 2 * groupKeys
 )
 
@@ -97,8 +99,8 @@ func (b *batchClient) step() {
 	}
 }
 
-// aloneWrites are the conditional writes of a companion alone. Another aloneRenewPct percent renew
-// it, and the rest are puts.
+// aloneWrites is the mix of conditional writes to a companion alone. Another aloneRenewPct percent
+// renew it, and the rest are puts.
 var aloneWrites = writeMix{cas: 55, compareAndDelete: 15, wrong: 25}
 
 const aloneRenewPct = 10
@@ -114,8 +116,8 @@ func (b *batchClient) writeAlone(g group, last *keyState) {
 	}
 }
 
-// renew writes a group's companion, deletes the range in which it is the only key, and writes it again if it is gone.
-// The result must be the same if a store applies all of that in one batch.
+// renew writes a group's companion, deletes a range that contains only that key, and writes it
+// again if it is absent. The result must be the same if a store applies all three in one batch.
 func (b *batchClient) renew(g group) keyState {
 	key := g.companion()
 	b.put(key, b.value())
@@ -138,7 +140,7 @@ func (b *batchClient) putGroup(g group) {
 	b.endAll(ops, write(b.Ctx, func(ctx context.Context, kv Batches) error { return kv.BatchPut(ctx, pairs) }))
 }
 
-// deleteGroup deletes the range in which the keys of the group and their companion are the only ones.
+// deleteGroup deletes the range that contains exactly the group's keys and its companion.
 func (b *batchClient) deleteGroup(g group) {
 	ops := b.beginAll(g.all(), func(int) checker.Op { return checker.Op{Kind: checker.Delete} })
 	w := b.Keys.wholeness(g)
@@ -165,11 +167,11 @@ func (b *batchClient) getGroup(g group) {
 	b.checkWhole(g, "batch get", pairs, groupKeys, b.atomic(err))
 }
 
-// checkWhole reports a group in which a read at one moment, in ascending order, saw parts of several batches, or a
-// part of one.
+// checkWhole reports a violation if an atomic read of a group observed parts of several batches, or
+// only part of one. pairs must be in ascending order.
 func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit int, atOnce bool) {
 	if !atOnce || len(pairs) == 0 || b.torn {
-		return // it failed, took several moments, or saw nothing
+		return // the read failed, was not atomic, or returned nothing
 	}
 	b.Keys.batches++
 	whole := len(pairs) == min(limit, groupKeys)
@@ -183,14 +185,14 @@ func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit
 	}
 }
 
-// report fails the run for each of the sightings.
+// report fails the run for each torn read.
 func (b *batchClient) report(sightings []string) {
 	for _, torn := range sightings {
 		b.Fail(AtomicBatches, "%s", torn)
 	}
 }
 
-// batchOf is what the values of one batch have in common.
+// batchOf returns the tag that the values of one batch share.
 func batchOf(p checker.KV) string {
 	tag, _, _ := strings.Cut(p.Value, ".")
 	return tag

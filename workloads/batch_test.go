@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// TestTornBatchesAreReported: what a read at one moment may see of a group, and what it may not.
+// TestTornBatchesAreReported checks which atomic reads of a group count as torn.
 func TestTornBatchesAreReported(t *testing.T) {
 	t.Parallel()
 	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
@@ -46,9 +46,9 @@ func TestTornBatchesAreReported(t *testing.T) {
 	}
 }
 
-// TestDeletionsInPieces: a group that is deleted in two pieces may be seen in part (batch, seed 70181: the two
-// regions were merged again between the pieces, and a batch was written). One that is deleted as a whole may not,
-// before or after.
+// TestDeletionsInPieces checks that a group may appear torn only if a deletion had two parts. It is
+// a regression test for batch seed 70181, in which the regions merged between the two parts and a
+// batch was written.
 func TestDeletionsInPieces(t *testing.T) {
 	t.Parallel()
 	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
@@ -85,7 +85,8 @@ func TestDeletionsInPieces(t *testing.T) {
 	}
 }
 
-// TestCompanion: it is in what batches write and range deletions take, and no read of the group sees it.
+// TestCompanion checks that batches and range deletions include the companion, and that reads of
+// the group do not.
 func TestCompanion(t *testing.T) {
 	t.Parallel()
 	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
@@ -100,12 +101,12 @@ func TestCompanion(t *testing.T) {
 	require.False(t, g.prefix < next.key(0) && next.key(0) < g.endOfAll(), "nobody else has keys in its range")
 }
 
-// noProc is a proc of which only the clock is asked.
+// noProc is a proc that implements only Now.
 type noProc struct{ world.Proc }
 
 func (noProc) Now() world.Time { return 0 }
 
-// TestReadersOnlyRead: and the others write.
+// TestReadersOnlyRead checks that readers never write and that the other clients do.
 func TestReadersOnlyRead(t *testing.T) {
 	t.Parallel()
 	for _, w := range withoutTransactions() {

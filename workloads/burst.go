@@ -7,36 +7,39 @@ import (
 	"ordeal/world"
 )
 
-// Burst lets clients work at full speed around faults, and slowly in between. Most of the processor time of a simulated run
-// goes into operations, and those far from a fault find little that a few would not. All clients share it.
+// Burst makes clients run at full speed around faults and slowly in between. Operations account for
+// most of the CPU time of a simulated run, and those far from a fault find few bugs. All clients
+// share one Burst.
 type Burst struct {
-	// due are the times at which faults will strike or end, rising. until is when the last burst ends.
+	// due holds the times at which faults start or end, in ascending order. until is the end of the
+	// latest burst.
 	due   []world.Time
 	until world.Time
 }
 
 const (
-	// A burst begins burstBefore a fault, so that operations are under way, and lasts until burstAfter it.
+	// A burst starts burstBefore before a fault, so that operations are in flight, and ends
+	// burstAfter after it.
 	burstBefore, burstAfter = 5 * time.Millisecond, 40 * time.Millisecond
-	// calmMax is the longest pause of a client in between.
+	// calmMax is a client's longest pause between bursts.
 	calmMax = 80 * time.Millisecond
 )
 
-// Expect says when faults will strike or end.
+// Expect sets the times at which faults will start or end. It is a no-op on a nil Burst.
 func (r *Burst) Expect(due []world.Time) {
 	if r != nil {
 		r.due = slices.Sorted(slices.Values(due))
 	}
 }
 
-// Begin begins a burst now.
+// Begin starts a burst at now. It is a no-op on a nil Burst.
 func (r *Burst) Begin(now world.Time) {
 	if r != nil {
 		r.until = now.Add(burstAfter)
 	}
 }
 
-// calmFor is how long it is until the next burst, limit at most.
+// calmFor returns the time until the next burst, capped at limit.
 func (r *Burst) calmFor(now world.Time, limit time.Duration) time.Duration {
 	for len(r.due) > 0 && r.due[0].Add(burstAfter) <= now {
 		r.due = r.due[1:]

@@ -18,7 +18,7 @@ func TestClientsBurstAroundFaults(t *testing.T) {
 	require.Equal(t, 10*time.Millisecond-burstBefore, r.calmFor(at(990), calmMax), "awake before the fault")
 	require.Zero(t, r.calmFor(at(1001), calmMax))
 	require.Equal(t, calmMax, r.calmFor(at(1000).Add(burstAfter), calmMax))
-	r.Begin(at(1500)) // a fault that came late
+	r.Begin(at(1500)) // a delayed fault
 	require.Zero(t, r.calmFor(at(1501), calmMax))
 	require.Equal(t, calmMax, r.calmFor(at(3000), calmMax))
 }

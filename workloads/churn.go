@@ -2,8 +2,8 @@ package workloads
 
 import "fmt"
 
-// churn makes new keys all the time, so that regions grow until they split, and most of them in one part of the key
-// space for a while, so that regions do not all grow alike.
+// churn keeps creating keys so that regions grow until they split. Most new keys go to a hot range
+// that moves over time, so that regions grow unevenly.
 func churn(c *Ctx) {
 	if c.Knobs = c.Knobs.withDefaults(); c.Knobs.ValueMax <= 0 {
 		c.Knobs.ValueMin, c.Knobs.ValueMax = churnValueMin, churnValueMax
@@ -18,7 +18,7 @@ const churnValueMin, churnValueMax = 100, 1000
 type churnClient struct {
 	*Ctx
 	grid grid
-	// mine are the keys that this client has made.
+	// mine holds the keys that this client has created.
 	mine []ownKey
 }
 
@@ -27,23 +27,24 @@ type ownKey struct {
 	last keyState
 }
 
-// churnWrites are the writes of a client of churn to keys that it has made.
+// churnWrites is the mix of writes to the client's existing keys.
 var churnWrites = writeMix{put: 6, cas: 8, compareAndDelete: 8, delete: 1, wrong: 10}
 
-// What else a client of churn does, in percent; the rest is reading any key of anybody.
+// The rest of churn's operation mix, in percent. The remaining operations read a random key of any
+// client.
 const (
 	churnInsertPct = 45
-	churnRecentPct = 16 // read one of the keys made last by anybody
-	// churnRecent is how many keys count as recent.
+	churnRecentPct = 16 // read a recently created key of any client
+	// churnRecent is the number of keys that count as recent.
 	churnRecent = 32
-	// churnHotPct is how many new keys go to the hot part, which is churnHotBuckets wide and moves every
-	// churnHotKeys keys of a client.
+	// churnHotPct is the percentage of new keys that go to the hot range. The range is
+	// churnHotBuckets wide and moves after every churnHotKeys keys of a client.
 	churnHotPct, churnHotBuckets, churnHotKeys = 70, 16, 128
-	// churnBusyParts is how many hot parts a run of some seconds comes to.
+	// churnBusyParts is the number of hot ranges that a run of a few seconds reaches.
 	churnBusyParts = 4
 )
 
-// churnKey returns the n-th key of a client. Clients that are about equally fast have the same hot part.
+// churnKey returns the n-th key of a client. Clients of similar speed share a hot range.
 func (g grid) churnKey(id, n int) string {
 	h := mix(uint64(id)<<32 | uint64(n))
 	bucket := int(h % uint64(g))
@@ -53,10 +54,10 @@ func (g grid) churnKey(id, n int) string {
 	return g.key(bucket, fmt.Sprintf("/c/%d/%d", id, n))
 }
 
-// hotPart is the first bucket of the hot part when a client makes its n-th key.
+// hotPart returns the first bucket of the hot range for a client's n-th key.
 func (g grid) hotPart(n int) int { return int(mix(uint64(n/churnHotKeys)) % uint64(g)) }
 
-// churnBuckets are those of the first hot parts.
+// churnBuckets returns the buckets of the first hot ranges.
 func churnBuckets(k Knobs) []int {
 	var buckets []int
 	for part := range churnBusyParts {

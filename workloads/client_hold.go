@@ -7,42 +7,45 @@ import (
 	"ordeal/world"
 )
 
-// Hold holds back the clients of a node, for faults that need them to be silent. All clients share it. They do what
-// finds a stale read: nobody asks the node until another one has taken a write; then its clients ask for that. The
-// others soon give up and try again, so that the write comes as early as it can.
+// Hold pauses the clients of a node, for faults that need the node to receive no requests. All
+// clients share one Hold. It is designed to expose stale reads: no client contacts the node until
+// another node has accepted a write, and then the held clients read that key. The other clients use
+// a short timeout, so that the write happens as early as possible.
 type Hold struct {
-	// held says whether a client is held back, nil if none is.
+	// held reports whether a client is held. It is nil if none is.
 	held func(client int) bool
-	// since is when clients began to look for a write, 0 before.
+	// since is the time from which writes are tracked, or 0 before Follow.
 	since world.Time
-	// written is the key of the first one, "" before there is one.
+	// written is the key of the first tracked write, or "" if there is none yet.
 	written string
 	reads   uint64
 }
 
 const (
-	// longPatience is that of clients that are held back: long enough for an answer that is seconds late.
+	// longPatience is the request timeout of held clients. It allows for a response that is seconds
+	// late.
 	longPatience = 4 * time.Second
-	// shortPatience is that of the others: requests to a leader that does not hear them are soon sent to its successor.
+	// shortPatience is the request timeout of the other clients, which makes them move on quickly
+	// from an unreachable leader to its successor.
 	shortPatience = 200 * time.Millisecond
-	// holdLook is how often who is held back looks whether somebody has written.
+	// holdLook is the interval at which held clients poll for a write.
 	holdLook = 5 * time.Millisecond
 )
 
-// Begin makes some clients fall silent.
+// Begin pauses the clients for which held returns true.
 func (h *Hold) Begin(held func(client int) bool) { *h = Hold{held: held} }
 
-// Follow lets them read what others write from now on.
+// Follow makes the held clients read the first key that another client writes from now on.
 func (h *Hold) Follow(now world.Time) { h.since = now }
 
-// End lets all do again what they did before, and returns how often those that were held back have read.
+// End releases all clients and returns the number of reads that the held clients made.
 func (h *Hold) End() (reads uint64) {
 	reads = h.reads
 	*h = Hold{}
 	return reads
 }
 
-// wrote notes a write that was done.
+// wrote records an acknowledged operation if it is the first tracked write.
 func (h *Hold) wrote(client int, op *checker.Op) {
 	if h == nil || h.held == nil || h.since == 0 || h.written != "" || op.Invoke < h.since || h.held(client) {
 		return
@@ -53,10 +56,11 @@ func (h *Hold) wrote(client int, op *checker.Op) {
 	}
 }
 
-// isHeld does what the client has to do while it is held back, and says whether it is.
+// isHeld reports whether the client is held, and if so performs one step of a held client.
 func (c *Ctx) isHeld() bool {
 	h := c.Hold
-	if h == nil || c.Final != nil { // a held client reads keys, which only workloads without a Final do
+	if h == nil || c.Final != nil {
+		// a held client reads keys, which only workloads without a Final do
 		return false
 	}
 	switch {

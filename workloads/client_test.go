@@ -69,7 +69,7 @@ func (c *simCluster) Contents(p world.Proc) map[string]string {
 	return contents
 }
 
-// forgetfulCaller acknowledges a share of the writes without sending them.
+// forgetfulCaller acknowledges a fraction of the writes without sending them.
 type forgetfulCaller struct {
 	kvclient.Caller
 	cluster *simCluster

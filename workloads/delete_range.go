@@ -5,9 +5,10 @@ import (
 	"errors"
 )
 
-// deleteRange deletes the keys of [start, end), and checks that it had no effect if that is what the system says: a range
-// may be deleted in parts, of which one fails. Whether anybody misses the other keys is luck. One report is enough for all
-// clients.
+// deleteRange deletes the keys in [start, end). A range may be deleted in parts, of which one can
+// fail, so deleteRange checks that a deletion reported as having no effect deleted nothing. The
+// history would reveal that only if a client happened to read the keys. At most one violation is
+// reported for all clients.
 func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	done, err = request(c, writing, func(ctx context.Context, kv Ranges) (string, error) {
 		return kv.DeleteRange(ctx, start, end)

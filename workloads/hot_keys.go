@@ -2,8 +2,8 @@ package workloads
 
 import "fmt"
 
-// hotSet is a client's view of the hot keys. Each slot has one key at a time, which is retired
-// after rotateAfter operations of all clients. The next generation of the slot takes its place.
+// hotSet is a client's view of the hot keys. Each slot holds one key at a time, which is retired
+// after rotateAfter operations by all clients and replaced by the slot's next generation.
 type hotSet struct {
 	*Ctx
 	grid grid
@@ -11,11 +11,12 @@ type hotSet struct {
 	dir         string
 	slots       []hotSlot
 	rotateAfter int
-	// members returns the keys that are retired with a slot's key. nil stands for the key itself.
+	// members returns the keys that are retired with a slot's key. If it is nil, only the key
+	// itself is retired.
 	members func(key string) []string
 }
 
-// hotSlot is the last state that a client saw of a slot in a generation.
+// hotSlot is the last state that a client observed in one generation of a slot.
 type hotSlot struct {
 	generation int
 	last       keyState
@@ -29,7 +30,8 @@ func (c *Ctx) newHotSet(dir string) hotSet {
 	}
 }
 
-// hotKey puts each generation of a slot into another part of the key space; slots stay evenly spread.
+// hotKey returns the key of a slot's generation. Each generation lies in a different part of the
+// key space, and the slots stay evenly spread.
 func (g grid) hotKey(dir string, slot, slots, generation int) string {
 	return g.key(g.home(slot, slots, generation), fmt.Sprintf("%s/%d/%d", dir, slot, generation))
 }
@@ -54,15 +56,16 @@ func (h *hotSet) use(i int) (key string, last *keyState) {
 // getRetired reads a random retired key. There must be one.
 func (c *Ctx) getRetired() { c.get(c.Keys.retired[c.Rand.IntN(len(c.Keys.retired))]) }
 
-// writeMix has the shares of the writes of a single key, in percent of all operations.
+// writeMix holds the shares of single-key writes, in percent of all operations.
 type writeMix struct {
 	put, cas, compareAndDelete, delete int
-	// wrong is the percentage of compare-and-swaps that expect a value that is believed to be wrong.
+	// wrong is the percentage of compare-and-swaps that expect a value that is believed to be
+	// wrong.
 	wrong int
 }
 
-// tryWrite makes the write of the mix that the roll d selects, and updates *last. It returns false
-// if the roll selects none, or if that write is not possible.
+// tryWrite performs the write that the roll d selects from the mix, and updates *last. It returns
+// false if the roll selects none, or if that write is not possible.
 func (c *Ctx) tryWrite(d *opMix, m writeMix, key string, last *keyState) bool {
 	switch {
 	case d.in(m.put):

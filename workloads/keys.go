@@ -2,20 +2,20 @@ package workloads
 
 import "fmt"
 
-// grid is the number of buckets of the key space: every key begins with the name of its bucket, in hexadecimal digits
-// that sort as the buckets do. Up to 256 regions there are two digits (k00 to kff), beyond that four, so that each
-// region has some buckets of its own.
+// grid is the number of buckets in the key space. Every key starts with its bucket number in
+// fixed-width hexadecimal, so keys sort by bucket. There are two digits (k00 to kff) for up to 256
+// regions and four beyond that, so that each region has buckets of its own.
 type grid int
 
 const (
 	coarse grid = 1 << 8
 	fine   grid = 1 << 16
-	// RegionsMax is the largest number of regions that the keys can be split into: a quarter of the fine buckets, so
-	// that the bucket in front of a border belongs to the region in front of it.
+	// RegionsMax is the maximum number of regions that the keys can be split into. It is a quarter
+	// of the fine buckets, so that the bucket before a boundary belongs to the region before it.
 	RegionsMax = 1 << 14
 )
 
-// gridFor returns the grid for so many regions.
+// gridFor returns the grid for the given number of regions.
 func gridFor(regions int) grid {
 	if regions <= int(coarse) {
 		return coarse
@@ -23,7 +23,7 @@ func gridFor(regions int) grid {
 	return fine
 }
 
-// key returns the first key of a bucket, followed by rest. Buckets beyond the last one start over.
+// key returns the prefix of a bucket followed by rest. Bucket numbers wrap around.
 func (g grid) key(bucket int, rest string) string {
 	digits := 2
 	if g == fine {
@@ -32,8 +32,8 @@ func (g grid) key(bucket int, rest string) string {
 	return fmt.Sprintf("k%0*x", digits, bucket%int(g)) + rest
 }
 
-// stride is the distance in buckets between two generations of a key: about a seventh of all, and coprime to their
-// number, so that generations visit every bucket.
+// stride returns the distance in buckets between two generations of a key. It is about a seventh of
+// the buckets and coprime to their number, so that generations visit every bucket.
 func (g grid) stride() int {
 	if g == coarse {
 		return 37
@@ -41,10 +41,10 @@ func (g grid) stride() int {
 	return 37*int(fine/coarse) + 1
 }
 
-// home is the bucket of a generation of a slot: slots stay evenly spread.
+// home returns the bucket of a slot's generation. The slots stay evenly spread.
 func (g grid) home(slot, slots, generation int) int { return slot*int(g)/slots + generation*g.stride() }
 
-// hotBuckets are those of the first generation of every slot.
+// hotBuckets returns the buckets of the first generation of every slot.
 func hotBuckets(k Knobs) []int {
 	var buckets []int
 	for slot := range k.HotKeys {
@@ -53,8 +53,8 @@ func hotBuckets(k Knobs) []int {
 	return buckets
 }
 
-// SplitKeys returns the n-1 borders that split the keys of all workloads into n regions with about the same number of
-// keys. n is from 1 to RegionsMax.
+// SplitKeys returns the n-1 boundaries that split the keys of all workloads into n regions of
+// similar size. It panics unless n is between 1 and RegionsMax.
 func SplitKeys(n int) [][]byte {
 	var keys [][]byte
 	for _, bucket := range borders(n) {
@@ -63,7 +63,7 @@ func SplitKeys(n int) [][]byte {
 	return keys
 }
 
-// borders are the buckets at which the regions but the first begin.
+// borders returns the first bucket of each of n regions, except the first region.
 func borders(n int) []int {
 	if n < 1 || n > RegionsMax {
 		panic(fmt.Sprintf("traffic: can't split keys into %d regions, want 1 to %d", n, RegionsMax))
@@ -75,7 +75,7 @@ func borders(n int) []int {
 	return buckets
 }
 
-// mix spreads numbers over all 64 bits, the same numbers in the same way in every run.
+// mix is a deterministic 64-bit hash, the output function of SplitMix64.
 func mix(x uint64) uint64 {
 	x += 0x9e3779b97f4a7c15
 	x = (x ^ (x >> 30)) * 0xbf58476d1ce4e5b9
@@ -83,47 +83,50 @@ func mix(x uint64) uint64 {
 	return x ^ (x >> 31)
 }
 
-// KeySet is what the clients of a run share about keys: which are hot, which are retired, and all that were ever
-// used. In the simulated world only one client runs at a time, so they share one KeySet. It is not safe for
-// concurrent use: in the real world each client has its own. Clients still meet at the same keys if they are about
-// equally fast, because the names of keys depend only on workload, slot and generation.
+// KeySet holds the key state that the clients of a run share: the hot keys, the retired keys and
+// all keys ever used. It is not safe for concurrent use. In a simulation only one client runs at a
+// time, so all clients share one KeySet. In the real world each client has its own. Clients of
+// similar speed still contend for the same keys, because key names depend only on the workload,
+// slot and generation.
 type KeySet struct {
 	slots   []slot
 	retired []string
 	used    []string
-	// seen and groups are only looked up.
+	// seen and groups are never iterated.
 	seen   map[string]struct{}
 	groups map[string]*atomicity
 	// acked has the highest acknowledged offset of each stream, or revision of each watched key.
 	acked map[string]int64
-	// stuck says that a consumer was reported for getting nothing.
+	// stuck is set once a consumer was reported for not making progress.
 	stuck bool
-	// batches is how often somebody looked whether a group is whole.
+	// batches counts the atomicity checks of groups.
 	batches uint64
-	// parted is how many reads of several keys were answered in parts, apart says that one saw a region at two moments.
+	// parted counts the multi-key reads that were served in parts. apart is set once such a read
+	// was reported for observing two states of one region.
 	parted uint64
 	apart  bool
-	// denied says that a deletion was reported as not executed that had deleted something.
+	// denied is set once a deletion was reported for taking effect despite being rejected.
 	denied bool
 }
 
-// Batches is how often a group of keys that are written together was looked at.
+// Batches returns the number of reads that checked the atomicity of a group of keys.
 func (s *KeySet) Batches() uint64 { return s.batches }
 
-// PartialReads is how many reads of several keys were answered in parts.
+// PartialReads returns the number of multi-key reads that were served in parts.
 func (s *KeySet) PartialReads() uint64 { return s.parted }
 
-// slot is the place of a hot key, or of a group of them, whose keys change with each generation.
+// slot holds one hot key or group of keys, which changes with each generation.
 type slot struct {
 	generation, ops int
 }
 
-// NewKeySet returns an empty one.
+// NewKeySet returns an empty KeySet.
 func NewKeySet() *KeySet {
 	return &KeySet{seen: map[string]struct{}{}, groups: map[string]*atomicity{}, acked: map[string]int64{}}
 }
 
-// Used returns all keys that were ever used, in the order of their first use. It must not be modified.
+// Used returns all keys that were ever used, in order of first use. The caller must not modify the
+// result.
 func (s *KeySet) Used() []string { return s.used }
 
 func (s *KeySet) use(key string) {
@@ -133,9 +136,9 @@ func (s *KeySet) use(key string) {
 	}
 }
 
-// turn counts an operation on a slot and returns the slot's generation. Every rotateAfter operations there is a new
-// one; rotated says that this is its first. The first generations of slots differ in length, so that they do not all
-// end at the same time.
+// turn counts an operation on a slot and returns the slot's generation, which advances every
+// rotateAfter operations. rotated reports whether this is the generation's first operation. The
+// first generations are staggered so that the slots do not all rotate at once.
 func (s *KeySet) turn(i, slots, rotateAfter int) (generation int, rotated bool) {
 	for len(s.slots) < slots {
 		s.slots = append(s.slots, slot{ops: len(s.slots) * rotateAfter / slots})

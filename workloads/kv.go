@@ -7,86 +7,92 @@ import (
 	"ordeal/checker"
 )
 
-// ErrNoEffect marks the error of a write that had no effect and never will have one. See NoEffect.
+// ErrNoEffect marks the error of a write that has not taken effect and never will. See NoEffect.
 var ErrNoEffect = errors.New("no effect")
 
 // KV is one client of the system under test. It belongs to one proc, which makes one blocking call
-// at a time. A client of a real server must return by the deadline of the context. In a simulation
-// the context has no deadline: the client limits its calls by the clock of its proc.
+// at a time. A client of a real server must return by the context's deadline. In a simulation the
+// context has no deadline, and the client must time out its calls with its proc's clock.
 //
-// An error of a write leaves three possibilities, and the verdict depends on telling them apart:
+// The result of a write has one of three meanings, and the verdict depends on distinguishing them:
 //
-//   - nil: it was done, once;
-//   - an error that wraps ErrNoEffect: it certainly had no effect, and never will have any: the connection was refused,
-//     or the server said no;
-//   - any other error: nobody knows. It may have taken effect, or may still do so. A time-out is such an error.
+//   - nil: the write took effect exactly once.
+//   - An error that wraps ErrNoEffect: the write definitely has not taken effect and never will,
+//     for example because the connection was refused or the server rejected it.
+//   - Any other error, such as a timeout: the write is indeterminate. It may have taken effect, or
+//     may still do so.
 //
-// A write of unknown outcome must not be sent again behind a workload's back. An error of a read says only that nothing
-// was read.
+// A client must not retry an indeterminate write. An error from a read means only that nothing was
+// read.
 type KV interface {
 	Get(ctx context.Context, key string) (Value, error)
 	Put(ctx context.Context, key, value string) error
 	Delete(ctx context.Context, key string) error
-	// CompareAndSwap writes value if the key holds what old says, absence included. Who can't do that returns an error
-	// that wraps ErrNoEffect; workloads go on without it.
+	// CompareAndSwap writes value if the key's current state, which may be absent, equals old. A
+	// system without this operation returns an error that wraps ErrNoEffect, and workloads continue
+	// without it.
 	CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error)
 }
 
-// Value is what a key holds. The zero value is that of an absent key.
+// Value is the state of a key. The zero value means that the key is absent.
 type Value struct {
 	Found bool
 	Value string
 }
 
-// Some is the value of a key that is there.
+// Some returns the Value of a key that holds value.
 func Some(value string) Value { return Value{Found: true, Value: value} }
 
-// Swap is the answer to a compare: whether it took effect, and, if it did not, what the key held instead. Seen is nil
-// for a system that says just "not swapped".
+// Swap is the result of a conditional write: whether it took effect and, if not, the value that the
+// key held. Seen is nil if the system does not report that value.
 type Swap struct {
 	Swapped bool
 	Seen    *Value
 }
 
-// A client may have the following methods beside those of KV. abilities.go has more, and how workloads find them.
+// A client may implement the following interfaces in addition to KV. abilities.go defines more, and
+// the way in which workloads detect them.
 
-// CompareAndDeleter deletes a key if it holds old. Without it workloads delete less often: a blind delete of unknown
-// outcome excuses any later absence.
+// CompareAndDeleter deletes a key if it holds old. Without it workloads delete less often, because
+// an indeterminate unconditional delete can explain any later absence.
 type CompareAndDeleter interface {
 	CompareAndDelete(ctx context.Context, key, old string) (Swap, error)
 }
 
-// Ranges is what the workloads scan and batch need. What a call reads or writes is one moment, unless Places names
-// several.
+// Ranges is required by the scan and batch workloads. Each call must be atomic, unless
+// [LogPositions] reports several positions for it.
 type Ranges interface {
-	// Scan returns at most limit pairs of [start, end), in ascending order, or, if reverse, the last ones in descending
-	// order. An empty end is the end of the key space.
+	// Scan returns up to limit pairs in [start, end) in ascending order or, if reverse is set, the
+	// last pairs in descending order. An empty end means the end of the key space.
 	Scan(ctx context.Context, start, end string, limit int, reverse bool) ([]checker.KV, error)
 	// DeleteRange deletes the keys of [start, end). If it fails after deleting a part of the range,
-	// all keys before done are deleted. A system that deletes the range atomically may leave done empty.
+	// all keys before done are deleted. A system that deletes the range atomically may leave done
+	// empty.
 	DeleteRange(ctx context.Context, start, end string) (done string, err error)
 }
 
-// Batches is what the workload batch needs beside Ranges.
+// Batches is required by the batch workload, in addition to Ranges.
 type Batches interface {
-	// BatchGet returns what the keys hold, in their order.
+	// BatchGet returns the values of keys, in the same order.
 	BatchGet(ctx context.Context, keys []string) ([]Value, error)
-	// BatchPut writes all pairs at one moment, or none.
+	// BatchPut writes all pairs atomically.
 	BatchPut(ctx context.Context, pairs []checker.KV) error
 }
 
 // Transactions is required by the txn workload. A system that guarantees less than strict
 // serializability reports its level through harness.Isolated.
 type Transactions interface {
-	// Transact reads keys and writes what change makes of their values, in one transaction. Without change it only reads. It
-	// returns what it read. change may be called several times, but is not told so: all that counts is the last one.
-	// The error is that of a write; a conflict wraps ErrNoEffect.
+	// Transact reads keys and writes the pairs that change computes from their values, in one
+	// transaction. It returns the values read. If change is nil, the transaction is read-only.
+	// change may be called several times, and only the last call counts. Errors have the same
+	// meaning as for writes, and a conflict wraps ErrNoEffect.
 	Transact(ctx context.Context, keys []string, change func([]Value) []checker.KV) ([]Value, error)
 }
 
-// LogPositions returns the log positions at which the last call was answered: one, or several for an answer that was put
-// together. A run compares them, so that a stale answer shows even if its value is right. The result may be
-// overwritten by the next call.
+// LogPositions is implemented by clients that report the log positions at which the last call was
+// served. There are several if the response was assembled from parts. A run compares the positions
+// to detect stale responses even if their values are correct. The next call may overwrite the
+// result.
 type LogPositions interface {
 	Places() []LogPosition
 }
@@ -95,7 +101,7 @@ type LogPositions interface {
 type LogPosition struct {
 	Region, Term, Index uint64
 	Epoch               checker.Epoch
-	// Store is the node that answered, 0 if the client does not know.
+	// Store is the node that served the request, or 0 if the client does not know.
 	Store uint64
 	// Revision is the revision of the store in the response, or 0.
 	Revision int64
@@ -108,11 +114,13 @@ type Revisions interface {
 	Revision() int64
 	// GetAt returns the value that a key had at a past revision.
 	GetAt(ctx context.Context, key string, revision int64) (Value, error)
-	// Compact discards the revisions before the given one. After it succeeds, GetAt must refuse them.
+	// Compact discards the revisions before the given one. After it succeeds, GetAt must refuse
+	// them.
 	Compact(ctx context.Context, revision int64) error
 }
 
-// NoEffect marks the error of a write that certainly had no effect. Its text stays as it is.
+// NoEffect marks err as the error of a write that definitely had no effect. The message is
+// unchanged, and NoEffect(nil) is nil.
 func NoEffect(err error) error {
 	if err == nil || errors.Is(err, ErrNoEffect) {
 		return err
@@ -125,5 +133,5 @@ type noEffect struct{ error }
 // Unwrap lets errors.Is and errors.As find the cause.
 func (e noEffect) Unwrap() error { return e.error }
 
-// Is says that the error is an ErrNoEffect as well.
+// Is reports whether target is ErrNoEffect.
 func (e noEffect) Is(target error) bool { return target == ErrNoEffect }

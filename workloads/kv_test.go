@@ -13,10 +13,11 @@ import (
 	"ordeal/world"
 )
 
-// small is a client that can do no more than it must, and says of a compare just whether it swapped.
+// small is a client that implements only KV, and whose CompareAndSwap does not report the observed
+// value.
 type small struct {
 	data map[string]string
-	err  error // of the next write, which takes effect all the same
+	err  error // returned by writes, which take effect regardless
 }
 
 func (s *small) Get(_ context.Context, key string) (Value, error) {
@@ -65,7 +66,8 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// TestNotSwappedSaysNoMore: who hears just "not swapped" must not be taken to have seen that the key is absent.
+// TestNotSwappedSaysNoMore checks that a failed swap without an observed value is not recorded as
+// observing an absent key.
 func TestNotSwappedSaysNoMore(t *testing.T) {
 	t.Parallel()
 	ctx := newCtx(&small{data: map[string]string{"a": "1"}})
@@ -88,8 +90,8 @@ func TestNoEffect(t *testing.T) {
 	require.NoError(t, NoEffect(nil))
 }
 
-// TestSmallClients: a client of the four calls that KV demands is enough for all workloads that do not say what it
-// lacks.
+// TestSmallClients checks that the four methods of KV suffice for every workload that does not
+// report a missing feature.
 func TestSmallClients(t *testing.T) {
 	t.Parallel()
 	lacking := map[string]bool{"scan": true, "batch": true, "txn": true, "queue": true, "stream": true, "watch": true, "lock": true}
@@ -109,7 +111,7 @@ func TestSmallClients(t *testing.T) {
 	}
 }
 
-// ticking is a proc for which time passes only while it sleeps, and a little whenever it looks.
+// ticking is a proc whose clock advances when it sleeps, and by 1 ns on each call to Now.
 type ticking struct {
 	noProc
 	now world.Time

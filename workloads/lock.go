@@ -8,26 +8,30 @@ import (
 	"ordeal/checker"
 )
 
-// The history of a lock says when each client may rely on it: from a successful Lock until Unlock, or until the last
-// successful renewal runs out. A lease that the system revokes early shows as a second holder.
+// The history of a lock records when each client may rely on it: from a successful Lock until
+// Unlock, or until the last successful renewal expires. A lease that the system revokes early
+// appears as a second holder.
 
 const (
 	// lockTTL is the shortest lease that etcd grants.
 	lockTTL = 2 * time.Second
-	// lockTrusted is how long a client relies on a lease. The rest allows for clocks that run at different speeds.
+	// lockTrusted is how long a client relies on a lease. The rest allows for clocks that run at
+	// different speeds.
 	lockTrusted    = lockTTL * 9 / 10
 	lockRenewEvery = lockTTL / 5
-	// The first lock is held for up to lockShortMax, so it changes hands often; the others for up to lockLongMax, across faults.
+	// The first lock is held for up to lockShortMax, so that it changes holders often. The others
+	// are held for up to lockLongMax, across faults.
 	lockShortMax, lockLongMax = 50 * time.Millisecond, 12 * lockTTL
-	// lockAbandonPct is how many holders leave the lock to its lease, as a client that crashes does.
+	// lockAbandonPct is the percentage of holders that let their lease expire, like a crashed
+	// client.
 	lockAbandonPct = 3
 	// lockRetryMax bounds the pause after a lock was refused.
 	lockRetryMax = 200 * time.Millisecond
-	// lockClients is how many clients there are for each lock.
+	// lockClients is the number of clients per lock.
 	lockClients = 2
 )
 
-// locks takes one of a few locks, renews its lease for a while, and gives it back.
+// locks repeatedly acquires one of a few locks, renews its lease for a while, and releases it.
 func locks(c *Ctx) {
 	c.loop(func() {
 		lock, hold := c.Rand.IntN(max(2, c.Clients/lockClients)), lockLongMax
@@ -53,7 +57,7 @@ func (c *Ctx) holdLock(name string, hold time.Duration, abandon bool) bool {
 	if err == nil && fence != 0 {
 		op.Found, op.Read = true, fmt.Sprint(fence)
 	}
-	// After an error the client does not rely on the lock, whatever the system has done.
+	// After an error the client does not rely on the lock, even if the system granted it.
 	if !c.end(op, NoEffect(err)) {
 		return false
 	}

@@ -16,14 +16,16 @@ import (
 	"ordeal/harness"
 )
 
-// driver has the flags of `ordeal run`, for `go test ./workloads -nemesis=all -seeds=20`. Tests only
-// read it.
+// driver provides the flags of `ordeal run` for `go test ./workloads -nemesis=all -seeds=20`. Tests
+// do not modify it.
 var driver = runner.NewDriver(flag.NewFlagSet("", flag.ContinueOnError))
 
-// short are the flags of TestNemesis if none is given: enough to see in seconds that it works.
+// short holds the flags that TestNemesis uses if none are given. They make a smoke test of a few
+// seconds.
 var short = map[string]string{"seeds": "1", "duration": "5s", "out": filepath.Join(harness.DefaultOut, "test")}
 
-// notInTests are the flags of `ordeal run` that go test has itself, or that concern a search.
+// notInTests lists the flags of `ordeal run` that go test already defines, or that control a
+// search.
 var notInTests = []string{"until-fail", "for", "shrink", "replay", "again", "v", "json", "junit"}
 
 func TestMain(m *testing.M) {
@@ -61,8 +63,8 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It has
-// the flags, the workers and the directories of `ordeal run`.
+// TestNemesis runs workloads under faults in simulated clusters, with a subtest for each run. It
+// has the flags, the workers and the directories of `ordeal run`.
 func TestNemesis(t *testing.T) {
 	for _, w := range driver.Workloads() {
 		t.Run(w, func(t *testing.T) {

@@ -9,9 +9,10 @@ import (
 	"ordeal/checker"
 )
 
-// The store has no lists, sets or counters. These workloads build them as its users do: an object is the value of a
-// key, changed by a read and a compare-and-swap. The history records the change as a whole: done if a swap was, of
-// unknown outcome if that of a swap is, and else without effect.
+// The store has no lists, sets or counters. These workloads build them as an application would: an
+// object is the value of a key, updated by a read and a compare-and-swap. The history records each
+// update as one operation. It is ok if a swap succeeded, indeterminate if a swap was, and failed
+// otherwise.
 
 // The models of package checker/objects.
 const (
@@ -20,18 +21,18 @@ const (
 	modelCounter = "counter"
 )
 
-// objectSeparator stands between elements. No element has one.
+// objectSeparator separates elements. No element contains it.
 const objectSeparator = " "
 
 const (
-	// objectWritePct is how many percent of what a client does are changes; the rest is reading.
+	// objectWritePct is the percentage of operations that are updates. The rest are reads.
 	objectWritePct = 45
-	// objectRetiredPct is how many read a retired key.
+	// objectRetiredPct is the percentage of operations that read a retired key.
 	objectRetiredPct = 3
-	// objectSwapsMax bounds how often a client tries to swap for one change: others may be faster each time.
+	// objectSwapsMax bounds the swap attempts for one update, which can lose every race.
 	objectSwapsMax = 8
-	// objectRotateMax is after how many operations a key is retired at the latest: whoever reads an object reads all
-	// of it.
+	// objectRotateMax is the maximum number of operations before a key is retired. It is low
+	// because every read returns the whole object.
 	objectRotateMax = 120
 )
 
@@ -64,7 +65,7 @@ func counters(c *Ctx) {
 	c.objects("/n", checker.Increment, func(old, _ string) string {
 		n, err := strconv.ParseInt(old, 10, 64)
 		if err != nil && old != "" {
-			return old // no client wrote that: a read will report it
+			return old // no client wrote this value; a read will report it
 		}
 		return strconv.FormatInt(n+1, 10)
 	})
@@ -83,7 +84,7 @@ func (c *Ctx) newObjectSet(dir string) hotSet {
 	return h
 }
 
-// objects works on a few hot objects below dir.
+// objects runs a client on a few hot objects under dir.
 func (c *Ctx) objects(dir string, kind checker.OpKind, changed func(old, element string) string) {
 	o := &objectClient{hotSet: c.newObjectSet(dir), kind: kind, changed: changed}
 	c.loop(o.step)
@@ -102,7 +103,7 @@ func (o *objectClient) step() {
 	}
 }
 
-// change makes one change to an object, whatever it takes.
+// change applies one update to an object, retrying on contention.
 func (o *objectClient) change(key string) {
 	element := o.newValue(0, 0)
 	if o.kind == checker.Increment {
@@ -129,13 +130,13 @@ func (o *objectClient) change(key string) {
 	o.end(op, err)
 }
 
-// read reads an object that is to be changed. If that fails, nothing has been changed.
+// read reads an object before an update. An error is marked as having no effect.
 func (o *objectClient) read(key string) (Value, error) {
 	v, err := o.requestGet(key)
 	return v, NoEffect(err)
 }
 
-// sawContents records what a read saw, as the model of the workload has it.
+// sawContents records the result of a read in the form that the workload's model expects.
 func (c *Ctx) sawContents(op *checker.Op, v Value) {
 	op.Found = v.Found
 	switch {

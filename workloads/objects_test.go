@@ -16,8 +16,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestObjects: runs of the workloads on lists, sets and counters are fine, and find a planted bug.
-// What a run that fails leaves is judged alike by `ordeal check`.
+// TestObjects checks that the list, set and counter workloads pass on correct code and find a
+// planted bug, and that `ordeal check` finds the same violation in the failed run's history.
 func TestObjects(t *testing.T) {
 	pool, err := runner.NewPool(t.Context(), harness.NewConsole(os.Stderr), true)
 	require.NoError(t, err)
@@ -40,10 +40,10 @@ func TestObjects(t *testing.T) {
 	}
 }
 
-// linearizability is the kind of verdict that models come to.
+// linearizability is the failure kind that models report.
 const linearizability = "linearizability"
 
-// staleSeedsMax is how many runs may go by until one finds stale reads, of which about every second does.
+// staleSeedsMax bounds the runs needed to find a stale read. About every second run finds one.
 const staleSeedsMax = 40
 
 func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
@@ -52,7 +52,7 @@ func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
 		s, err := d.Run(t.Context(), cfg)
 		require.NoError(t, err)
 		if s.Verdict != checker.FAIL || s.Kind != linearizability {
-			continue // a run may be stopped by another check before the model sees anything
+			continue // another check may stop a run before the model detects a violation
 		}
 		t.Logf("seed %d: %s", cfg.Seed, s.Reason())
 		require.FileExists(t, filepath.Join(cfg.Out, harness.ReportFile))

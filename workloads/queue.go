@@ -10,12 +10,14 @@ import (
 
 const (
 	queueCount = 2
-	// queueEnqueuePct is below half, so that queues stay short. The other operations take.
+	// queueEnqueuePct is below 50 so that queues stay short. The other operations take messages.
 	queueEnqueuePct = 35
-	// queueDropPct is how many messages are taken and not acknowledged, as by a worker that crashes.
+	// queueDropPct is the percentage of messages that are taken but not acknowledged, as by a
+	// crashed worker.
 	queueDropPct   = 10
 	redeliverAfter = time.Second
-	// The final drain looks queueLooksMax times, queueLookEvery apart, for a message that the backlog counts.
+	// While the backlog is not empty, the final drain polls up to queueLooksMax times, at intervals
+	// of queueLookEvery.
 	queueLooksMax, queueLookEvery = 16, redeliverAfter / 4
 )
 
@@ -42,7 +44,7 @@ func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 	if err == nil {
 		op.Found, op.Read = m.Found, m.Value
 	}
-	// A take removes nothing, so one without an answer had no effect that counts.
+	// A take removes nothing, so one without a response has no effect on the model.
 	if c.end(op, NoEffect(err)) && m.Found && acknowledge {
 		ack := c.begin(checker.Op{Kind: checker.Ack, Key: queue, Value: m.Value})
 		c.end(ack, write(c, func(ctx context.Context, q Queues) error { return q.Acknowledge(ctx, queue, m) }))
@@ -50,8 +52,9 @@ func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 	return err == nil && m.Found
 }
 
-// finalQueue works until the backlog is empty, which it records as a drain. A backlog that stays is a failed drain and
-// no violation: a wall clock that went back may put a redelivery off for hours.
+// finalQueue consumes messages until the backlog is empty, and records that as a drain. A remaining
+// backlog is a failed drain but not a violation, because a wall clock that jumped back can delay a
+// redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
 	for looks := 1; ; looks++ {
 		if c.work(queue, true) {

@@ -7,10 +7,11 @@ import (
 	"ordeal/world"
 )
 
-// RateMin and RateMax bound Knobs.Rate, in operations a second.
+// RateMin and RateMax bound Knobs.Rate, in operations per second.
 const RateMin, RateMax = 10, 10_000
 
-// CheckRate returns an error for a rate out of bounds. 0 is none.
+// CheckRate returns an error if rate is neither 0, which means unlimited, nor between RateMin and
+// RateMax.
 func CheckRate(rate int) error {
 	if rate != 0 && (rate < RateMin || rate > RateMax) {
 		return fmt.Errorf("a rate of %d operations a second: want %d to %d, or 0 for as many as there can be",
@@ -19,14 +20,15 @@ func CheckRate(rate int) error {
 	return nil
 }
 
-// RateLimiter says when the operations of all clients are due, who share it. They are due at even times, whoever does them, so
-// that what one sleeps too long does not add up, and the others go on where one waits for an answer.
+// RateLimiter schedules the operations of all clients that share it at even intervals. Any client
+// can take the next slot, so oversleeping does not accumulate, and the other clients continue while
+// one waits for a response.
 type RateLimiter struct {
 	every time.Duration
 	next  world.Time
 }
 
-// NewPace returns one for so many operations a second, nil for 0.
+// NewPace returns a RateLimiter for rate operations per second, or nil if rate is 0.
 func NewPace(rate int) *RateLimiter {
 	if rate == 0 {
 		return nil
@@ -35,21 +37,22 @@ func NewPace(rate int) *RateLimiter {
 }
 
 const (
-	// missedMax is how much is made up for if operations come late. A system that has not answered for longer is not
-	// flooded.
+	// missedMax bounds the backlog of late operations, so that a system is not flooded after a long
+	// stall.
 	missedMax = 200 * time.Millisecond
-	// paceLook is how often a client that waits for its turn asks whether to stop.
+	// paceLook is the interval at which a waiting client checks whether to stop.
 	paceLook = 50 * time.Millisecond
 )
 
-// take returns when the next operation is due, which is then the caller's.
+// take reserves the next slot for the caller and returns its time.
 func (p *RateLimiter) take(now world.Time) world.Time {
 	due := max(p.next, now.Add(-missedMax))
 	p.next = due.Add(p.every)
 	return due
 }
 
-// await waits until an operation of this client is due. It returns early if it is time to stop.
+// await waits until this client's next operation is due. It returns early if the client should
+// stop.
 func (c *Ctx) await() {
 	if c.Pace == nil {
 		return
@@ -62,8 +65,9 @@ func (c *Ctx) await() {
 	}
 }
 
-// Keys are hot if each is used hotRate times a second, and retired after retireEvery, or earlier where they were used
-// often enough. So clients meet at any rate, and no key has a history that is long to judge.
+// Each hot key is used about hotRate times per second and retired after retireEvery seconds, or
+// earlier once it reaches the operation limit. Clients therefore contend at any rate, and no key's
+// history is expensive to check.
 const (
 	hotRate        = 100
 	hotMin, hotMax = 2, 64
@@ -71,7 +75,7 @@ const (
 	retireMin      = 20
 )
 
-// hotKeys and rotateAfter are the defaults for a rate.
+// hotKeys and rotateAfter return the defaults of the knobs for a rate.
 func hotKeys(rate int) int {
 	if rate == 0 {
 		return 16

@@ -2,11 +2,13 @@ package workloads
 
 import "ordeal/checker"
 
-// A system may answer a read of several keys in parts, one for each region. Whatever it reads in one region is of one
-// moment: an answer that comes in two parts, although the region had the same range both times, must be of one index of
-// its log. Only a scan may go on later in the same region, if its answer had become too large.
+// A system may serve a multi-key read in parts, one per region. The keys of one region must be read
+// from one snapshot: if two parts come from a region whose range did not change, they must have the
+// same log index. The exception is a scan, which may continue later in the same region if its
+// response became too large.
 
-// apart returns two of the parts of an answer that are of one region with one range, and of different moments.
+// apart returns two parts of a response that come from the same region and range but have different
+// log indexes.
 func apart(at []LogPosition) (first, second LogPosition, found bool) {
 	for i, p := range at {
 		for _, q := range at[:i] {
@@ -18,12 +20,12 @@ func apart(at []LogPosition) (first, second LogPosition, found bool) {
 	return first, second, false
 }
 
-// sameRange says whether two answers come from one region that had the same range both times.
+// sameRange reports whether two positions belong to the same region with the same range.
 func (p LogPosition) sameRange(q LogPosition) bool {
 	return p.Region != 0 && p.Region == q.Region && p.Epoch.Version == q.Epoch.Version
 }
 
-// oneMoment says whether all parts of an answer are of one moment.
+// oneMoment reports whether all parts of a response come from one snapshot.
 func oneMoment(at []LogPosition) bool {
 	for i, p := range at {
 		if i > 0 && !(p.sameRange(at[0]) && p.Index == at[0].Index) {
@@ -33,7 +35,8 @@ func oneMoment(at []LogPosition) bool {
 	return true
 }
 
-// checkMoments reports a read that saw one region at two moments. One report is enough for all clients.
+// checkMoments reports a read that observed two states of one region. At most one violation is
+// reported for all clients.
 func (c *Ctx) checkMoments(what string, err error) {
 	at := c.places()
 	if err != nil || len(at) < 2 {
@@ -48,7 +51,8 @@ func (c *Ctx) checkMoments(what string, err error) {
 	}
 }
 
-// checkScanned is checkMoments for a scan, unless its answer is so large that a region may have cut it.
+// checkScanned calls checkMoments for a scan, unless the response is large enough to have been
+// paginated.
 func (c *Ctx) checkScanned(what string, pairs []checker.KV, err error) {
 	size := 0
 	for _, p := range pairs {

@@ -9,7 +9,7 @@ import (
 	"ordeal/checker"
 )
 
-// placed is a client whose last answer came from these places.
+// placed is a client that reports fixed log positions.
 type placed struct {
 	KV
 	at []LogPosition
@@ -17,7 +17,7 @@ type placed struct {
 
 func (p placed) Places() []LogPosition { return p.at }
 
-// TestMoments: which parts an answer may have.
+// TestMoments checks which combinations of log positions count as atomic, and which are violations.
 func TestMoments(t *testing.T) {
 	t.Parallel()
 	at := func(region, version, index uint64) LogPosition {
@@ -41,7 +41,7 @@ func TestMoments(t *testing.T) {
 		ctx := &Ctx{Proc: noProc{}, Client: placed{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		require.Equal(t, c.once, ctx.atomic(nil), c.what)
 		ctx.checkMoments("batch get", errors.New("it has failed"))
-		ctx.checkScanned("scan", nil, nil) // nobody knows where answers are cut
+		ctx.checkScanned("scan", nil, nil) // the page size is unknown
 		ctx.Knobs.PageBytes = 3
 		ctx.checkScanned("scan", []checker.KV{{Key: "ab", Value: "c"}}, nil)
 		require.Zero(t, reports, c.what)

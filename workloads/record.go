@@ -23,7 +23,7 @@ func present(value string) keyState { return keyState{known: true, found: true, 
 
 func stateOf(v Value) keyState { return keyState{known: true, found: v.Found, value: v.Value} }
 
-// places returns the log positions of the last answer, none if the client does not report them.
+// places returns the log positions of the last response, or nil if the client does not report them.
 func (c *Ctx) places() []LogPosition {
 	if p, ok := c.Client.(LogPositions); ok {
 		return p.Places()
@@ -31,7 +31,7 @@ func (c *Ctx) places() []LogPosition {
 	return nil
 }
 
-// place returns the log position of an answer that has exactly one.
+// place returns the log position of the last response, or nil unless there is exactly one.
 func (c *Ctx) place() *LogPosition {
 	if at := c.places(); len(at) == 1 {
 		return &at[0]
@@ -39,10 +39,10 @@ func (c *Ctx) place() *LogPosition {
 	return nil
 }
 
-// atomic says whether the last call read or wrote everything at one moment.
+// atomic reports whether the last call succeeded and was atomic.
 func (c *Ctx) atomic(err error) bool { return err == nil && oneMoment(c.places()) }
 
-// begin records that an operation begins.
+// begin records the invocation of an operation.
 func (c *Ctx) begin(op checker.Op) *checker.Op {
 	if op.Kind != checker.Scan {
 		c.Keys.use(op.Key)
@@ -50,7 +50,8 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 	return c.Rec.Begin(op, c.Proc.Now())
 }
 
-// end records how the last call of the client ended. It reports whether it was done.
+// end records the completion of the client's last call with its log position, and reports whether
+// it succeeded.
 func (c *Ctx) end(op *checker.Op, err error) bool {
 	if at := c.place(); err == nil && at != nil {
 		op.Region, op.Epoch, op.Term, op.ApplyIndex, op.Store = at.Region, at.Epoch, at.Term, at.Index, at.Store
@@ -59,7 +60,8 @@ func (c *Ctx) end(op *checker.Op, err error) bool {
 	return c.endAs(op, err)
 }
 
-// endAs records how an operation ended: done, certainly without effect, or unknown, which only a write can be.
+// endAs records the outcome of an operation: ok, failed or, for writes only, indeterminate. It
+// reports whether the operation succeeded.
 func (c *Ctx) endAs(op *checker.Op, err error) bool {
 	outcome := checker.Ok
 	switch {
@@ -93,7 +95,7 @@ func (c *Ctx) endAll(ops []*checker.Op, err error) {
 	}
 }
 
-// The operations return what the client knows of the key afterwards.
+// The following operations return the client's knowledge of the key afterwards.
 
 func (c *Ctx) get(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Get, Key: key})
@@ -165,9 +167,9 @@ func (c *Ctx) compared(op *checker.Op, swap Swap, err error, after keyState) key
 	}
 }
 
-// scan returns the pairs that it saw, in ascending order, and whether it read them at one moment.
-// A reverse scan is recorded as a forward scan without a limit: if the limit cut it, its range
-// starts at the lowest key that it returned.
+// scan returns the pairs read, in ascending order, and reports whether the read was atomic. A
+// reverse scan is recorded as a forward scan without a limit. If the limit truncated it, the
+// recorded range starts at the lowest key returned.
 func (c *Ctx) scan(start, end string, limit int, reverse bool) (seen []checker.KV, atOnce bool) {
 	what, recorded := "scan", limit
 	if reverse {

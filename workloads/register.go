@@ -7,8 +7,8 @@ import (
 	"ordeal/checker"
 )
 
-// register works on a few hot keys in different regions. Checkers find most in it: many clients read what others are
-// writing.
+// register operates on a few hot keys in different regions. It finds the most bugs, because many
+// clients read keys that others are writing.
 func register(c *Ctx) {
 	r := &registerClient{hotSet: c.newHotSet("/r")}
 	c.loop(r.step)
@@ -16,23 +16,23 @@ func register(c *Ctx) {
 
 type registerClient struct {
 	hotSet
-	// at is the slot of a reader for the next stay operations.
+	// at is the slot that a reader uses for its next stay operations.
 	at, stay int
 }
 
-// visitKey is a key that is used now and then, in any part of the key space.
+// visitKey returns a rarely used key in the given bucket.
 func (g grid) visitKey(bucket int) string { return g.key(bucket, "/v") }
 
-// registerWrites are the writes of a client of register. The other operations read the hot key.
+// registerWrites is the write mix of register. The other operations read the hot key.
 var registerWrites = writeMix{put: 30, cas: 13, compareAndDelete: 6, delete: 1, wrong: 25}
 
 const (
 	// registerRetiredPct is the percentage of operations that read a retired key.
 	registerRetiredPct = 2
-	// registerStayLog bounds the reads for which a reader stays at a key: less than 2 to the power of it.
+	// A reader stays on one key for fewer than 2^registerStayLog reads.
 	registerStayLog = 10
-	// registerVisitPct is how many operations go to any region, if there are so many that hot keys never reach most
-	// of them. A visit wakes a hibernating region.
+	// registerVisitPct is the percentage of operations that go to a random region, if there are too
+	// many regions for the hot keys to reach most of them. A visit wakes a hibernating region.
 	registerVisitPct = 20
 	// In a store with revisions, registerPastPct percent of the operations are followed by one on a
 	// revision at most registerPastMax back. One in registerCompactEvery of those is a compaction.
@@ -47,8 +47,9 @@ func (r *registerClient) step() {
 	r.act(r.use(r.slot(len(r.slots))))
 }
 
-// slot chooses the next key. A reader stays at one for a while: if it changed keys all the time, it would soon wait
-// for a part of the cluster that does not answer, and miss the stale answers of a deposed leader.
+// slot chooses the next key. A reader stays on one key for a while. If it switched constantly, it
+// would soon block on an unavailable part of the cluster and miss the stale reads of a deposed
+// leader.
 func (r *registerClient) slot(slots int) int {
 	if !r.reads() {
 		return r.Rand.IntN(slots)
@@ -60,7 +61,7 @@ func (r *registerClient) slot(slots int) int {
 	return r.at
 }
 
-// act makes one operation, and updates *last, the client's knowledge of the key.
+// act performs one operation and updates *last, the client's knowledge of the key.
 func (r *registerClient) act(key string, last *keyState) {
 	d := r.roll()
 	if d.in(registerRetiredPct) && !r.reads() && len(r.Keys.retired) > 0 {
@@ -90,8 +91,9 @@ func (c *Ctx) revisit(key string, revision int64) {
 // neverWritten is a value that no client writes.
 const neverWritten = "none"
 
-// guess returns what a compare expects of a key: its last known state, or in some percent of the cases something
-// else. An unknown key is expected to be absent, since most are unknown when they are new.
+// guess returns the expected state for a conditional write: the last known state or, in wrongPct
+// percent of the cases, a different one. An unknown key is expected to be absent, since most
+// unknown keys are new.
 func (c *Ctx) guess(last keyState, wrongPct int) keyState {
 	switch {
 	case c.Rand.IntN(100) >= wrongPct:

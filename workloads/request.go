@@ -44,7 +44,7 @@ func request[A, R any](c *Ctx, a access, f func(context.Context, A) (R, error)) 
 	return result, err
 }
 
-// write is request for a change that has no result.
+// write calls request for a mutation that has no result.
 func write[A any](c *Ctx, f func(context.Context, A) error) error {
 	_, err := request(c, writing, func(ctx context.Context, to A) (any, error) { return nil, f(ctx, to) })
 	return err

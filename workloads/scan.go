@@ -7,15 +7,15 @@ import (
 	"ordeal/checker"
 )
 
-// scan works on windows, each of which lies on both sides of a border between regions: keys that all clients write, and
-// one key for each client that nobody else writes. Scans read windows across their border.
+// scan operates on windows, each of which spans a region boundary. A window has keys that all
+// clients write, and one private key per client. Scans read windows across their boundary.
 func scan(c *Ctx) {
 	k := c.Knobs.withDefaults()
 	s := &scanClient{Ctx: c, windows: newWindows(k.Regions), rotateAfter: k.RotateAfter}
 	c.loop(s.step)
 }
 
-// scanSetup writes the common keys of all windows.
+// scanSetup writes the shared keys of all windows.
 func scanSetup(c *Ctx) {
 	for _, w := range newWindows(c.Knobs.withDefaults().Regions) {
 		for side := range sides {
@@ -27,25 +27,25 @@ func scanSetup(c *Ctx) {
 }
 
 const (
-	// windowsMax is how many windows there are at most, and windowsMin if there is only one region: it may get
-	// borders later.
+	// windowsMax is the maximum number of windows. windowsMin is the number used for a single
+	// region, which may split later.
 	windowsMax, windowsMin = 16, 8
-	// windowShared is how many common keys a window has on each of its sides.
+	// windowShared is the number of shared keys on each side of a window.
 	windowShared = 4
-	// seamKeys is how many keys lie next to a border on each of its sides.
+	// seamKeys is the number of keys directly next to a boundary on each side.
 	seamKeys = 1
 	sides    = 2
-	// generationsMax bounds the generations of a window; more would not sort as they should.
+	// generationsMax bounds the generations of a window. Higher numbers would not sort correctly.
 	generationsMax = 1_000_000
 )
 
-// window is a group of keys around a border.
+// window is a group of keys around a region boundary.
 type window struct {
 	grid grid
-	// bucket is the one behind the border.
+	// bucket is the first bucket after the boundary.
 	bucket     int
 	generation int
-	// seen is only looked up.
+	// seen is never iterated.
 	seen map[string]keyState
 }
 
@@ -62,7 +62,7 @@ func newWindows(regions int) []window {
 	return windows
 }
 
-// windowBuckets are those on both sides of the windows.
+// windowBuckets returns the buckets on both sides of each window.
 func windowBuckets(k Knobs) []int {
 	var buckets []int
 	for _, w := range newWindows(k.Regions) {
@@ -71,8 +71,9 @@ func windowBuckets(k Knobs) []int {
 	return buckets
 }
 
-// key returns a key of the window in front of its border (side 0) or behind it (side 1). Generations sort so that the
-// newest of both sides lie next to the border: a scan from the one to the other meets no retired key.
+// key returns a key of the window before (side 0) or after (side 1) its boundary. Generations are
+// ordered so that the newest lies next to the boundary on both sides, and a scan across the
+// boundary sees no retired key.
 func (w *window) key(side int, name string) string {
 	if side == 0 {
 		return w.grid.key(w.bucket-1, fmt.Sprintf("/s/%06d/%s", w.generation, name))
@@ -85,7 +86,7 @@ func (w *window) shared(side, n int) string { return w.key(side, fmt.Sprint(n)) 
 // own returns the key that only one client writes.
 func (w *window) own(id int) string { return w.key(id%sides, fmt.Sprintf("c%d", id)) }
 
-// borderKeys returns the keys that lie closer to the border than all others, on both sides of it. They have no generations.
+// borderKeys returns the keys closest to the boundary on both sides. They have no generations.
 func (w *window) borderKeys() (keys []string) {
 	for side, first := range [sides]string{"/t/", "/r/"} {
 		for n := range seamKeys {
@@ -95,7 +96,7 @@ func (w *window) borderKeys() (keys []string) {
 	return keys
 }
 
-// renew moves the window on to a generation and returns the keys of the one before.
+// renew advances the window to a generation and returns the keys of the previous one.
 func (w *window) renew(generation, clients int) (retired []string) {
 	if generation >= generationsMax {
 		panic(fmt.Sprintf("traffic: generation %d of a window, at most %d fit into its keys", generation,
@@ -118,24 +119,24 @@ type scanClient struct {
 	rotateAfter int
 }
 
-// scanWrites are the writes of single keys by a client of scan.
+// scanWrites is the mix of single-key writes of scan.
 var scanWrites = writeMix{put: 30, cas: 9, compareAndDelete: 9, delete: 1, wrong: 25}
 
-// What else a client of scan does, in percent; the rest is reading one key.
+// The rest of scan's operation mix, in percent. The remaining operations read one key.
 const (
 	scanWindowPct  = 35 // scan a window
 	scanWidePct    = 5  // scan to the next window, across retired keys
 	scanRetiredPct = 2  // read a retired key
-	scanSeamPct    = 3  // work on the keys next to the border
-	// seamDeletePct is how much of that is to delete them all.
+	scanSeamPct    = 3  // write or delete the keys next to the boundary
+	// seamDeletePct is the percentage of those operations that delete all of the keys.
 	seamDeletePct = 30
-	// scanReversePct is how many scans of windows go downwards.
+	// scanReversePct is the percentage of window scans that are reversed.
 	scanReversePct = 25
-	// scanOwnPct is how many of the single operations go to the client's own key.
+	// scanOwnPct is the percentage of single-key operations on the client's private key.
 	scanOwnPct = 40
-	// scanLimitMax bounds the limits of scans of windows, scanWideLimit is that of wide ones.
+	// scanLimitMax bounds the limits of window scans, and scanWideLimit is the limit of wide scans.
 	scanLimitMax, scanWideLimit = 24, 30
-	// scanWideBuckets bounds wide scans: with many regions between two windows they would take seconds.
+	// scanWideBuckets bounds the width of wide scans, which would take seconds across many regions.
 	scanWideBuckets = 512
 )
 
@@ -179,9 +180,9 @@ func (s *scanClient) step() {
 	}
 }
 
-// scanWindow scans a part of a window, in most cases one that has the border in it.
+// scanWindow scans part of a window, usually across its boundary.
 func (s *scanClient) scanWindow(w *window) {
-	// The empty name sorts before all names of keys, and ~ behind them.
+	// The empty name sorts before all key names, and ~ after them.
 	name := func(edge string) string {
 		if n := s.Rand.IntN(2 * windowShared); n < windowShared {
 			return fmt.Sprint(n)
@@ -202,8 +203,8 @@ func (s *scanClient) scanWindow(w *window) {
 	}
 }
 
-// workOnSeam writes or deletes the keys next to the border. No other keys lie between them, so they can be deleted as
-// one range: of its two regions one may execute its part and the other one not.
+// workOnSeam writes or deletes the keys next to the boundary. No other keys lie between them, so
+// they can be deleted as one range, which may succeed in one region and fail in the other.
 func (s *scanClient) workOnSeam(w *window) {
 	keys := w.borderKeys()
 	if s.Rand.IntN(100) >= seamDeletePct {
@@ -221,7 +222,8 @@ func (s *scanClient) workOnSeam(w *window) {
 	}
 }
 
-// remember records what a scan saw of a window's keys. Keys that it did not see may be behind its limit.
+// remember records the pairs that a scan returned. Other keys are left unchanged, since they may
+// lie beyond its limit.
 func (s *scanClient) remember(w *window, pairs []checker.KV) {
 	for _, p := range pairs {
 		w.seen[p.Key] = present(p.Value)

@@ -17,10 +17,11 @@ import (
 	"ordeal/world"
 )
 
-// service has queues, streams, watches and locks in memory. It loses requests and answers, and may have a bug.
+// service is an in-memory system with queues, streams, watches and locks. It drops requests and
+// responses, and may have a bug.
 type service struct {
 	bug string
-	// counter gives offsets and fences.
+	// counter generates offsets and fencing tokens.
 	counter, compacted int64
 	records            map[string][]workloads.Record
 	queues             map[string][]*queued
@@ -63,10 +64,10 @@ var errTimeout, errRefused = errors.New("timeout"), errors.New("refused")
 
 func (c serviceClient) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
-// strikes says whether the service has a bug, and it shows now.
+// strikes reports whether the service has the given bug and triggers it now.
 func (c serviceClient) strikes(bug string) bool { return c.bug == bug && c.oneIn(5) }
 
-// do runs f after a delay, which is now and then longer than a lease.
+// do runs f after a delay that occasionally exceeds a lease.
 func (c serviceClient) do(f func() error) error {
 	delay := func() {
 		if c.p.Sleep(time.Duration(1+c.p.Rand().IntN(20)) * time.Millisecond); c.oneIn(100) {
@@ -201,7 +202,8 @@ func (c serviceClient) Unlock(_ context.Context, name string) error {
 	})
 }
 
-// TestServices: a sound service passes despite lost and late answers, and each bug is found and named.
+// TestServices checks that a correct service passes despite lost and late responses, and that each
+// bug is detected and named.
 func TestServices(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -258,7 +260,8 @@ func (c backloggedClient) Take(ctx context.Context, queue string, redeliverAfter
 	return c.serviceClient.Take(ctx, queue, redeliverAfter)
 }
 
-// TestFinalDrainEmptiesALongQueue checks that the final drain continues as long as it gets messages.
+// TestFinalDrainEmptiesALongQueue checks that the final drain continues as long as it gets
+// messages.
 func TestFinalDrainEmptiesALongQueue(t *testing.T) {
 	t.Parallel()
 	const duration = 8 * time.Second

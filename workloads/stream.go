@@ -10,25 +10,29 @@ import (
 	"ordeal/world"
 )
 
-// A watched key is a stream whose records are its changes and whose offsets are revisions. So the workloads stream and
-// watch share their client and their judge.
+// A watched key is a stream whose records are its changes and whose offsets are revisions. The
+// stream and watch workloads therefore share their client and their model.
 
 const (
 	streamCount = 2
-	// streamRate bounds the records of all clients, a second: the final read takes all of them.
+	// streamRate bounds the records per second of all clients, since the final read consumes them
+	// all.
 	streamRate = 100
-	// streamPollMax is how many records a poll asks for.
+	// streamPollMax is the maximum number of records per poll.
 	streamPollMax = 256
-	// streamRewindPct is how many polls go back to where an earlier poll began.
+	// streamRewindPct is the percentage of polls that rewind to an earlier offset.
 	streamRewindPct = 2
-	// A consumer is fast and slow in turn, each for up to streamPhaseMax. A slow one takes one record in streamSlowEvery.
+	// A consumer alternates between fast and slow phases of up to streamPhaseMax. A slow consumer
+	// takes one record per streamSlowEvery.
 	streamPhaseMax  = 16 * time.Second
 	streamSlowEvery = 300 * time.Millisecond
-	// watchValueBytes makes changes large enough to fill the buffers between a server and a slow watcher.
+	// watchValueBytes makes changes large enough to fill the buffers between a server and a slow
+	// watcher.
 	watchValueBytes = 4200
 	// watchCompactEvery is the mean time between two compactions.
 	watchCompactEvery = 4 * time.Second
-	// catchUpMax is how long a consumer may get nothing after all faults, although a record is acknowledged.
+	// catchUpMax is how long a consumer may receive nothing after the faults have healed, while an
+	// acknowledged record is outstanding.
 	catchUpMax = 20 * time.Second
 )
 
@@ -59,7 +63,8 @@ func newWatchClient(c *Ctx) *streamClient[Watches] {
 func streams(c *Ctx) { newStreamClient(c).run() }
 func watches(c *Ctx) { newWatchClient(c).run() }
 
-// finalStream appends a record and reads the whole stream up to it, so that each lost record shows as skipped.
+// finalStream appends a record and reads the whole stream up to it, so that every lost record
+// appears as skipped.
 func finalStream(c *Ctx, key string) bool {
 	s := newStreamClient(c)
 	return s.produce(key) && s.catchUp(key)
@@ -120,7 +125,8 @@ func (s *streamClient[A]) produce(key string) bool {
 	return s.end(op, err)
 }
 
-// consume polls once, and says whether that succeeded. A compacted watch begins anew at the latest change.
+// consume polls once and reports whether the poll succeeded. A compacted watch restarts at the
+// latest change.
 func (s *streamClient[A]) consume(key string, limit int) bool {
 	op := s.begin(checker.Op{Kind: checker.Poll, Key: key, Value: fmt.Sprint(s.after)})
 	records, err := request(s.Ctx, reading, func(ctx context.Context, to A) ([]Record, error) {
@@ -139,8 +145,8 @@ func (s *streamClient[A]) consume(key string, limit int) bool {
 	return s.end(op, NoEffect(err))
 }
 
-// catchUp consumes up to the last acknowledged record. It returns false after an error. A consumer that gets neither the
-// record nor an error is a violation.
+// catchUp consumes up to the last acknowledged record. It returns false after an error. Receiving
+// neither the record nor an error is a violation.
 func (s *streamClient[A]) catchUp(key string) bool {
 	last := s.Keys.acked[key]
 	for since := s.Proc.Now(); s.after < last; s.Proc.Sleep(instantPause) {

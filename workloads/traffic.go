@@ -1,15 +1,18 @@
-// Package workloads is the clients' side of a test: workloads whose recorded histories show what the system did wrong.
+// Package workloads implements the client side of a test: workloads whose recorded histories expose
+// a system's bugs.
 //
-// A workload is blocking code over a world.Proc, a client and a recorder: the same in the simulated and in the real
-// world, and for every system whose client is a KV. Five rules decide how much a checker can find in its history, and
-// how long that takes:
+// A workload is blocking code that uses a world.Proc, a client and a recorder. The same code runs
+// in the simulated and the real world, against any system whose client implements KV. Five rules
+// determine how much a checker can detect in a history, and how long that takes:
 //
-//   - no value is written twice, so that a read names its writer;
-//   - most deletes name the value that they expect: a blind delete of unknown outcome excuses any later absence;
-//   - conditional writes that fail report what they saw, and are recorded with it;
-//   - keys are hot, but not for long: after some hundred operations a key is retired and another takes its place, since
-//     a checker's work grows much faster than the history of one key;
-//   - retired keys are read again now and then, and at the end: no deleted or old value may come back.
+//   - No value is written twice, so each read identifies its write.
+//   - Most deletes are conditional, because an indeterminate unconditional delete can explain any
+//     later absence.
+//   - Failed conditional writes are recorded with the value that they observed.
+//   - A hot key is retired and replaced after a few hundred operations, because checking time grows
+//     superlinearly with the history of one key.
+//   - Retired keys are read occasionally and at the end, to detect deleted or old values that
+//     reappear.
 package workloads
 
 import (
@@ -26,41 +29,43 @@ import (
 // Workload is one kind of client traffic.
 type Workload struct {
 	Name string
-	// About describes it in one line.
+	// About is a one-line description.
 	About string
-	// Setup writes what the clients expect to exist. One client runs it before the others begin; nil for nothing.
-	// Failed writes are recorded as failed and not repeated.
+	// Setup, if not nil, writes the initial data. One client runs it before the others start.
+	// Failed writes are recorded and not retried.
 	Setup func(*Ctx)
-	// Client is what each client does until Ctx.Stop.
+	// Client runs one client until Ctx.Stop returns true.
 	Client func(*Ctx)
-	// Final checks a key after all faults, and returns false if it must be tried again. nil reads the key.
+	// Final checks a key after all faults have healed, and returns false if it must be retried. If
+	// Final is nil, the key is read.
 	Final func(c *Ctx, key string) bool
-	// Model is what its keys are, of package checker/objects; "" for registers.
+	// Model is the name of the keys' model in package checker/objects, or "" for registers.
 	Model string
-	// Transactions says that clients do several operations at once.
+	// Transactions is true if clients run multi-operation transactions.
 	Transactions bool
-	// Lease is the length of the leases that clients hold, 0 for none. Faults must outlast it to show anything.
+	// Lease is the duration of the leases that clients hold, or 0. A fault must last longer to have
+	// an effect.
 	Lease time.Duration
 	// busy returns the buckets that clients use first.
 	busy func(Knobs) []int
-	// needs is what the client must have beside KV.
+	// needs lists the interfaces that the client must implement in addition to KV.
 	needs []ability
 }
 
-// Busy returns the places, in the order of keys, of regions that clients work in first, if there are Knobs.Regions of
-// them.
+// Busy returns the indexes, in key order, of the regions that clients use first, given k.Regions
+// initial regions.
 func (w Workload) Busy(k Knobs) []uint64 {
 	k = k.withDefaults()
 	var places []uint64
 	for _, bucket := range w.busy(k) {
 		place, _ := slices.BinarySearch(borders(k.Regions),
-			bucket%int(gridFor(k.Regions))+1) // a border belongs behind it
+			bucket%int(gridFor(k.Regions))+1) // a boundary belongs to the region after it
 		places = append(places, uint64(place))
 	}
 	return places
 }
 
-// All returns the workloads.
+// All returns all workloads.
 func All() []Workload { return append(onKeys(), onServices()...) }
 
 // onKeys returns the workloads of a key-value store.
@@ -146,13 +151,14 @@ func Names() []string { return namesOf(func(Workload) bool { return true }) }
 // OfStore returns the names of the workloads that Ordeal's own store can run.
 func OfStore() []string { return namesOf(func(w Workload) bool { return w.Final == nil }) }
 
-// Usual returns the names of the default workloads: they use all operations of the store, while lists, sets and
-// counters need only two.
+// Usual returns the names of the default workloads. They exercise all operations of the store,
+// whereas lists, sets and counters use only two.
 func Usual() []string {
 	return namesOf(func(w Workload) bool { return w.Model == "" || w.Transactions })
 }
 
-// Select returns the workloads that a flag names, joined by commas. "all" is those that every KV can do.
+// Select returns the workload names in a comma-separated flag value. "all" selects the workloads
+// that need only KV.
 func Select(flag string) []string {
 	if flag == "all" {
 		return namesOf(func(w Workload) bool { return len(w.needs) == 0 })
@@ -170,7 +176,7 @@ func namesOf(which func(Workload) bool) []string {
 	return names
 }
 
-// ByName returns the workload of that name.
+// ByName returns the named workload, or an error that lists the valid names.
 func ByName(name string) (Workload, error) {
 	for _, w := range All() {
 		if w.Name == name {
@@ -180,38 +186,42 @@ func ByName(name string) (Workload, error) {
 	return Workload{}, fmt.Errorf("unknown workload %q, want one of: %s", name, strings.Join(Names(), ", "))
 }
 
-// Knobs tune workloads. A zero field has the default.
+// Knobs tune workloads. A zero field selects the default.
 type Knobs struct {
-	// Idle clients do nothing at all.
+	// Idle makes clients perform no operations.
 	Idle bool
-	// Rate is how many operations a second all clients do together, from RateMin to RateMax, if they share a Pace; 0 is as
-	// many as they can. It decides the defaults of HotKeys and RotateAfter.
+	// Rate is the total number of operations per second of clients that share a RateLimiter, from
+	// RateMin to RateMax, or 0 for unlimited. It determines the defaults of HotKeys and
+	// RotateAfter.
 	Rate int
-	// ThinkMax is the longest pause between two operations of a client; pauses are drawn from 0 up to it. Without
-	// it there is none.
+	// ThinkMax is the longest pause between two operations of a client. Pauses are uniformly
+	// distributed from 0 to ThinkMax.
 	ThinkMax time.Duration
-	// PauseEvery and PauseFor make all clients pause at the same time: for the last PauseFor of each PauseEvery; 0 for never.
+	// PauseEvery and PauseFor make all clients pause for the last PauseFor of every PauseEvery. A
+	// zero PauseEvery disables the pauses.
 	PauseEvery, PauseFor time.Duration
-	// Regions is how many regions there are at the start, cut at SplitKeys(Regions): scan goes for their borders.
-	// Default 1.
+	// Regions is the initial number of regions, split at SplitKeys(Regions). The scan workload
+	// targets their boundaries. The default is 1.
 	Regions int
-	// HotKeys is how many keys register works on at a time. Default 16, or what suits Rate.
+	// HotKeys is the number of keys in use at a time. The default is 16, or derived from Rate.
 	HotKeys int
-	// RotateAfter is after how many operations a hot key is retired. Default 500, or what suits Rate. Clients that do not
-	// share their KeySet see only their own operations and should have this divided by their number.
+	// RotateAfter is the number of operations after which a hot key is retired. The default is 500,
+	// or derived from Rate. If clients do not share a KeySet, each counts only its own operations,
+	// so divide it by the number of clients.
 	RotateAfter int
-	// ValueMin and ValueMax bound the sizes of values, in bytes. Values without need to be larger are about 8 B.
-	// Default for churn 100 and 1000, for the others 0.
+	// ValueMin and ValueMax bound the size of values in bytes. Unpadded values take about 8 bytes.
+	// The defaults are 100 and 1000 for churn, and 0 otherwise.
 	ValueMin, ValueMax int
-	// Readers is how many clients, those with the lowest IDs, only read. A writer soon waits for a leader that is cut
-	// off; a reader keeps asking it. Below 0 there are none, where 0 stands for a default.
+	// Readers is the number of read-only clients, which have the lowest IDs. A writer soon blocks
+	// on a partitioned leader, whereas a reader keeps querying it. Where 0 selects a default, a
+	// negative value means no readers.
 	Readers int
-	// KeysMax is how many keys one client of churn makes. Default 4000.
+	// KeysMax is the maximum number of keys that one churn client creates. The default is 4000.
 	KeysMax int
-	// FinalWithin is how long FinalReads tries. Default 60 s.
+	// FinalWithin is the time limit of FinalReads. The default is 60 s.
 	FinalWithin time.Duration
-	// PageBytes is how many bytes of keys and values the answer to a scan has at least if a region has cut it. 0 says that
-	// nobody knows; then scans may see a region at several moments.
+	// PageBytes is the minimum size, in bytes of keys and values, of a scan response that a region
+	// has truncated. 0 means unknown, in which case scans may observe several states of one region.
 	PageBytes int
 }
 
@@ -231,44 +241,45 @@ func (k Knobs) withDefaults() Knobs {
 	return k
 }
 
-// Ctx is one client of a workload.
+// Ctx holds the state of one client of a workload.
 type Ctx struct {
 	Proc   world.Proc
 	Client KV
-	// Rec records what this client does. Each ID has one recorder: values are unique by the two of them.
+	// Rec records this client's operations. Each ID must have one recorder, since the two together
+	// make values unique.
 	Rec *checker.Recorder
-	// ID counts the clients from 0; Clients is how many there are.
+	// ID is the client's zero-based index, and Clients is the number of clients.
 	ID, Clients int
 	Rand        *rand.Rand
-	// Stop says that it is time to return, after the operation that is going on.
+	// Stop reports whether the client should return after its current operation.
 	Stop  func() bool
 	Keys  *KeySet
 	Knobs Knobs
-	// Pace, Burst and Hold are shared by all clients; nil for none.
+	// Pace, Burst and Hold are shared by all clients. Each may be nil.
 	Pace  *RateLimiter
 	Burst *Burst
 	Hold  *Hold
-	// Model and Final are those of the workload.
+	// Model and Final are copied from the workload.
 	Model string
 	Final func(c *Ctx, key string) bool
-	// Fail reports what no history shows but must not happen.
+	// Fail reports a violation that the history cannot show.
 	Fail func(p checker.Property, format string, args ...any)
 
 	// timeout limits each request of a Wrapper; 0 selects its default.
 	timeout time.Duration
 }
 
-// reads says whether this client only reads.
+// reads reports whether this client is read-only.
 func (c *Ctx) reads() bool { return c.ID < c.Knobs.Readers }
 
 const (
-	// idlePause is how long an idle client waits before it asks again whether to stop.
+	// idlePause is the interval at which an idle client checks whether to stop.
 	idlePause = 500 * time.Millisecond
-	// instantPause is the pause after a step that took no time, so that virtual time goes on.
+	// instantPause is the pause after a step that took no time, so that virtual time advances.
 	instantPause = time.Millisecond
 )
 
-// loop repeats step until it is time to stop.
+// loop repeats step until Stop returns true.
 func (c *Ctx) loop(step func()) {
 	for !c.Stop() {
 		if c.Knobs.Idle {
@@ -294,12 +305,12 @@ func (c *Ctx) loop(step func()) {
 	}
 }
 
-// upTo draws a time from 0 to limit.
+// upTo returns a random duration in [0, limit].
 func (c *Ctx) upTo(limit time.Duration) time.Duration {
 	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
 }
 
-// nap sleeps until the end of the common pause, if there is one now.
+// nap sleeps until the end of the current shared pause, if there is one.
 func (c *Ctx) nap() {
 	if c.Knobs.PauseEvery <= 0 {
 		return
@@ -310,7 +321,7 @@ func (c *Ctx) nap() {
 	}
 }
 
-// opMix choose one of several operations, each with its percentage.
+// opMix is a random roll that selects one of several operations by their percentages.
 type opMix int
 
 func (c *Ctx) roll() *opMix {
@@ -318,17 +329,17 @@ func (c *Ctx) roll() *opMix {
 	return &d
 }
 
-// in reports whether the roll falls into the next pct percent. It is true for one call at most; if that operation is
-// not possible, the default is done.
+// in reports whether the roll falls into the next pct percent. It returns true for at most one
+// call. If the selected operation is not possible, the caller performs its default.
 func (d *opMix) in(pct int) bool {
 	hit := *d >= 0 && *d < opMix(pct)
 	*d -= opMix(pct)
 	return hit
 }
 
-// FinalReads reads keys one by one, each until it succeeds, for at most Knobs.FinalWithin in all, and returns those
-// that were not read. It belongs to the end of a run, when everything is healed: a key that can't be read then is a
-// failure.
+// FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
+// in total. It returns the keys that it could not read. Call it at the end of a run after all
+// faults have healed, when an unreadable key is a failure.
 func FinalReads(c *Ctx, keys []string) (unread []string) {
 	deadline := c.Proc.Now().Add(c.Knobs.withDefaults().FinalWithin)
 	final := c.Final
@@ -348,7 +359,7 @@ func FinalReads(c *Ctx, keys []string) (unread []string) {
 	return nil
 }
 
-// Share returns the keys of client id, if clients divide them.
+// Share returns the keys assigned to client id when keys are distributed round-robin among clients.
 func Share(keys []string, id, clients int) []string {
 	var mine []string
 	for i := id; i < len(keys); i += clients {

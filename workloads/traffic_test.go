@@ -21,7 +21,7 @@ import (
 const (
 	clients = 6
 	regions = 8
-	// latest is how long after it was sent a request may still take effect.
+	// latest is the longest delay after which a request may still take effect.
 	latest = 4 * time.Second
 )
 
@@ -29,7 +29,7 @@ const (
 type TestCluster interface {
 	// Go starts a proc with a new client.
 	Go(client int, f func(world.Proc, KV))
-	// InjectFaults starts to inject faults. The nemesis ends after d.
+	// InjectFaults starts injecting faults. The nemesis stops after d.
 	InjectFaults(f TestFaults, d time.Duration)
 	// Contents returns all keys and their values.
 	Contents(world.Proc) map[string]string
@@ -46,7 +46,7 @@ type TestFaults struct {
 // StartCluster starts a cluster that is split at the given keys; client_test.go sets it.
 var StartCluster func(t *testing.T, w *sim.World, splitKeys [][]byte) TestCluster
 
-// outcome is what a run leaves.
+// outcome is the result of a run.
 type outcome struct {
 	contents map[string]string
 	history  *checker.History
@@ -55,7 +55,7 @@ type outcome struct {
 	model    string
 }
 
-// run lets clients of a workload work on a cluster for some time, and then read all keys.
+// run runs a workload's clients against a cluster for d, and then reads all keys.
 func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, d time.Duration) outcome {
 	t.Helper()
 	net := sim.DefaultNet()
@@ -107,10 +107,10 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 	return o
 }
 
-// paced limits the rate of operations, so that a run is cheap and yet long enough for faults.
+// paced limits the rate of operations, so that a run is cheap but long enough for faults.
 var paced = Knobs{RotateAfter: 100, KeysMax: 300, ThinkMax: 20 * time.Millisecond}
 
-// judge judges a history as what the workload's keys are.
+// judge checks a history against the workload's model.
 func judge(t *testing.T, w Workload, h *checker.History) checker.Result {
 	m := objects.ByName(w.Model)
 	if m == nil {
@@ -122,7 +122,7 @@ func judge(t *testing.T, w Workload, h *checker.History) checker.Result {
 	return r
 }
 
-// kindsOf are the kinds of operations of each workload.
+// kindsOf lists the operation kinds of each workload.
 var kindsOf = map[string][]checker.OpKind{
 	"register": {checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD},
 	"scan":     {checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Scan},
@@ -133,7 +133,8 @@ var kindsOf = map[string][]checker.OpKind{
 	"counter":  {checker.Get, checker.Increment},
 }
 
-// withoutTransactions are the workloads that the cluster of these tests can take. TestNemesis has the others.
+// withoutTransactions returns the workloads that the test cluster supports. TestNemesis covers the
+// others.
 func withoutTransactions() []Workload {
 	return slices.DeleteFunc(onKeys(), func(w Workload) bool { return w.Transactions })
 }
@@ -178,7 +179,7 @@ func requireUniqueValues(t *testing.T, h *checker.History) {
 	}
 }
 
-// requireFinalReads holds the last read of each key against what the cluster has.
+// requireFinalReads compares the last read of each key with the cluster's contents.
 func requireFinalReads(t *testing.T, o outcome) {
 	t.Helper()
 	last := map[string]checker.Op{}
@@ -197,8 +198,8 @@ func requireFinalReads(t *testing.T, o outcome) {
 	}
 }
 
-// TestWrongClusterIsFound: the point of it all. A cluster that forgets one acknowledged write in a hundred must not
-// get away with it: some seconds show it in most cases.
+// TestWrongClusterIsFound checks that every workload usually detects, within a few seconds, a
+// cluster that loses 1% of acknowledged writes.
 func TestWrongClusterIsFound(t *testing.T) {
 	t.Parallel()
 	// Seeds are tried until detections outnumber misses by lead.
@@ -228,7 +229,7 @@ func TestSameSeedSameHistory(t *testing.T) {
 	}
 }
 
-// TestKeysRotate: no key is worked on for longer than it should be, and retired keys are read again.
+// TestKeysRotate checks that keys are retired on time and that retired keys are read again.
 func TestKeysRotate(t *testing.T) {
 	t.Parallel()
 	const after = 60
@@ -259,7 +260,8 @@ func TestKeysRotate(t *testing.T) {
 	}
 }
 
-// TestScansCrossBorders: most scans meet at least two regions, without meeting retired keys.
+// TestScansCrossBorders checks that most scans span at least two regions and return no retired
+// keys.
 func TestScansCrossBorders(t *testing.T) {
 	t.Parallel()
 	w, err := ByName("scan")
@@ -317,8 +319,8 @@ func TestThinkTime(t *testing.T) {
 	require.InDelta(t, clients*100, n, clients*20, "ten a second each")
 }
 
-// TestKeysAreSpread: the keys of each workload fall evenly into the regions that SplitKeys makes, whether these are
-// few or many.
+// TestKeysAreSpread checks that each workload's keys are spread evenly over the regions of
+// SplitKeys, for few and for many regions.
 func TestKeysAreSpread(t *testing.T) {
 	t.Parallel()
 	for _, regions := range []int{4, 10_000} {
@@ -339,7 +341,8 @@ func TestKeysAreSpread(t *testing.T) {
 			for _, k := range all {
 				require.True(t, strings.HasPrefix(k, "k"))
 				at, _ := slices.BinarySearchFunc(borders, k, func(b []byte, k string) int {
-					return cmp.Or(strings.Compare(string(b), k), -1) // a key at a border belongs behind it
+					// a key at a boundary belongs to the region after it
+					return cmp.Or(strings.Compare(string(b), k), -1)
 				})
 				quarters[at*4/regions]++
 				met[at] = true
@@ -352,7 +355,8 @@ func TestKeysAreSpread(t *testing.T) {
 	}
 }
 
-// TestSplitKeys: they ascend, and the bucket in front of each belongs to the region in front of it.
+// TestSplitKeys checks that the boundaries increase, and that the bucket before each belongs to the
+// preceding region.
 func TestSplitKeys(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 16, 100, 256, 257, 10_000, RegionsMax} {
@@ -374,7 +378,7 @@ func TestSplitKeys(t *testing.T) {
 	require.Panics(t, func() { SplitKeys(RegionsMax + 1) })
 }
 
-// TestBusyRegions: what Busy returns are the regions of the keys that clients use first.
+// TestBusyRegions checks that Busy returns the regions of the keys that clients use first.
 func TestBusyRegions(t *testing.T) {
 	t.Parallel()
 	const n = 10_000

@@ -6,19 +6,21 @@ import (
 	"ordeal/checker"
 )
 
-// accounts does transactions on a few hot lists, which are the statements of accounts: a transfer appends one entry to those
-// of two accounts, a booking to one, and an audit reads several. A checker of lists sees all that can go wrong with them.
+// accounts runs transactions on a few hot lists that represent account statements. A transfer
+// appends an entry to two accounts, a booking appends to one, and an audit reads several. The
+// list-append checker can detect every isolation anomaly in them.
 func accounts(c *Ctx) {
 	a := &accountClient{c.newObjectSet("/b")}
 	c.loop(a.step)
 }
 
 const (
-	// accountsMax is how many accounts a transaction reads at most. It appends to the first ones.
+	// accountsMax is the maximum number of accounts that a transaction reads. It appends to the
+	// first ones.
 	accountsMax = 4
-	// accountAuditPct is how many percent of the transactions only read.
+	// accountAuditPct is the percentage of transactions that are read-only.
 	accountAuditPct = 40
-	// accountRetiredPct is how many read a retired account alone.
+	// accountRetiredPct is the percentage that read a single retired account.
 	accountRetiredPct = 3
 )
 

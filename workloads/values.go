@@ -5,8 +5,8 @@ import (
 	"strings"
 )
 
-// newValue returns a value that was never written: the client and the place of the operation in its record, such as
-// c3-17, padded to a size drawn from the knobs.
+// newValue returns a unique value made of the client ID and the operation's index, such as c3-17.
+// It is padded to a random size between sizeMin and sizeMax.
 func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 	tag := fmt.Sprintf("c%d-%d", c.ID, c.Rec.Len())
 	size := sizeMin
@@ -16,7 +16,7 @@ func (c *Ctx) newValue(sizeMin, sizeMax int) string {
 	return pad(tag, size)
 }
 
-// value is newValue with the sizes of the knobs.
+// value calls newValue with the sizes from the knobs.
 func (c *Ctx) value() string { return c.newValue(c.Knobs.ValueMin, c.Knobs.ValueMax) }
 
 // pad fills tag up to size bytes with a + and repetitions of itself.
@@ -28,8 +28,8 @@ func pad(tag string, size int) string {
 	return tag + "+" + strings.Repeat(tag, fill/len(tag)+1)[:fill]
 }
 
-// short is a value as the history has it: intact padding is replaced by its length. A damaged value stays as it is,
-// and so does one that no client wrote.
+// short returns the form of a value that the history records, with intact padding replaced by its
+// length. Corrupted values and values that no client wrote are unchanged.
 func short(value string) string {
 	tag, filling, padded := strings.Cut(value, "+")
 	if !padded || tag == "" || pad(tag, len(value)) != value {
