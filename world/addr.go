@@ -6,7 +6,7 @@ import (
 	"strings"
 )
 
-// ParseAddr reads what Addr.String prints.
+// ParseAddr parses an address in the format of Addr.String.
 func ParseAddr(s string) (Addr, error) {
 	node, actor, ok := strings.Cut(s, "/")
 	if !ok {

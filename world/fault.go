@@ -35,8 +35,8 @@ type LinkFault struct {
 	// delivered twice, leave the link's order, or are accompanied by an arbitrarily old message of
 	// the same link. Networks of processes do not support Replay.
 	Loss, Duplicate, Reorder, Replay uint64
-	// Delay is the maximum additional latency, which is drawn uniformly for each message. Beyond
-	// 0.2 s, TCP retransmits and slows down.
+	// Delay is the maximum additional latency, sampled uniformly for each message. Beyond 0.2 s,
+	// TCP retransmits and slows down.
 	Delay time.Duration
 }
 
@@ -76,11 +76,11 @@ type FaultRecord struct {
 	// AtS and HealS are when the fault began and ended, in seconds on the clock of the world.
 	AtS   float64 `json:"at_s"`
 	HealS float64 `json:"heal_s"`
-	// Evidence describes what the fault did, followed by the error that it met, if any.
+	// Evidence describes the fault's effect, followed by the error that it encountered, if any.
 	Evidence string `json:"evidence,omitempty"`
 	// TookEffect reports whether the fault had an effect on the system.
 	TookEffect bool `json:"took_effect"`
-	// Skipped is why the fault could not be injected, or "" if it was tried.
+	// Skipped is the reason why the fault could not be injected, or "" if it was attempted.
 	Skipped string `json:"skipped,omitempty"`
 }
 

@@ -19,7 +19,7 @@ func TestFaultRecordKeepsNanoseconds(t *testing.T) {
 	require.False(t, FaultRecord{Skipped: "no leader"}.During(0, 1))
 }
 
-// The JSON form is part of summary.json.
+// TestFaultRecordJSON pins the JSON form, which is part of summary.json.
 func TestFaultRecordJSON(t *testing.T) {
 	t.Parallel()
 	text, err := json.Marshal(FaultRecord{"kill", "kill all", 1, 2.5, "down", true, "why"})

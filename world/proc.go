@@ -6,38 +6,44 @@ import (
 	"time"
 )
 
-// Errors of Proc.Call. Only ErrRefused says that the request had no effect.
+// Errors returned by Proc.Call. Only ErrRefused guarantees that the request had no effect.
 var (
-	// ErrTimeout: no reply came in time. The request may have been, or may still be, executed.
+	// ErrTimeout indicates that no reply arrived in time. The request may have been executed, or
+	// may still be.
 	ErrTimeout = errors.New("call timed out")
-	// ErrRefused: the callee's node was down. The request was never delivered.
+	// ErrRefused indicates that the request was never delivered, for example because the callee's
+	// node was down.
 	ErrRefused = errors.New("connection refused")
-	// ErrReset: the callee's node went down after it got the request. It may have been executed.
+	// ErrReset indicates that the callee's node went down after receiving the request, which may
+	// have been executed.
 	ErrReset = errors.New("connection reset")
 )
 
-// Proc is what blocking-style code (clients, workloads, nemeses) may do. In the simulated world it is a coroutine that
-// the event loop resumes, in the real world a goroutine; the code is the same. A Proc must be used only by the function
-// it was given to.
+// Proc is the interface to the world for blocking code such as clients, workloads and nemeses. In
+// the simulated world a proc is a coroutine that the event loop resumes, and in the real world it
+// is a goroutine. A Proc must be used only by the function that received it.
 type Proc interface {
-	// Now is the time on the clock of the world itself, the same for all procs: histories are recorded in it.
+	// Now returns the time on the world's clock, which all procs share. Histories are recorded in
+	// this time.
 	Now() Time
-	// Sleep lets d pass.
+	// Sleep blocks for d.
 	Sleep(d time.Duration)
-	// Rand is the proc's own seeded source.
+	// Rand returns the proc's own seeded random source.
 	Rand() *rand.Rand
-	// Call sends a request and waits for its reply for at most timeout. The reply must not be modified.
+	// Call sends a request and waits up to timeout for the reply. The caller must not modify the
+	// reply.
 	Call(to Addr, request []byte, timeout time.Duration) ([]byte, error)
 }
 
 // World runs nodes and procs. world/sim and world/real implement it.
 type World interface {
-	// AddNode boots a node. Its address is known from then on.
+	// AddNode boots a node and makes its address reachable.
 	AddNode(n Node) error
-	// Go starts blocking-style code on a node of its own name and kind: procs are clients, with no disk and no actor,
-	// but calls from them pass the network and can be cut off.
+	// Go runs f as a named proc on the given node. Procs are clients without a disk or an actor,
+	// but their calls go through the network and are subject to partitions.
 	Go(node NodeID, name string, f func(Proc))
-	// Crash takes the power from a node: its actors vanish, its disk keeps what was durable.
+	// Crash simulates a power failure of a node: its actors are discarded, and its disk keeps the
+	// durable data.
 	Crash(id NodeID) error
 	// Restart boots a crashed node again.
 	Restart(id NodeID) error

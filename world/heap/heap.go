@@ -50,7 +50,7 @@ func (h *Heap[K, V]) Pop() V {
 	if last > 0 {
 		h.siftDown(0, items[last])
 	}
-	items[last] = Item[K, V]{} // release what the value refers to
+	items[last] = Item[K, V]{} // allow the value to be garbage collected
 	return least
 }
 

@@ -28,7 +28,8 @@ func (r *reference) Pop() any {
 	return last.Value
 }
 
-// The checkers' output depends on the order of equal items, so that order is tested too.
+// TestPopsLikeContainerHeap also compares the order of equal items, on which the checkers' output
+// depends.
 func TestPopsLikeContainerHeap(t *testing.T) {
 	t.Parallel()
 	for seed := range 50 {

@@ -1,4 +1,4 @@
-// Package nodelog writes and reads the logs of a run: the events of our own store, and the output
+// Package nodelog writes and reads the logs of a run: the events of Ordeal's store, and the output
 // of server processes. Each line of a log file starts with its time in seconds.
 package nodelog
 
@@ -17,11 +17,12 @@ import (
 // Line is one line of a log.
 type Line struct {
 	At world.Time
-	// Node is the name of the node that logged the line, such as "s2". It is empty if Text names it.
+	// Node is the name of the node that logged the line, such as "s2". It is empty if Text names
+	// it.
 	Node string
 	// Region is the region that the line is about, or 0.
 	Region uint64
-	// Event names what happened, and Text has the details. Unstructured output has only Text.
+	// Event is the name of the event, and Text has its details. Unstructured output has only Text.
 	Event, Text string
 }
 
@@ -39,7 +40,7 @@ func (l Line) String() string {
 	return fmt.Sprintf("%11.6f %-4s %s%s", l.At.Seconds(), l.Node, region, l.Message())
 }
 
-// textMax is how many bytes of a line's text are kept in memory.
+// textMax is the number of bytes of a line's text that are kept in memory.
 const textMax = 500
 
 func clip(text string) string {
@@ -49,8 +50,8 @@ func clip(text string) string {
 	return text
 }
 
-// Parse returns the lines of a node's log file. All that follows the time of a line becomes its
-// Text. Lines without a time are skipped.
+// Parse returns the lines of a node's log file. Everything after a line's time becomes its Text.
+// Lines without a time are skipped.
 func Parse(node, log string) (lines []Line) {
 	for line := range strings.Lines(log) {
 		clock, text, _ := strings.Cut(strings.TrimSpace(line), " ")
@@ -85,8 +86,8 @@ func Create(path string, keep int) (*Writer, error) {
 	return &Writer{file: f, out: bufio.NewWriter(f), keep: keep}, nil
 }
 
-// Add logs a line. An event is written as String formats it, through a buffer. Unstructured output
-// is written as time and text, and at once, so that it survives if the run is killed. Close
+// Add logs a line. An event is buffered and written in the format of Line.String. Unstructured
+// output is written immediately as time and text, so that it survives if the run is killed. Close
 // reports write errors.
 func (w *Writer) Add(l Line) {
 	w.mu.Lock()

@@ -13,7 +13,7 @@ import (
 
 const electionTicks = 10
 
-// newNode returns one of three voters that hears from nobody.
+// newNode returns one of three voters. It never receives a message.
 func newNode(id uint64) *raft.RawNode {
 	storage := raft.NewMemoryStorage()
 	err := storage.ApplySnapshot(&raftpb.Snapshot{Metadata: &raftpb.SnapshotMetadata{
@@ -34,7 +34,7 @@ func newNode(id uint64) *raft.RawNode {
 
 // A node campaigns after the same number of ticks in every run of a seed.
 func ExampleSet() {
-	const seed = 7 // an actor draws it from world.Env.Rand when it boots
+	const seed = 7 // an actor takes this from world.Env.Rand when it boots
 	setTimeout := func(node *raft.RawNode) {
 		status := node.BasicStatus()
 		jitter := raftjitter.Hash(seed, status.ID, status.GetTerm()) % electionTicks

@@ -1,13 +1,14 @@
-// Package raftjitter lets the election timeouts of go.etcd.io/raft/v3 come from a seed.
+// Package raftjitter makes the election timeouts of go.etcd.io/raft/v3 deterministic.
 //
-// The library adds to every election timeout a number of ticks that it draws from crypto/rand, and has no hook for
-// that. In a simulated world nothing may be left to such chance: two runs of one seed would elect different leaders,
-// and a failure could not be repeated. So this package overwrites the field that holds the last draw.
+// The library randomizes every election timeout with crypto/rand and offers no hook to change that.
+// In a simulation, two runs of one seed would then elect different leaders, and failures could not
+// be reproduced. This package therefore overwrites the field that holds the randomized timeout.
 //
-// Whoever runs a raft.RawNode in world/sim calls Set after NewRawNode, and again after every call that may start a new
-// draw: Tick, Step, Campaign, Advance and ApplyConfChange. Draws happen at changes of role or term, so calling it once
-// too often costs nothing, and once too seldom shows as two runs of one seed that differ. The seed is one number of
-// world.Env.Rand, drawn when the node boots. In the real world it isn't needed.
+// Code that runs a raft.RawNode in world/sim must call Set after NewRawNode and after every call
+// that may randomize the timeout again: Tick, Step, Campaign, Advance and ApplyConfChange. The
+// library does so when the role or term changes. An extra call is harmless, and a missing one shows
+// up as two runs of one seed that diverge. Take the seed from world.Env.Rand when the node boots.
+// The package is not needed in the real world.
 package raftjitter
 
 import (
@@ -17,15 +18,15 @@ import (
 	"go.etcd.io/raft/v3"
 )
 
-// Set overwrites the election timeout, in ticks, that rn drew last. The library itself draws
-// from [ElectionTick, 2*ElectionTick); Hash derives such a number from a seed.
+// Set overwrites the randomized election timeout of rn, in ticks. The library chooses it from
+// [ElectionTick, 2*ElectionTick). Use Hash to derive such a value from a seed.
 func Set(rn *raft.RawNode, ticks int) {
 	r := *(*unsafe.Pointer)(unsafe.Add(unsafe.Pointer(rn), raftOffset))
 	*(*int)(unsafe.Add(r, jitterOffset)) = ticks
 }
 
-// Hash mixes a seed, a peer and a term: the election jitter must depend on nothing else, or the number of times the
-// library asks for it would show.
+// Hash returns a hash of a seed, a peer ID and a term. The election jitter must depend on nothing
+// else, or a run would depend on how often it is computed.
 func Hash(seed, peer, term uint64) uint64 {
 	h := seed
 	for _, v := range [...]uint64{peer, term} {
@@ -38,8 +39,8 @@ func Hash(seed, peer, term uint64) uint64 {
 	return h
 }
 
-// The field is found by name when the program starts: a release that renames it is noticed at once and not by traces
-// that differ.
+// The fields are looked up by name at startup, so a library release that renames them causes an
+// immediate panic rather than diverging traces.
 var (
 	raftOffset   = fieldOffset(reflect.TypeFor[raft.RawNode](), "raft")
 	jitterOffset = fieldOffset(raftType(), "randomizedElectionTimeout")

@@ -12,17 +12,17 @@ import (
 	"ordeal/world"
 )
 
-// deadline is how long a test waits for what must happen; only a failing test waits that long.
+// deadline is the timeout for expected events. Only a failing test waits that long.
 const deadline = 20 * time.Second
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// stepper is an actor made of a function.
+// stepper adapts a function to world.Actor.
 type stepper func(now world.Time, in []world.Event, out *world.Effects)
 
 func (f stepper) Step(now world.Time, in []world.Event, out *world.Effects) { f(now, in, out) }
 
-// echo answers requests with their payload.
+// echo replies to each request with its payload.
 func echo(_ world.Time, in []world.Event, out *world.Effects) {
 	for _, e := range in {
 		if e.Kind == world.EventRequest {
@@ -31,14 +31,14 @@ func echo(_ world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-// fakeDisk is a durable number. Sync can be held up to see what happens meanwhile.
+// fakeDisk is a durable counter. A test can block its Sync.
 type fakeDisk struct {
 	mu        sync.Mutex
 	committed uint64
 	durable   uint64
 	syncs     int
 	closes    int
-	// started gets a token when a sync begins and resume gives it leave to end, if they are not nil.
+	// If started is not nil, Sync sends on it and then waits for resume.
 	started, resume chan struct{}
 }
 
@@ -82,7 +82,7 @@ func (d *fakeDisk) Close() error {
 	return nil
 }
 
-// counter counts requests on its disk and answers with the count once it is durable.
+// counter counts requests on its disk and replies with the count once it is durable.
 type counter struct {
 	disk    *fakeDisk
 	waiting []world.Event
@@ -114,7 +114,7 @@ func newWorld(t *testing.T, cfg Config) *World {
 	return w
 }
 
-// addNode boots a node of which every life has the given actors.
+// addNode boots a node whose actors are created by the boot functions in each incarnation.
 func addNode(t *testing.T, w *World, id world.NodeID, disk world.Disk, boot ...func(world.Env) world.Actor) {
 	t.Helper()
 	require.NoError(t, w.AddNode(world.Node{

@@ -8,17 +8,19 @@ import (
 )
 
 const (
-	// jumpMin is how much the clock on the wall must gain on Go's clock to raise the suspicion that the machine was
-	// suspended. Both go at the same pace, corrections included; only a suspension or who sets the time parts them.
+	// jumpMin is how far the wall clock must move relative to the monotonic clock to suggest that
+	// the machine was suspended. Both run at the same rate, including NTP adjustments, and diverge
+	// only on a suspension or when the time is set.
 	jumpMin = int64(time.Millisecond)
-	// lookAgain is how long that suspicion is relied upon. It bounds what a suspension can hide that falls together with
-	// the time being set back.
+	// lookAgain is the longest interval between two reads of the boot clock. It bounds how long a
+	// suspension stays undetected if the wall clock is set back at the same time.
 	lookAgain = int64(100 * time.Millisecond)
 )
 
-// noticeSuspension has the world's time go on by as long as the machine was suspended. Go's clock stands still then, and
-// a leader that wakes up would believe in a lease that has long ended. Each turn looks. To ask the system costs too much
-// for that, so the clock on the wall says when to.
+// noticeSuspension advances the world's time by the duration for which the machine was suspended.
+// Go's monotonic clock stops during a suspension, so a resumed leader would otherwise trust an
+// expired lease. The check runs on every turn. A system call would be too expensive for that, so
+// the wall clock decides when to make one.
 func (w *World) noticeSuspension() {
 	now := time.Now()
 	since := int64(now.Sub(w.start))
@@ -27,7 +29,8 @@ func (w *World) noticeSuspension() {
 		return
 	}
 	boot := sinceBoot()
-	// Go's clock is read later, so this is never too much, and the world's time neither jumps ahead nor goes back.
+	// The monotonic clock is read second, so this never overestimates, and the world's time neither
+	// jumps ahead nor goes back.
 	found := boot - w.born - int64(time.Since(w.start))
 	for old := w.suspended.Load(); found > old && !w.suspended.CompareAndSwap(old, found); {
 		old = w.suspended.Load()
@@ -36,11 +39,11 @@ func (w *World) noticeSuspension() {
 	w.looked.Store(since)
 }
 
-// sinceBoot is the time since the machine started, suspensions included.
+// sinceBoot returns the nanoseconds since the machine booted, including suspensions.
 func sinceBoot() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic(fmt.Sprintf("real: the clock that counts through suspensions: %v", err)) // Linux has it since 2.6.39
+		panic(fmt.Sprintf("real: the clock that counts through suspensions: %v", err)) // available since Linux 2.6.39
 	}
 	return t.Nano()
 }

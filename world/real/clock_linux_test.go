@@ -7,16 +7,16 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSuspensionIsNoticed: a machine that was suspended is one that was born earlier than Go's clock says, and whose clock
-// on the wall has gained as much.
+// TestSuspensionIsNoticed simulates a suspension by moving the world's boot time back and the wall
+// clock forward by the same amount.
 func TestSuspensionIsNoticed(t *testing.T) {
 	t.Parallel()
 	w := New(Config{})
 	w.noticeSuspension()
 	require.Less(t, w.suspended.Load(), int64(time.Second))
 
-	const most = int64(59 * time.Minute) // of an hour
-	w.looked.Store(int64(time.Hour))     // so that time alone is no reason to ask
+	const most = int64(59 * time.Minute) // slightly less than the simulated hour
+	w.looked.Store(int64(time.Hour))     // disable the periodic check
 	w.born -= int64(time.Hour)
 	w.noticeSuspension()
 	require.Less(t, w.suspended.Load(), int64(time.Second), "no clock has gained")

@@ -11,15 +11,17 @@ import (
 	"ordeal/world/secure"
 )
 
-// SetClusterID says which cluster the nodes of this process belong to. From then on they neither hear nor reach nodes of
-// another one, whatever their addresses are. Nodes without an id, as new ones and clients, may talk to everybody. An id
-// below 1<<32 is the lower half of one that is not known yet.
+// SetClusterID sets the cluster that this process's nodes belong to. From then on they do not
+// communicate with nodes of other clusters, regardless of addresses. Nodes without an ID, such as
+// new nodes and clients, may communicate with any cluster. An ID below 1<<32 is the lower half of
+// an ID that is not yet fully known.
 func (w *World) SetClusterID(id uint64) { w.clusterID.Store(id) }
 
-// ClusterID is what SetClusterID has set.
+// ClusterID returns the ID set by SetClusterID, or 0.
 func (w *World) ClusterID() uint64 { return w.clusterID.Load() }
 
-// IsOtherCluster says whether an id is that of another cluster.
+// IsOtherCluster reports whether id identifies a different cluster. It returns false if either ID
+// is 0.
 func (w *World) IsOtherCluster(id uint64) bool {
 	mine := w.clusterID.Load()
 	if mine == 0 || id == 0 {
@@ -31,17 +33,17 @@ func (w *World) IsOtherCluster(id uint64) bool {
 	return mine != id
 }
 
-// otherCluster is the error for a node that belongs to the cluster of that id.
+// otherCluster is the error for a peer that belongs to the cluster with this ID.
 type otherCluster uint64
 
 func (o otherCluster) Error() string { return fmt.Sprintf("it belongs to cluster %d", o) }
 
-// hangUpsMax is how often in a row a node may close the connection at the greeting before that counts as a refusal. A node
-// that is stopping does it once.
+// hangUpsMax is the number of consecutive connections that a node may close during the handshake
+// before that counts as a refusal. A node that is shutting down closes one.
 const hangUpsMax = 3
 
-// refusal says what to do about an error of a handshake that does not pass by itself, and reports it. Others are left as
-// they are.
+// refusal adds advice to a permanent handshake error and reports it to Config.Refused. It returns
+// other errors unchanged.
 func (l *link) refusal(addr string, err error) error {
 	var (
 		w           = l.set.w

@@ -6,39 +6,43 @@ import (
 	"sync"
 )
 
-// ConnLimiter bounds the connections of a port, so that whoever opens many of them keeps nobody else out.
+// ConnLimiter bounds the connections of a port, so that a client that opens many cannot lock out
+// others.
 //
-// When all places are taken, the connection that has been silent for longest makes room for a new one: a client says at
-// once what it wants. No single host gets all places, whatever it says.
+// At the limit, a new connection evicts the oldest connection that has not sent anything yet, since
+// legitimate clients send a request immediately. No single host can use all slots.
 type ConnLimiter struct {
 	most, mostOfHost int
 
 	mu     sync.Mutex
 	open   int
 	ofHost map[string]int
-	// silent are the guests that have not said anything yet, the first to come in front.
+	// silent holds the connections that have not sent anything yet, oldest first.
 	silent list.List
 }
 
-// NewConnLimiter returns a limiter with some places, of which a host gets three quarters at most.
+// NewConnLimiter returns a limiter with the given number of slots. One host may use at most three
+// quarters of them.
 func NewConnLimiter(places int) *ConnLimiter {
 	return &ConnLimiter{most: places, mostOfHost: max(places*3/4, 1), ofHost: map[string]int{}}
 }
 
-// LimitedConn is a connection that has a place.
+// LimitedConn is a connection's slot in a ConnLimiter.
 type LimitedConn struct {
 	room *ConnLimiter
 	conn net.Conn
 	host string
-	// silent is its place in ConnLimiter.silent, or nil.
+	// silent is the connection's element in ConnLimiter.silent, or nil.
 	silent *list.Element
 	left   bool
 }
 
-// Enter gives a connection a place, or returns nil if there is none. It may close another one for that.
+// Enter assigns a slot to c, or returns nil if none is available. It may close a silent connection
+// to free a slot.
 func (r *ConnLimiter) Enter(c net.Conn) *LimitedConn {
 	g := &LimitedConn{room: r, conn: c}
-	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String()) // without a port, all are of one host
+	// addresses without a port all count as one host
+	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	crowd := r.ofHost[g.host] >= r.mostOfHost
@@ -56,7 +60,8 @@ func (r *ConnLimiter) Enter(c net.Conn) *LimitedConn {
 	return g
 }
 
-// longestSilent returns the guest that has been silent for longest, of one host or of any; nil if there is none.
+// longestSilent returns the oldest silent connection, or nil. If only is set, it considers only
+// connections from host.
 func (r *ConnLimiter) longestSilent(host string, only bool) *LimitedConn {
 	for e := r.silent.Front(); e != nil; e = e.Next() {
 		if g := e.Value.(*LimitedConn); !only || g.host == host {
@@ -66,7 +71,7 @@ func (r *ConnLimiter) longestSilent(host string, only bool) *LimitedConn {
 	return nil
 }
 
-// MarkActive says that the guest has said what it wants, so that it keeps its place until it leaves.
+// MarkActive records that the connection has sent data, which protects it from eviction.
 func (g *LimitedConn) MarkActive() {
 	g.room.mu.Lock()
 	defer g.room.mu.Unlock()
@@ -80,7 +85,7 @@ func (r *ConnLimiter) hear(g *LimitedConn) {
 	}
 }
 
-// Leave frees the place. Doing it again does nothing.
+// Leave releases the slot. It is idempotent.
 func (g *LimitedConn) Leave() {
 	g.room.mu.Lock()
 	defer g.room.mu.Unlock()

@@ -2,7 +2,8 @@ package real
 
 import "net"
 
-// LimitListener bounds the connections that a listener accepts.
+// LimitListener returns a listener whose connections are bounded by a ConnLimiter with the given
+// number of slots.
 func LimitListener(l net.Listener, places int) net.Listener {
 	return &listener{l, NewConnLimiter(places)}
 }
@@ -25,7 +26,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	}
 }
 
-// conn leaves the room when it is closed.
+// conn releases its slot when it is closed.
 type conn struct {
 	net.Conn
 	guest *LimitedConn

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// fake is a connection from a host that knows whether it was closed.
+// fake is a connection from a given host that records whether it was closed.
 type fake struct {
 	net.Conn
 	host   string

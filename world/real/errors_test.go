@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// eachWay runs a test twice: with caller and callee in one process, whose calls need no socket, and as in two
-// processes, whose calls pass the wire. What the caller is told must be the same.
+// eachWay runs a test twice: with caller and callee in one world, where calls bypass the network,
+// and in two worlds connected by TCP. The caller must observe the same results.
 func eachWay(t *testing.T, cfg Config, f func(t *testing.T, server, client *World)) {
 	t.Parallel()
 	t.Run("one process", func(t *testing.T) {
@@ -30,7 +30,7 @@ func eachWay(t *testing.T, cfg Config, f func(t *testing.T, server, client *Worl
 	})
 }
 
-// freeAddr is an address that nobody listens on just now.
+// freeAddr returns a currently unused local address.
 func freeAddr(t *testing.T) string {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -38,7 +38,7 @@ func freeAddr(t *testing.T) string {
 	return ln.Addr().String()
 }
 
-// silent tells what it got and never replies.
+// silent returns an actor that forwards its events to got and never replies.
 func silent(got chan<- world.Event) stepper {
 	return func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for _, e := range in {
@@ -104,7 +104,7 @@ func TestTimeout(t *testing.T) {
 
 func TestLateReplyIsNotTakenForAnother(t *testing.T) {
 	eachWay(t, Config{}, func(t *testing.T, server, client *World) {
-		// Keeps the first request and answers it together with the second one.
+		// Hold the first request and reply to it together with the second.
 		var first *world.Event
 		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
 			for _, e := range in {
@@ -123,7 +123,8 @@ func TestLateReplyIsNotTakenForAnother(t *testing.T) {
 				t.Errorf("got %v", err)
 			}
 			for end := p.Now().Add(deadline); p.Now() < end; {
-				// The first frame is skipped if its caller gave up before it was written; then this one is kept.
+				// If the first call timed out before its frame was written, the actor holds this
+				// request instead.
 				reply, err := p.Call(addr(1), []byte("two"), time.Second)
 				if err == nil {
 					if string(reply) != "two" {
@@ -236,7 +237,7 @@ func TestListenerSurvivesStrangers(t *testing.T) {
 		require.NoError(t, c.SetDeadline(time.Now().Add(deadline)), name)
 		_, err = c.Write(sent)
 		require.NoError(t, err, name)
-		// It hangs up; a deadline would be another error.
+		// The node must close the connection before the deadline.
 		_, err = io.Copy(io.Discard, c)
 		if err != nil {
 			require.NotErrorIs(t, err, net.ErrClosed, name)
@@ -254,7 +255,7 @@ func TestListenerSurvivesStrangers(t *testing.T) {
 	})
 }
 
-// Many that say nothing keep no node out: the one that has been silent for longest makes room.
+// TestSilentStrangersMakeRoom checks that many silent connections cannot lock out a node.
 func TestSilentStrangersMakeRoom(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{ConnsMax: 8})

@@ -10,38 +10,42 @@ import (
 	"ordeal/world"
 )
 
-// frameKind says what a frame on a connection is.
+// frameKind is the type of a frame.
 type frameKind uint8
 
 const (
-	// frameHello opens a connection: the dialler says who it is and whom it wants.
+	// frameHello opens a connection and identifies the dialing node and its destination.
 	frameHello frameKind = iota + 1
-	// frameWelcome answers a hello. Nothing is sent before it came, so a dial that fails has delivered nothing.
+	// frameWelcome accepts a hello. The dialer sends nothing before it, so a failed dial has
+	// delivered nothing.
 	frameWelcome
 	frameMessage
 	frameRequest
 	frameReply
-	// frameRefuse says of a request that it was not delivered to its actor and never will be.
+	// frameRefuse reports that a request was not delivered to its actor and never will be.
 	frameRefuse
-	// frameOtherCluster answers a hello instead of frameWelcome. Its call is the id of the node's cluster.
+	// frameOtherCluster rejects a hello. Its call field holds the ID of the node's cluster.
 	frameOtherCluster
 )
 
 const (
-	// frameHeaderBytes: length (4, of everything behind it), kind (1), sender's actor (2), receiver's actor (2), call
-	// (8).
+	// frameHeaderBytes is the size of a header: length of the rest of the frame (4), kind (1),
+	// sending actor (2), receiving actor (2) and call (8).
 	frameHeaderBytes = 4 + 1 + 2 + 2 + 8
 	frameFixedBytes  = frameHeaderBytes - 4
-	// helloPayloadBytes: magic (8), dialler's node (8), wanted node (8), dialler's cluster (8).
+	// helloPayloadBytes is the size of a hello: magic (8), dialing node (8), destination node (8)
+	// and the dialer's cluster (8).
 	helloPayloadBytes = 32
-	// helloMagic is the protocol and its version. A peer that speaks another one is not talked to.
+	// helloMagic identifies the protocol and its version. Peers with a different magic are
+	// rejected.
 	helloMagic uint64 = 0x6f7264_65616c_0002
 )
 
-// errFrame marks bytes that no peer of ours would send.
+// errFrame marks input that violates the protocol.
 var errFrame = errors.New("malformed frame")
 
-// frame is one unit on a connection. The nodes at both ends are fixed by the hello, so that only the actors are named.
+// frame is one unit of transmission. It names only the actors, since the hello identifies the
+// nodes.
 type frame struct {
 	kind      frameKind
 	fromActor uint16
@@ -50,7 +54,7 @@ type frame struct {
 	payload   []byte
 }
 
-// size is what the frame takes on the wire.
+// size returns the encoded size of the frame in bytes.
 func (f *frame) size() int { return frameHeaderBytes + len(f.payload) }
 
 func writeFrame(w *bufio.Writer, f *frame) error {
@@ -67,7 +71,8 @@ func writeFrame(w *bufio.Writer, f *frame) error {
 	return err
 }
 
-// readFrame reads one frame of at most sizeMax bytes. The payload is freshly allocated: actors may keep parts of it.
+// readFrame reads one frame of at most sizeMax bytes. The payload is newly allocated, so actors may
+// retain it.
 func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 	var h [frameHeaderBytes]byte
 	if _, err := io.ReadFull(r, h[:]); err != nil {
@@ -91,7 +96,8 @@ func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 	return f, err
 }
 
-// payloadAtOnce is how much memory a frame gets because of what its header says. For more, half of it has to be there.
+// payloadAtOnce is the most memory that is allocated based on a header alone. Beyond that, the
+// buffer doubles only as data arrives.
 const payloadAtOnce = 1 << 20
 
 func readPayload(r io.Reader, size int) ([]byte, error) {
@@ -106,10 +112,10 @@ func readPayload(r io.Reader, size int) ([]byte, error) {
 	return payload, err
 }
 
-// hello is what opens a connection.
+// hello is the first frame of a connection.
 type hello struct {
 	from, to world.NodeID
-	// cluster is 0 if the dialler belongs to none.
+	// cluster is 0 if the dialer belongs to no cluster.
 	cluster uint64
 }
 

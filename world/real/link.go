@@ -15,13 +15,14 @@ import (
 
 const (
 	dialTimeout = 2 * time.Second
-	// backoffMin and backoffMax bound the pause after a failed dial, which doubles each time. Meanwhile messages
-	// are dropped and calls refused at once.
+	// backoffMin and backoffMax bound the exponential backoff after a failed dial. During the
+	// backoff, messages are dropped and calls are refused immediately.
 	backoffMin = 5 * time.Millisecond
 	backoffMax = 250 * time.Millisecond
 )
 
-// linkSet holds the connections that one node opens to others: messages and requests go out, answers come in.
+// linkSet holds one node's outgoing connections. They send messages and requests, and receive
+// replies.
 type linkSet struct {
 	w      *World
 	from   world.NodeID
@@ -39,7 +40,7 @@ func newLinkSet(w *World, from world.NodeID) *linkSet {
 	return s
 }
 
-// to returns the link to a node, which dials when it first has something to send.
+// to returns the link to a node. The link dials when it first has something to send.
 func (s *linkSet) to(id world.NodeID) *link {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -59,27 +60,27 @@ func (s *linkSet) to(id world.NodeID) *link {
 
 // end closes all links and waits for their goroutines.
 func (s *linkSet) end() {
-	// Under the lock, so that no link starts between the cancellation and the wait.
+	// Cancel under the lock, so that no link starts between the cancellation and the wait.
 	s.mu.Lock()
 	s.cancel()
 	s.mu.Unlock()
 	s.wg.Wait()
 }
 
-// link is one node's way to another, over one connection at a time.
+// link connects one node to another, over one connection at a time.
 //
-// A call is in one of three places, and where it is when something breaks decides what its caller is told. In the
-// queue, nothing has left this process: refused. In pending, its frame may have been written: reset. In neither, it
-// was answered or its caller has given up.
+// The state of a call determines its error when the connection fails. A call in the queue has not
+// left this process and is refused. A call in pending may have been written and is reset. A call in
+// neither has completed or was abandoned by its caller.
 type link struct {
 	set *linkSet
 	to  world.NodeID
 	q   *sendQueue
 
-	// For the goroutine of run only.
+	// These fields are accessed only by the goroutine of run.
 	backoff time.Duration
 	retryAt time.Time
-	// hangUps counts the greetings in a row that the other end has not answered.
+	// hangUps counts consecutive handshakes that the peer has closed.
 	hangUps int
 
 	mu      sync.Mutex
@@ -93,21 +94,21 @@ type wire struct {
 	c net.Conn
 	r *bufio.Reader
 	w *bufio.Writer
-	// cluster is what the other end was told.
+	// cluster is the cluster ID that was sent in the hello.
 	cluster uint64
 }
 
-// call is a request and the place its outcome goes to.
+// call is an outstanding request and the destination of its result.
 type call struct {
-	// done has room for the one outcome, so that whoever completes the call never waits.
+	// done has capacity 1, so that completing a call never blocks.
 	done chan callResult
-	// then gets the outcome instead of done, unless it is nil; only local calls have it.
+	// then, if not nil, receives the result instead of done. Only local calls use it.
 	then func(reply any, err error)
-	// id and abandoned are guarded by the lock of the link, or of the table of local calls; id is 0 while the call is
-	// queued.
+	// id and abandoned are guarded by the mutex of the link or of localCalls. id is 0 while the
+	// call is queued.
 	id        uint32
 	abandoned bool
-	// due is when a local call times out.
+	// due is the deadline of a local call.
 	due world.Time
 }
 
@@ -118,7 +119,7 @@ type callResult struct {
 	err     error
 }
 
-// run writes what is queued until the set ends.
+// run writes queued frames until the link set is closed.
 func (l *link) run() {
 	defer l.lost(nil)
 	var batch []outgoing
@@ -135,7 +136,8 @@ func (l *link) run() {
 	}
 }
 
-// write sends a batch and returns how many frames were handed to a connection; the rest has surely not been sent.
+// write sends a batch and returns the number of frames handed to a connection. The rest were
+// definitely not sent.
 func (l *link) write(batch []outgoing) (sent int, err error) {
 	c, err := l.connect()
 	if err != nil {
@@ -167,7 +169,8 @@ func (l *link) write(batch []outgoing) (sent int, err error) {
 	return len(batch), nil
 }
 
-// expect moves a call to pending, because from now on it may be delivered. skip says that nobody waits for it any more.
+// expect moves a call to pending, because it may be delivered from now on. skip is true if the
+// caller has abandoned it.
 func (l *link) expect(c *wire, o *outgoing) (skip bool, err error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -185,7 +188,7 @@ func (l *link) expect(c *wire, o *outgoing) (skip bool, err error) {
 	return false, nil
 }
 
-// forget drops a call whose caller has given up.
+// forget removes a call that its caller has abandoned.
 func (l *link) forget(c *call) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -195,7 +198,7 @@ func (l *link) forget(c *call) {
 	}
 }
 
-// refuse gives up on frames that have not been sent.
+// refuse fails the calls and drops the messages in a batch of unsent frames.
 func (l *link) refuse(batch []outgoing, err error) {
 	for i := range batch {
 		if c := batch[i].call; c != nil {
@@ -207,7 +210,7 @@ func (l *link) refuse(batch []outgoing, err error) {
 	}
 }
 
-// lost gives up a connection, or with nil whichever there is. Calls that were sent through it are reset.
+// lost closes connection c, or the current connection if c is nil, and resets the calls sent on it.
 func (l *link) lost(c *wire) {
 	l.mu.Lock()
 	if l.wire == nil || (c != nil && l.wire != c) {
@@ -224,7 +227,7 @@ func (l *link) lost(c *wire) {
 	}
 }
 
-// connect returns the connection there is, or dials unless that failed a moment ago.
+// connect returns the current connection, or dials a new one unless the link is backing off.
 func (l *link) connect() (*wire, error) {
 	l.mu.Lock()
 	c := l.wire
@@ -232,7 +235,7 @@ func (l *link) connect() (*wire, error) {
 	if c != nil && c.cluster == l.set.w.clusterID.Load() {
 		return c, nil
 	}
-	l.lost(c) // the other end does not know yet which cluster this node has become a part of
+	l.lost(c) // redial to announce this node's new cluster ID
 	now := time.Now()
 	if now.Before(l.retryAt) {
 		return nil, fmt.Errorf("node %d could not be reached a moment ago", l.to)
@@ -240,7 +243,7 @@ func (l *link) connect() (*wire, error) {
 	c, err := l.dial()
 	if err != nil {
 		l.backoff = min(max(2*l.backoff, backoffMin), backoffMax)
-		// Jitter keeps the links of a cluster from dialling a returning node all at once.
+		// Jitter keeps all links from dialing a restarted node at the same time.
 		l.retryAt = time.Now().Add(l.backoff/2 + rand.N(l.backoff/2))
 		return nil, err
 	}
@@ -252,7 +255,7 @@ func (l *link) connect() (*wire, error) {
 	return c, nil
 }
 
-// dial connects and shakes hands. Whatever fails in here, no message or request has been sent.
+// dial connects and performs the handshake. If it fails, no message or request has been sent.
 func (l *link) dial() (*wire, error) {
 	addr := l.set.w.Addr(l.to)
 	if addr == "" {
@@ -265,7 +268,7 @@ func (l *link) dial() (*wire, error) {
 	}
 	if dial := l.set.w.cfg.Dial; dial != nil {
 		secure := dial()
-		secure.ServerName, _, _ = net.SplitHostPort(addr) // it could be dialled
+		secure.ServerName, _, _ = net.SplitHostPort(addr) // cannot fail, since the dial succeeded
 		c = tls.Client(c, secure)
 	}
 	w := &wire{c: c, r: bufio.NewReaderSize(c, socketBuffer), w: bufio.NewWriterSize(c, socketBuffer)}
@@ -301,7 +304,7 @@ func (l *link) handshake(w *wire) error {
 	return w.c.SetDeadline(time.Time{})
 }
 
-// read completes calls with what comes back until the connection breaks.
+// read completes calls with their replies until the connection fails.
 func (l *link) read(c *wire) {
 	defer l.lost(c)
 	defer context.AfterFunc(l.set.ctx, func() { c.c.Close() })()
@@ -319,7 +322,7 @@ func (l *link) read(c *wire) {
 		l.mu.Unlock()
 		switch {
 		case p == nil:
-			// Its caller has given up.
+			// The caller has abandoned the call.
 		case f.kind == frameRefuse:
 			p.done <- callResult{err: world.ErrRefused}
 		default:

@@ -6,12 +6,12 @@ import (
 	"ordeal/world"
 )
 
-// mailbox is where an actor's events wait, in order of arrival. What others send is bounded; what the actor ordered
-// itself (completed barriers) is not, because a disk that waits for room in the inbox of an actor that waits for the
-// disk would be a deadlock, and an actor can only have as many barriers open as it set.
+// mailbox queues an actor's events in arrival order. Messages and requests are bounded, but barrier
+// completions are not. Blocking the disk on the inbox of an actor that waits for the disk would
+// deadlock, and the actor itself bounds its open barriers.
 type mailbox struct {
 	sharedMax int
-	// notify holds one token while there may be something to take.
+	// notify holds one token while the mailbox may be non-empty.
 	notify chan struct{}
 
 	mu     sync.Mutex
@@ -25,7 +25,7 @@ func newMailbox(sharedMax int) *mailbox {
 	return &mailbox{sharedMax: sharedMax, notify: make(chan struct{}, 1)}
 }
 
-// put appends an event and reports whether there was room. A closed mailbox has none.
+// put appends an event. It returns false if the mailbox is full or closed.
 func (m *mailbox) put(e world.Event) bool {
 	bounded := e.Kind == world.EventMessage || e.Kind == world.EventRequest
 	m.mu.Lock()
@@ -68,7 +68,7 @@ func (m *mailbox) take(buf []world.Event, n int) []world.Event {
 	return buf
 }
 
-// close drops everything that waits and refuses everything that comes.
+// close drops all queued events and rejects future ones.
 func (m *mailbox) close() {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -12,7 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// procSet is all procs of a world and the links of the nodes they are on. Procs of one node share its links.
+// procSet holds the procs of a world and the links of their nodes. Procs on one node share its
+// links.
 type procSet struct {
 	w      *World
 	ctx    context.Context
@@ -31,7 +32,7 @@ func (s *procSet) init(w *World) {
 
 // end stops the procs, waits for them and closes their links.
 func (s *procSet) end() {
-	// Under the lock, so that no proc starts between the cancellation and the wait.
+	// Cancel under the lock, so that no proc starts between the cancellation and the wait.
 	s.mu.Lock()
 	s.cancel()
 	s.mu.Unlock()
@@ -44,8 +45,8 @@ func (s *procSet) end() {
 	}
 }
 
-// Go runs f on a goroutine of its own. Once the world is shut down, f's next Sleep or Call does not return: the
-// goroutine ends there, running its deferred calls; a world that was shut down before starts nothing.
+// Go runs f on a new goroutine. After Shutdown, f's next Sleep or Call does not return: the
+// goroutine exits and runs its deferred calls. Go does nothing if the world is already shut down.
 func (w *World) Go(node world.NodeID, name string, f func(world.Proc)) {
 	s := &w.procs
 	s.mu.Lock()
@@ -60,7 +61,7 @@ func (w *World) Go(node world.NodeID, name string, f func(world.Proc)) {
 	}
 	h := fnv.New64a()
 	h.Write([]byte(name))
-	// The constant keeps procs apart from actors of a node with the same id.
+	// The constant separates the random streams of procs from those of actors on the same node.
 	const procs = 1 << 32
 	p := &proc{
 		w: w, node: node, links: links, rand: newRand(w.cfg.Seed, uint64(node), h.Sum64(), procs),
@@ -72,13 +73,13 @@ func (w *World) Go(node world.NodeID, name string, f func(world.Proc)) {
 // Wait returns when every proc has returned. It must not be called from a proc.
 func (w *World) Wait() { w.procs.wg.Wait() }
 
-// proc is blocking-style code on a goroutine.
+// proc implements world.Proc on a goroutine.
 type proc struct {
 	w     *World
 	node  world.NodeID
 	links *linkSet
 	rand  *rand.Rand
-	// local is the proc's call to a node of this process; it has one at a time.
+	// local is reused for the proc's local calls, of which it has one at a time.
 	local *call
 }
 
@@ -126,7 +127,7 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 	}
 }
 
-// endIfShutDown ends the proc's goroutine if the world is shut down.
+// endIfShutDown exits the proc's goroutine if the world is shut down.
 func (p *proc) endIfShutDown() {
 	if p.w.procs.ctx.Err() != nil {
 		runtime.Goexit()

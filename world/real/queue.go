@@ -2,18 +2,19 @@ package real
 
 import "sync"
 
-// outgoing is a frame on its way to a socket, with the call that waits for its answer, if any.
+// outgoing is a queued frame and the call that waits for its reply, if any.
 type outgoing struct {
 	frame frame
 	call  *call
 }
 
-// sendQueue is a bounded queue between many senders and the one goroutine that writes a socket. A sender never waits:
-// what does not fit is refused, because a network may lose messages but must not stop the actor that sends them.
+// sendQueue is a bounded queue between many senders and the goroutine that writes to a socket.
+// Senders never block, and frames that do not fit are rejected: a network may lose messages but
+// must not stall the sending actor.
 type sendQueue struct {
 	framesMax int
 	bytesMax  int
-	// notify holds one token while there may be something to take.
+	// notify holds one token while the queue may be non-empty.
 	notify chan struct{}
 
 	mu     sync.Mutex
@@ -25,8 +26,8 @@ func newSendQueue(framesMax, bytesMax int) *sendQueue {
 	return &sendQueue{framesMax: framesMax, bytesMax: bytesMax, notify: make(chan struct{}, 1)}
 }
 
-// put appends o and reports whether it fitted. A frame that is larger than the whole bound still fits into an empty
-// queue, else it could never be sent.
+// put appends o and reports whether it fit. An empty queue accepts a frame of any size, which could
+// otherwise never be sent.
 func (q *sendQueue) put(o outgoing) bool {
 	n := o.frame.size()
 	q.mu.Lock()
@@ -42,7 +43,7 @@ func (q *sendQueue) put(o outgoing) bool {
 	return fits
 }
 
-// takeAll empties the queue into buf, whose memory is reused.
+// takeAll removes and returns all frames. The queue reuses the memory of buf.
 func (q *sendQueue) takeAll(buf []outgoing) []outgoing {
 	clear(buf)
 	q.mu.Lock()
@@ -52,7 +53,7 @@ func (q *sendQueue) takeAll(buf []outgoing) []outgoing {
 	return out
 }
 
-// wake leaves a token in a channel of capacity one unless there is one already.
+// wake sends a token on a channel of capacity 1, unless it already holds one.
 func wake(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

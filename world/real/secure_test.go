@@ -16,8 +16,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// TestNodesTalkToNodesOnly: whoever has no certificate, one of another cluster, or one that is for clients is not heard,
-// and learns why.
+// TestNodesTalkToNodesOnly checks that a peer with no certificate, another cluster's certificate or
+// a client certificate is rejected with an explanatory error.
 func TestNodesTalkToNodesOnly(t *testing.T) {
 	t.Parallel()
 	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
@@ -75,7 +75,8 @@ func TestNodesTalkToNodesOnly(t *testing.T) {
 	}
 }
 
-// TestAdministratorsSendNoMessages: messages are those of Raft, which only nodes may send.
+// TestAdministratorsSendNoMessages checks that only nodes may send one-way messages, which carry
+// Raft traffic.
 func TestAdministratorsSendNoMessages(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)
@@ -104,7 +105,8 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}), "the connection is closed")
 }
 
-// TestCertificateIsThatOfTheAddress: a node is not taken for the one at an IP address that its certificate does not have.
+// TestCertificateIsThatOfTheAddress checks that a node is rejected if its certificate does not
+// cover the dialed IP address.
 func TestCertificateIsThatOfTheAddress(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)

@@ -7,13 +7,13 @@ import (
 	"ordeal/world"
 )
 
-// Start calls an actor of a node of this process and returns at once, so that one goroutine can have
-// many calls under way. request and reply are passed by reference, as Event.Message and
+// Start calls an actor of a node in this process without blocking, so that one goroutine can have
+// many calls in flight. request and reply are passed by reference, as Event.Message and
 // Reply.Message. The actor may still read request after a call has failed.
 //
-// then is called once, with the errors of Proc.Call. It runs on a goroutine of the world, or before
-// Start returns, and must neither block nor call the world. Calls that are under way when the node
-// or the world ends are reset.
+// then is called exactly once, with the same errors as Proc.Call. It runs on one of the world's
+// goroutines or before Start returns, and must neither block nor call the world. Calls in flight
+// are reset when the node or the world stops.
 func (w *World) Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error)) {
 	l, _ := w.localLife(to.Node)
 	c := &call{then: then, due: w.Now().Add(timeout)}
@@ -22,8 +22,8 @@ func (w *World) Start(to world.Addr, request any, timeout time.Duration, then fu
 	}
 }
 
-// postLocal opens c and delivers e as its request to an actor of l, which is nil if the node is down.
-// Unless it returns an error, c ends with a call of c.end.
+// postLocal registers c and delivers e as its request to an actor of l, which is nil if the node is
+// down. Unless postLocal returns an error, c.end will be called.
 func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event) error {
 	if l == nil || !l.local.begin(c) {
 		w.refused.Add(1)
@@ -37,7 +37,7 @@ func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event)
 	return nil
 }
 
-// end hands the outcome of a local call to whoever waits for it.
+// end delivers the result of a local call to its caller.
 func (c *call) end(r callResult) {
 	if c.then != nil {
 		c.then(r.message, r.err)

@@ -74,8 +74,9 @@ func TestTimersComeInOrderOfDueTimeThenOfSetting(t *testing.T) {
 	}
 }
 
-// A turn is not earlier than what it is given: leases rest on that, since a read that comes when one has ended must not
-// be answered as if it had not.
+// TestNothingIsFromTheFuture checks that a turn's time is never earlier than its events. Leases
+// depend on this: a read that arrives after a lease has expired must not be served under that
+// lease.
 func TestNothingIsFromTheFuture(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{TurnGap: -1})
@@ -136,8 +137,8 @@ func TestBarrierReleasesOnlyWhatIsDurableAndSharesSyncs(t *testing.T) {
 			}
 		}
 	})
-	// The first sync has begun with the first barrier and waits; the others share the next one, but for the last,
-	// which may be set a moment after its request was answered.
+	// The first sync started with the first barrier and is blocked. The others share the next sync,
+	// except perhaps the last, which may be set just after its reply was sent.
 	await(t, disk.started)
 	require.Empty(t, received)
 	disk.resume <- struct{}{}
@@ -199,7 +200,7 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 	require.NoError(t, w.Restart(1))
 	require.ErrorContains(t, w.Restart(1), "is up")
 	inProc(t, w, func(p world.Proc) {
-		// The link may still be in its pause after the failed dial.
+		// The link may still be backing off after the failed dial.
 		for end := p.Now().Add(deadline); ; p.Sleep(time.Millisecond) {
 			got, err := count(p)
 			if err == nil && got == 4 {
@@ -299,7 +300,7 @@ func TestAddNodeReportsWhatIsWrong(t *testing.T) {
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 9, Boot: boot(0, nil)}), "listen for node 9")
 	require.ErrorContains(t, w.Crash(2), "no such node")
 	require.ErrorContains(t, w.Restart(2), "no such node")
-	// A node that failed to boot can be added once it is well.
+	// A node that failed to boot can be added again.
 	addNode(t, w, 2, nil, always(stepper(echo)))
 }
 

@@ -1,9 +1,10 @@
-// Package secure lets the processes of a cluster and its clients know each other by certificates, in both directions.
+// Package secure provides mutual TLS authentication between the processes of a cluster and its
+// clients.
 //
-// One authority signs the certificates of one cluster and of nobody else, so that who shows a certificate of another
-// authority is not talked to. What the holder may do is in the certificate, as its organizational unit (OU): read,
-// write, administer, or node for the cluster's own processes. Files are read again when they have changed, so that
-// certificates can be renewed while everything runs.
+// Each cluster has its own certificate authority, and certificates from any other authority are
+// rejected. A certificate's organizational unit (OU) specifies its holder's role: read, write,
+// administer, or node for the cluster's own processes. The files are reloaded when they change, so
+// certificates can be rotated without a restart.
 package secure
 
 import (
@@ -16,10 +17,10 @@ import (
 	"time"
 )
 
-// Role is what the holder of a certificate may do. Each includes those before it.
+// Role is the permission level of a certificate's holder. Each role includes all lower ones.
 type Role int
 
-// The roles. Node is for processes of the cluster.
+// Roles, in increasing order of privilege. Node is for the cluster's own processes.
 const (
 	None Role = iota
 	Read
@@ -39,7 +40,8 @@ func (r Role) String() string {
 	return "none"
 }
 
-// RoleOf is the highest role in the certificate that the other end has shown.
+// RoleOf returns the highest role in the peer's certificate, or None if there is no verified
+// certificate.
 func RoleOf(state *tls.ConnectionState) Role {
 	if state == nil || len(state.VerifiedChains) == 0 {
 		return None
@@ -55,16 +57,18 @@ func roleIn(cert *x509.Certificate) Role {
 	return best
 }
 
-// Files are in PEM form.
+// Files holds the paths of PEM files.
 type Files struct {
-	// Authority is the certificate that signs those of the cluster and its clients. Cert and Key are one's own.
+	// Authority is the CA certificate of the cluster and its clients. Cert and Key are this
+	// process's certificate and private key.
 	Authority, Cert, Key string
 }
 
-// lookEvery is how often the files are looked at, if somebody connects.
+// lookEvery is the minimum interval between checks for changed files. Checks happen only on new
+// connections.
 const lookEvery = time.Second
 
-// Identity is a certificate and the authority that others must have theirs from.
+// Identity holds this process's certificate and the authority against which it verifies peers.
 type Identity struct {
 	files Files
 
@@ -75,7 +79,7 @@ type Identity struct {
 	pool   *x509.CertPool
 }
 
-// Open reads the files.
+// Open loads an Identity from the files.
 func Open(f Files) (*Identity, error) {
 	i := &Identity{files: f}
 	return i, i.load()
@@ -110,8 +114,8 @@ func (i *Identity) load() error {
 	return nil
 }
 
-// current returns what is in the files. If they can't be used, as in the middle of a change, it goes on with what was
-// there before.
+// current returns the current certificate and CA pool. If the files are unusable, for example
+// during a rotation, it keeps the previous ones.
 func (i *Identity) current() (*tls.Certificate, *x509.CertPool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
@@ -122,7 +126,8 @@ func (i *Identity) current() (*tls.Certificate, *x509.CertPool) {
 	return i.cert, i.pool
 }
 
-// Server is for who accepts connections. HTTP/1 comes first, so that browsers speak it and gRPC has HTTP/2 for itself.
+// Server returns a TLS configuration for accepting connections. It prefers HTTP/1.1, so that
+// browsers use that and only gRPC uses HTTP/2.
 func (i *Identity) Server() *tls.Config {
 	return &tls.Config{
 		MinVersion: tls.VersionTLS13,
@@ -136,8 +141,8 @@ func (i *Identity) Server() *tls.Config {
 	}
 }
 
-// Client is for who connects. The server's certificate must have the name or the IP address that it is called by. A
-// connection that is opened later needs a new Client, as the files may have changed.
+// Client returns a TLS configuration for dialing. The server's certificate must cover the dialed
+// name or IP address. Call Client for each new connection, since the files may have changed.
 func (i *Identity) Client() *tls.Config {
 	_, pool := i.current()
 	return &tls.Config{
@@ -149,17 +154,18 @@ func (i *Identity) Client() *tls.Config {
 	}
 }
 
-// Role is that of the own certificate.
+// Role returns the role in this process's certificate.
 func (i *Identity) Role() Role {
 	cert, _ := i.current()
 	return roleIn(cert.Leaf)
 }
 
-// ErrRole says that the other end of a connection has a certificate with too low a role.
+// ErrRole indicates that the peer's certificate has an insufficient role.
 var ErrRole = errors.New("wrong role")
 
-// Nodes is for the port at which the processes of a cluster talk to each other. Only nodes listen there. Administrators may
-// connect as well, to make calls.
+// Nodes returns the TLS configurations for the peer port of a cluster. The listening side must have
+// the Node role. The dialing side must have at least Administer, so that administrators can make
+// calls.
 func (i *Identity) Nodes() (accept *tls.Config, dial func() *tls.Config) {
 	accept = i.Server()
 	configFor := accept.GetConfigForClient

@@ -7,11 +7,12 @@ import (
 	"ordeal/world"
 )
 
-// BenchmarkEvent is the cost of one event of the trace when 64 messages of 100 bytes go round: half of the events are
-// messages, half are turns.
+// BenchmarkEvent measures the cost of one trace event while 64 messages of 100 bytes circulate.
+// Half of the events are messages and half are turns.
 func BenchmarkEvent(b *testing.B) {
 	net := DefaultNet()
-	net.Loss, net.Duplicate = 1e-12, 1e-12 // drawn for every message, but the number of messages stays the same
+	// sampled for every message, without changing the number of messages
+	net.Loss, net.Duplicate = 1e-12, 1e-12
 	w := New(Config{Seed: 1, Net: net})
 	defer w.Close()
 	const nodes = 8
@@ -36,7 +37,7 @@ func BenchmarkEvent(b *testing.B) {
 	w.RunWhile(func() bool { return w.Events() < end }, never)
 }
 
-// BenchmarkTimer is the cost of a timer and its turn, with a queue of 1,000 of them.
+// BenchmarkTimer measures the cost of a timer and its turn, with 1,000 timers pending.
 func BenchmarkTimer(b *testing.B) {
 	w := New(Config{Seed: 1})
 	defer w.Close()
@@ -54,7 +55,8 @@ func BenchmarkTimer(b *testing.B) {
 	w.RunWhile(func() bool { return w.Events() < end }, never)
 }
 
-// BenchmarkSync is the cost of a commit with its barrier: two turns, an fsync and a message released by it.
+// BenchmarkSync measures the cost of a commit with its barrier: two turns, an fsync and the message
+// that it releases.
 func BenchmarkSync(b *testing.B) {
 	w := New(Config{Seed: 1})
 	defer w.Close()
@@ -71,7 +73,7 @@ func BenchmarkSync(b *testing.B) {
 	w.RunWhile(func() bool { return position.n < uint64(b.N) }, never)
 }
 
-// BenchmarkSleep is the cost of a proc's sleep: one event and a switch to the coroutine and back.
+// BenchmarkSleep measures the cost of a proc's sleep: one event and two coroutine switches.
 func BenchmarkSleep(b *testing.B) {
 	w := New(Config{Seed: 1})
 	defer w.Close()
@@ -88,7 +90,7 @@ func BenchmarkSleep(b *testing.B) {
 	w.RunWhile(func() bool { return w.Events() < end }, never)
 }
 
-// BenchmarkCall is the cost of a whole call: request, turn, reply, switch.
+// BenchmarkCall measures the cost of a call: request, turn, reply and coroutine switch.
 func BenchmarkCall(b *testing.B) {
 	w := New(Config{Seed: 1})
 	defer w.Close()
@@ -115,7 +117,7 @@ type counter struct {
 
 func (c *counter) Position() uint64 { return c.n }
 
-// BenchmarkQueue is the cost of taking the earliest of 1,000 events out and putting a later one in.
+// BenchmarkQueue measures the cost of one pop and one push on a queue of 1,000 events.
 func BenchmarkQueue(b *testing.B) {
 	var q queue
 	var ev event

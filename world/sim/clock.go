@@ -7,7 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// JumpClock moves the clock of a node forward, as NTP does after a machine was suspended. Clocks never go back.
+// JumpClock moves a node's clock forward, as NTP does after a machine was suspended. It fails if
+// the node does not exist or by is negative.
 func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	w.mustNotStep("JumpClock")
 	n := w.nodeOf[id]
@@ -22,13 +23,13 @@ func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	return nil
 }
 
-// ClockAhead is how much a node's clock is ahead of the world's.
+// ClockAhead returns how far a node's clock is ahead of the world's.
 func (w *World) ClockAhead(id world.NodeID) time.Duration {
 	return w.nodeOf[id].clock.read(w.now).Sub(w.now)
 }
 
-// SpeedClock makes the clock of a node run faster than the world's from now on, by a percentage of
-// Config.ClockDrift. Timers that were set keep their time in the world.
+// SpeedClock makes a node's clock run faster than the world's from now on, by percent (0 to 100) of
+// Config.ClockDrift. Timers that are already set still fire at the same world time.
 func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	w.mustNotStep("SpeedClock")
 	n := w.nodeOf[id]
@@ -44,7 +45,7 @@ func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	return nil
 }
 
-// at returns a clock that shows the same at the time t of the world and runs at another speed.
+// at returns a clock with a different drift that has the same reading at world time t.
 func (c nodeClock) at(t world.Time, fast int64) nodeClock {
 	next := nodeClock{offset: c.offset, fast: fast}
 	next.offset += c.read(t).Sub(next.read(t))

@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// A clock goes forward, by no more than its drift faster than the world, and its timers are never early on it.
+// TestClocksDriftWithinTheirBound checks that clocks are monotonic, respect the drift bound, and
+// never fire timers early.
 func TestClocksDriftWithinTheirBound(t *testing.T) {
 	t.Parallel()
 	const drift = 0.5

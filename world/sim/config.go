@@ -7,53 +7,58 @@ import (
 	"time"
 )
 
-// Config describes a world. The zero value of every field but Seed stands for the default.
+// Config describes a world. For every field except Seed, the zero value selects the default.
 type Config struct {
-	// Seed decides everything that is left to chance.
+	// Seed determines all random choices.
 	Seed uint64
-	// Net is the network at the start; the zero value stands for DefaultNet.
+	// Net is the initial network. The zero value selects DefaultNet.
 	Net NetConfig
-	// Disk is how disks behave; the zero value stands for DefaultDisk.
+	// Disk describes the disks. The zero value selects DefaultDisk.
 	Disk DiskConfig
-	// TurnDelay is the time from the first event in an empty inbox to the turn that handles it together with whatever
-	// arrived meanwhile: the cost of scheduling a process. Default 50µs.
+	// TurnDelay models scheduling latency. It is the time from the first event in an empty inbox to
+	// the turn that handles it, along with any events that arrive in between. The default is 50µs.
 	TurnDelay time.Duration
-	// ClockDrift is the largest part by which the clock of one node, and its timers with it, runs faster than that of
-	// another: 0.1 for 10 %. Default 0, at most 1. Procs go by the world's clock.
+	// ClockDrift is the largest fraction by which one node's clock and timers run faster than
+	// another's, such as 0.1 for 10%. The default is 0 and the maximum is 1. Procs use the world's
+	// clock.
 	ClockDrift float64
-	// KindOf, if set, returns the kind of a message. Each link then keeps some messages of each kind, so that old ones
-	// can be delivered again.
+	// KindOf, if set, returns the kind of a message. Each link then retains some messages of each
+	// kind, so that old ones can be replayed.
 	KindOf func(payload []byte) uint64
-	// OnEvent, if set, is told of every event right after it entered the trace. Recorder.Record fits.
+	// OnEvent, if set, is called for every event right after it enters the trace. Recorder.Record
+	// can be used here.
 	OnEvent func(TraceEvent)
-	// CheckPayloads makes the world panic when anybody modifies a payload that it no longer, or never, owned.
+	// CheckPayloads makes the world panic if code modifies a payload that it does not own.
 	CheckPayloads bool
 }
 
-// NetConfig describes every link between two different nodes. A node always reaches itself, in order and at once.
+// NetConfig describes every link between two different nodes. Messages from a node to itself are
+// always delivered, in order and almost immediately.
 //
-// A link keeps the order of what is sent over it, as a connection does: a slow message holds up those behind it, save
+// Like a TCP connection, a link preserves order: a slow message delays those sent after it, except
 // for the few that Reorder lets overtake.
 type NetConfig struct {
-	// LatencyMin and LatencyMax bound the usual time one way, drawn uniformly.
+	// LatencyMin and LatencyMax bound the normal one-way latency, which is uniformly distributed.
 	LatencyMin, LatencyMax time.Duration
-	// Tail is the share of messages, from 0 to 1, whose latency is drawn between LatencyMax and LatencyTail instead.
+	// Tail is the fraction of messages, from 0 to 1, whose latency lies between LatencyMax and
+	// LatencyTail instead.
 	Tail        float64
 	LatencyTail time.Duration
-	// Loss is the probability that a message, request or reply disappears.
+	// Loss is the probability that a message, request or reply is lost.
 	Loss float64
-	// Duplicate is the probability that a one-way message arrives twice. Requests and replies never do.
+	// Duplicate is the probability that a one-way message arrives twice. Requests and replies never
+	// do.
 	Duplicate float64
-	// Late is the largest additional delay of the second copy, as if it had been queued somewhere while the network was
-	// broken. 0 is the latency of any message.
+	// Late is the maximum additional delay of a duplicate, as if it had been queued during a
+	// network outage. If it is 0, duplicates have the normal latency.
 	Late time.Duration
-	// Reorder is the probability that a message, request or reply may overtake what was sent before it.
+	// Reorder is the probability that a message, request or reply may overtake earlier ones.
 	Reorder float64
 }
 
 // DiskConfig describes every disk.
 type DiskConfig struct {
-	// SyncMin and SyncMax bound the usual length of an fsync, drawn uniformly.
+	// SyncMin and SyncMax bound the normal duration of an fsync, which is uniformly distributed.
 	SyncMin, SyncMax time.Duration
 	// Stall is the probability that an fsync takes up to StallMax longer.
 	Stall    float64
@@ -62,7 +67,7 @@ type DiskConfig struct {
 
 const defaultTurnDelay = 50 * time.Microsecond
 
-// DefaultNet is a healthy data centre network with an occasional hiccup.
+// DefaultNet returns a healthy data center network with occasional losses and latency spikes.
 func DefaultNet() NetConfig {
 	return NetConfig{
 		LatencyMin: 200 * time.Microsecond, LatencyMax: time.Millisecond,
@@ -71,7 +76,7 @@ func DefaultNet() NetConfig {
 	}
 }
 
-// DefaultDisk is a solid-state disk that seldom stalls.
+// DefaultDisk returns a solid-state disk that rarely stalls.
 func DefaultDisk() DiskConfig {
 	return DiskConfig{
 		SyncMin: 200 * time.Microsecond, SyncMax: 1500 * time.Microsecond,
@@ -90,7 +95,8 @@ func (c Config) withDefaults() Config {
 	return c
 }
 
-// mustBeValid panics on a configuration that means nothing: it is code, not input, that writes one.
+// mustBeValid panics if the configuration is invalid. Configurations come from code, not from user
+// input.
 func (c Config) mustBeValid() {
 	c.Net.mustBeValid()
 	mustBeProbability("Disk.Stall", c.Disk.Stall)
@@ -124,7 +130,7 @@ func mustBeRange(name string, low, high time.Duration) {
 	}
 }
 
-// latency draws the time that one message takes.
+// latency samples the latency of one message.
 func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	if chance(rng, c.Tail) {
 		return between(rng, c.LatencyMax, c.LatencyTail)
@@ -132,7 +138,7 @@ func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 	return between(rng, c.LatencyMin, c.LatencyMax)
 }
 
-// sync draws the time that one fsync takes.
+// sync samples the duration of one fsync.
 func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
 	d := between(rng, c.SyncMin, c.SyncMax)
 	if chance(rng, c.Stall) {

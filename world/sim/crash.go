@@ -6,20 +6,20 @@ import (
 	"ordeal/world"
 )
 
-// OnCrash adds a handler that is called after each crash by a failpoint or a failed fsync (FsyncFailed). Crashes by
-// CrashNode and Crash are not reported: their caller knows.
+// OnCrash adds a handler that is called after each crash caused by a failpoint or a failed fsync
+// (FsyncFailed). It is not called for CrashNode or Crash.
 func (w *World) OnCrash(f func(node world.NodeID, c *world.Crash)) {
 	w.crashed = append(w.crashed, f)
 }
 
-// Crash takes the power from a node.
+// Crash simulates a power failure of a node. See CrashNode.
 func (w *World) Crash(id world.NodeID) error {
 	_, err := w.CrashNode(id)
 	return err
 }
 
-// CrashNode takes the power from a node and returns how many commits its disk lost. It fails if there is no such node
-// or it is down already.
+// CrashNode simulates a power failure of a node and returns the number of commits that its disk
+// lost. It fails if the node does not exist or is already down.
 func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	w.mustNotStep("CrashNode")
 	n := w.nodeOf[id]
@@ -32,7 +32,7 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	return w.crash(n), nil
 }
 
-// failpointCrash crashes a node whose own code asked for it.
+// failpointCrash crashes a node at the request of its own code.
 func (w *World) failpointCrash(n *node, c *world.Crash) {
 	w.crash(n)
 	w.tellCrash(n, c)
@@ -44,7 +44,8 @@ func (w *World) tellCrash(n *node, c *world.Crash) {
 	}
 }
 
-// crash takes the power from a node: the disk keeps a drawn number of the commits that were not yet durable.
+// crash simulates a power failure. The disk keeps a random prefix of the commits that were not yet
+// durable.
 func (w *World) crash(n *node) (lost uint64) {
 	torn := false
 	if n.disk != nil {
@@ -64,14 +65,14 @@ func (w *World) crash(n *node) (lost uint64) {
 	return lost
 }
 
-// end ends the node's life: memory is gone, and callers whose requests it had taken are told. What is still on the
-// network arrives nevertheless.
+// end ends the node's incarnation: its memory is discarded, and the calls that it had received are
+// reset. Messages already in flight are still delivered.
 func (w *World) end(n *node, lost uint64, torn bool) {
 	n.up, n.paused, n.actors, n.overdue = false, false, nil, nil
 	n.syncs.held = false
 	n.syncs.running.reset()
 	n.syncs.waiting.reset()
-	kept := n.position() // a disk may have made more durable than it was asked to
+	kept := n.position() // a disk may have persisted more than was requested
 	n.syncs.durable = kept
 	hash := uint64(0)
 	if torn {

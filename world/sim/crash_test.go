@@ -12,7 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// Barriers complete in order; what they release leaves before the actor hears of it, and not before the disk has it.
+// TestBarrierOrder checks that barriers complete in order, and that their messages are sent after
+// the data is durable and before the actor is notified.
 func TestBarrierOrder(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Seed: 2, Net: calm()})
@@ -49,7 +50,8 @@ func TestBarrierOrder(t *testing.T) {
 	require.IsIncreasing(t, sent)
 }
 
-// A disk slower than its writer makes groups larger, not the delay.
+// TestBarriersShareAnFsync checks that a slow disk increases the group size rather than the
+// latency.
 func TestBarriersShareAnFsync(t *testing.T) {
 	t.Parallel()
 	fsyncs := 0
@@ -82,7 +84,7 @@ func TestBarriersShareAnFsync(t *testing.T) {
 	require.Less(t, fsyncs, 50)
 }
 
-// A node without a disk has nothing to lose: its barriers complete.
+// TestSyncWithoutDisk checks that barriers complete on a node without a disk.
 func TestSyncWithoutDisk(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
@@ -97,7 +99,8 @@ func TestSyncWithoutDisk(t *testing.T) {
 	require.True(t, synced)
 }
 
-// Nothing of a life reaches the next one: no event, timer or barrier, and chance starts anew.
+// TestLivesAreSeparate checks that no event, timer or barrier carries over to the next incarnation,
+// and that each incarnation has its own random source.
 func TestLivesAreSeparate(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm()})
@@ -109,7 +112,8 @@ func TestLivesAreSeparate(t *testing.T) {
 		return func(_ world.Time, in []world.Event, out *world.Effects) {
 			require.Empty(t, in)
 			disk.commit(1)
-			out.After(10080*time.Microsecond, env.Nonce) // due in the middle of the next life
+			// due in the middle of the next incarnation
+			out.After(10080*time.Microsecond, env.Nonce)
 			out.Sync(env.Nonce, []world.Send{{To: world.Addr{Node: 2}}})
 			out.Send(world.Addr{Node: 2}, number(env.Nonce))
 		}
@@ -121,7 +125,8 @@ func TestLivesAreSeparate(t *testing.T) {
 		}
 	})
 	for range 5 {
-		w.Run(w.Now().Add(100 * time.Microsecond)) // the first step was, the fsync and the timer were not
+		// after the first step, but before the fsync and the timer
+		w.Run(w.Now().Add(100 * time.Microsecond))
 		require.NoError(t, w.Crash(1))
 		w.Run(w.Now().Add(10 * time.Millisecond))
 		require.NoError(t, w.Restart(1))
@@ -135,7 +140,7 @@ func TestLivesAreSeparate(t *testing.T) {
 	require.NotZero(t, nonces[0])
 }
 
-// A node that crashes and boots before a planned turn or a running fsync is over starts afresh.
+// TestCrashInTheMiddle checks that a restart discards a scheduled turn and a running fsync.
 func TestCrashInTheMiddle(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: time.Millisecond}})
@@ -242,16 +247,16 @@ func storeActor(disk *memDisk) stepFunc {
 	}
 }
 
-// survival runs clients that write numbers to a node that crashes after each of the given times. Everything that was
-// acknowledged must be there at the end. It returns how many commits the crashes lost, how many they kept that were not
-// durable, and how many left a torn one.
+// survival runs clients that write numbers to a node that crashes after each of the given delays,
+// and requires that all acknowledged writes survive. It returns the number of commits lost, the
+// number of non-durable commits kept, and the number of crashes that left a torn commit.
 func survival(t require.TestingT, cfg Config, clients int, crashes []time.Duration) (lost, spared, torn uint64) {
 	cfg.CheckPayloads = true
 	w := New(cfg)
 	defer w.Close()
 	disk := &memDisk{}
 	acked := survivalWorld(t, w, disk, clients)
-	safe := uint64(0) // what survived a crash, durable or not, survives the next
+	safe := uint64(0) // commits that survived one crash must survive the next
 	for _, after := range crashes {
 		w.Run(w.Now().Add(after))
 		before, durable := slices.Clone(disk.data), w.nodeOf[1].syncs.durable
@@ -280,7 +285,8 @@ func survival(t require.TestingT, cfg Config, clients int, crashes []time.Durati
 	return lost, spared, torn
 }
 
-// survivalWorld puts the store, the witness of its messages and the clients into w and returns what was acknowledged.
+// survivalWorld adds the store, a node that records its messages, and the clients to w. It returns
+// the acknowledged numbers.
 func survivalWorld(t require.TestingT, w *World, disk *memDisk, clients int) *[]uint64 {
 	acked := new([]uint64)
 	require.NoError(t, w.AddNode(oneActor(1, disk, func(world.Env) stepFunc { return storeActor(disk) })))
@@ -306,7 +312,7 @@ func survivalWorld(t require.TestingT, w *World, disk *memDisk, clients int) *[]
 	return acked
 }
 
-// Whatever was acknowledged survives every crash.
+// TestAcknowledgedWritesSurvive checks that acknowledged writes survive every crash.
 func TestAcknowledgedWritesSurvive(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -318,7 +324,8 @@ func TestAcknowledgedWritesSurvive(t *testing.T) {
 	})
 }
 
-// Crashes lose some of what is not durable, keep some, and tear some: without that, the property above proves nothing.
+// TestCrashesReachAllOutcomes checks that crashes lose, keep and tear non-durable commits.
+// Otherwise the test above would be vacuous.
 func TestCrashesReachAllOutcomes(t *testing.T) {
 	t.Parallel()
 	var lost, spared, torn uint64
@@ -341,12 +348,13 @@ func TestDiskThatLiesIsCaught(t *testing.T) {
 	require.Contains(t, panicOf(func() { _ = w.Crash(1) }), "should keep")
 }
 
-// liar keeps a commit more than it was told.
+// liar misreports the number of commits that a crash lost.
 type liar struct{ memDisk }
 
 func (d *liar) Crash(keep uint64, torn bool) uint64 { return d.memDisk.Crash(keep, torn) + 1 }
 
-// TestRemovedNode: a machine that was removed is gone for good, with its calls, its links and its id.
+// TestRemovedNode checks that removing a node permanently removes its calls and links, and that its
+// ID cannot be reused.
 func TestRemovedNode(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm()})
@@ -376,7 +384,7 @@ func TestRemovedNode(t *testing.T) {
 	require.Positive(t, before)
 	require.NoError(t, w.RemoveNode(1))
 	require.False(t, w.Up(1))
-	w.Run(world.Time(15 * time.Millisecond)) // what was on the network arrives
+	w.Run(world.Time(15 * time.Millisecond)) // let messages in flight arrive
 	before = got
 	w.Run(world.Time(time.Second))
 	require.Equal(t, before, got)

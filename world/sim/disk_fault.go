@@ -6,15 +6,16 @@ import (
 	"ordeal/world"
 )
 
-// FsyncFailed is the Crash.Point of a node that went down because its disk refused an fsync.
+// FsyncFailed is the Crash.Point of a node that went down because an fsync failed.
 const FsyncFailed = "fsync failed"
 
 // InjectDiskFault injects a fault into the fsyncs of a node, in addition to Config.Disk. The fault
-// outlives crashes; the zero value ends it. It fails if the node has no disk.
+// persists across crashes, and the zero value ends it. InjectDiskFault fails if the node has no
+// disk.
 //
-// A failed fsync stops the node. If the disk is a world.SyncFailer, only the process ends;
-// otherwise the node loses power. Faults of space and reads are up to the node's world.Disk, and
-// are ignored here.
+// A failed fsync stops the node. If the disk is a world.SyncFailer, only the process exits.
+// Otherwise the node loses power. Space and read faults are the responsibility of the node's
+// world.Disk, and are ignored here.
 func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 	w.mustNotStep("InjectDiskFault")
 	mustBeRange("DiskFault.Slow", 0, what.Slow)
@@ -28,7 +29,8 @@ func (w *World) InjectDiskFault(id world.NodeID, what world.DiskFault) error {
 	return nil
 }
 
-// HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the last call.
+// HealDisk ends the fault of a node's disk and returns how many fsyncs it has affected since the
+// last call.
 func (w *World) HealDisk(id world.NodeID) (touched uint64) {
 	n := w.nodeOf[id]
 	if n == nil || n.disk == nil {
@@ -36,7 +38,7 @@ func (w *World) HealDisk(id world.NodeID) (touched uint64) {
 	}
 	touched, n.syncs.touched = n.syncs.touched, 0
 	if f := n.syncs.fault; f.Slow > 0 || f.Stalls || f.Fails {
-		_ = w.InjectDiskFault(id, world.DiskFault{}) // it has a disk
+		_ = w.InjectDiskFault(id, world.DiskFault{}) // cannot fail, since the node has a disk
 	}
 	return touched
 }
@@ -49,7 +51,7 @@ func (w *World) HealDisks() (touched uint64) {
 	return touched
 }
 
-// holdsSync says whether the fsync of a node that would end now has to wait, and notes that it does.
+// holdsSync reports whether the node's due fsync is blocked, and records that.
 func (n *node) holdsSync() bool {
 	q := &n.syncs
 	if q.fault.Stalls {
@@ -59,7 +61,7 @@ func (n *node) holdsSync() bool {
 	return q.held
 }
 
-// endHeldSync lets the fsync that waits end, unless something else holds it.
+// endHeldSync lets a blocked fsync complete, unless something else still blocks it.
 func (w *World) endHeldSync(n *node) {
 	if n.syncs.held && !n.paused && !n.syncs.fault.Stalls {
 		n.syncs.held = false
@@ -67,7 +69,7 @@ func (w *World) endHeldSync(n *node) {
 	}
 }
 
-// refusesSync says whether the fsync that would end now fails. The node is down then.
+// refusesSync reports whether the due fsync fails, and if so takes the node down.
 func (w *World) refusesSync(n *node) bool {
 	q := &n.syncs
 	if !q.fault.Fails {

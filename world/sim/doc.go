@@ -1,24 +1,28 @@
-// Package sim is the deterministic world: a whole cluster on one goroutine, under a virtual clock and one seed.
+// Package sim is a deterministic simulation of world.World: a whole cluster runs on one goroutine,
+// with a virtual clock and one seed.
 //
-// # The idea
+// # Design
 //
-// Everything that will happen lies in one heap ordered by (time, sequence). The loop takes the earliest event, moves
-// the clock to it, lets one actor step or one proc run, and turns what they want into later events. Nothing else moves
-// the clock, so idle time costs nothing, and nothing runs beside the loop, so the order of everything is the order of
-// the heap. Whatever the world decides by chance (latency, loss, the length of an fsync, where a crash cuts the disk,
-// how wrong a clock is) is drawn from streams derived from Config.Seed, one stream for each link, disk and node, so
-// that one more message on a link changes nothing on the others.
+// All future events are kept in one priority queue, ordered by (time, sequence). The event loop
+// pops the earliest event, advances the clock to it, steps one actor or resumes one proc, and
+// converts the resulting effects into later events. Only the loop advances the clock, so idle time
+// is free. Nothing runs concurrently with the loop, so the queue determines the order of
+// everything. All random choices (latency, loss, fsync duration, the commits lost in a crash, clock
+// skew) come from streams derived from Config.Seed. Each link, disk and node has its own stream, so
+// an extra message on one link does not affect the others.
 //
-// The same binary, seed and inputs therefore give the same events. TraceHash sums them up; Recorder writes them down.
+// The same binary, seed and inputs therefore produce the same events. TraceHash hashes them, and
+// Recorder writes them out.
 //
-// # What a crash loses
+// # Data loss in a crash
 //
-// Commits reach a disk at once and become durable when the fsync behind them ends. A crash keeps a drawn number of
-// commits between the last durable one and the last one made, and loses the rest: an outcome that any real disk
-// may have. It never keeps less than what was acknowledged.
+// Commits reach a disk immediately and become durable when a subsequent fsync completes. A crash
+// keeps a random prefix of the commits that are not yet durable and loses the rest, as a real disk
+// may. It never loses a durable commit.
 //
-// # Use
+// # Usage
 //
-// A World belongs to one goroutine. Procs, crash handlers and callbacks of After run inside its loop and may call every
-// method except Run, RunWhile and Close; actors, inside Step and Boot, and Config.OnEvent may only ask for the time.
+// A World must be used from one goroutine. Procs, crash handlers and callbacks of After run inside
+// the event loop and may call every method except Run, RunWhile and Close. Actors (inside Step and
+// Boot) and Config.OnEvent may only read the time.
 package sim

@@ -8,7 +8,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// counter is an actor: it gets what has arrived since its last turn, and says what it wants done.
+// counter is an actor. Each turn receives the events since the last one and records its effects in
+// out.
 type counter struct{ n int }
 
 func (c *counter) Step(_ world.Time, in []world.Event, out *world.Effects) {
@@ -20,8 +21,8 @@ func (c *counter) Step(_ world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-// A node with one actor, and blocking code that calls it. Both run on one goroutine, under one seed and a clock of
-// their own.
+// This example runs a node with one actor, and blocking code that calls it. Both run on one
+// goroutine, with one seed and a virtual clock.
 func Example() {
 	w := sim.New(sim.Config{Seed: 1})
 	defer w.Close()

@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// A paused node does nothing, and finds all that came for it when it goes on.
+// TestPause checks that a paused node takes no turns and receives all queued messages when it
+// resumes.
 func TestPause(t *testing.T) {
 	t.Parallel()
 	var first, resumed int
@@ -34,7 +35,8 @@ func TestPauseHoldsNoMoreThanItsBuffers(t *testing.T) {
 	require.Len(t, got, pausedInboxMax)
 }
 
-// A node that is paused says nothing, not even what its disk has just made safe; a crash ends the pause.
+// TestPauseHoldsBarriers checks that a paused node does not send the messages of completed
+// barriers, and that a crash ends the pause.
 func TestPauseHoldsBarriers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm()})
@@ -51,7 +53,7 @@ func TestPauseHoldsBarriers(t *testing.T) {
 			heard = append(heard, w.Now())
 		}
 	})
-	w.Run(at(100 * time.Microsecond)) // the turn was taken, the fsync runs
+	w.Run(at(100 * time.Microsecond)) // the turn has run, and the fsync is in progress
 	require.NoError(t, w.Pause(1))
 	w.Run(at(time.Second))
 	require.Empty(t, heard)
@@ -72,7 +74,8 @@ type committer interface {
 	commit(uint64)
 }
 
-// syncer commits every millisecond and returns when its barriers came back.
+// syncer adds a node that commits every millisecond, and returns the completion times of its
+// barriers.
 func syncer(t *testing.T, w *World, disk committer) (times *[]world.Time) {
 	times = &[]world.Time{}
 	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -175,7 +178,8 @@ func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 	require.False(t, w.LinksDegraded())
 }
 
-// The newest fault on a node applies, and the one before it applies again when it ends.
+// TestDegradeLinksOfTwoOwners checks that the newest fault on a node applies, and that the previous
+// one applies again when it ends.
 func TestDegradeLinksOfTwoOwners(t *testing.T) {
 	t.Parallel()
 	var older, newer world.LinkEffects
@@ -211,7 +215,7 @@ func TestUncut(t *testing.T) {
 	require.InDelta(t, 1000, w.MessagesCut(), 2)
 }
 
-// A clock that changes its speed, or jumps, shows a time that never goes back.
+// TestClockTrouble checks that a clock stays monotonic when it jumps or changes speed.
 func TestClockTrouble(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm(), ClockDrift: 0.5})
@@ -232,14 +236,14 @@ func TestClockTrouble(t *testing.T) {
 	require.ErrorContains(t, w.JumpClock(9, 1), "no such node")
 }
 
-// failedDisk is what code panics with that can't do without a disk.
+// failedDisk is a panic value that implements world.DiskFailure.
 type failedDisk struct{}
 
 func (failedDisk) Error() string       { return "no disk" }
 func (failedDisk) DiskFailure() string { return "disk on fire" }
 
-// TestDiskFailureTakesTheNodeDown: a panic about the disk ends the life of that node alone, in a turn and while it
-// boots.
+// TestDiskFailureTakesTheNodeDown checks that a disk failure during a turn or a boot crashes only
+// that node.
 func TestDiskFailureTakesTheNodeDown(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm()})

@@ -12,19 +12,19 @@ import (
 	"ordeal/world"
 )
 
-// stepFunc is an actor that keeps nothing but what its closure does.
+// stepFunc adapts a function to world.Actor.
 type stepFunc func(now world.Time, in []world.Event, out *world.Effects)
 
 func (f stepFunc) Step(now world.Time, in []world.Event, out *world.Effects) { f(now, in, out) }
 
-// oneActor describes a node with a single actor; make builds it at each boot.
+// oneActor returns a node with a single actor, which make builds on each boot.
 func oneActor(id world.NodeID, disk world.Disk, make func(env world.Env) stepFunc) world.Node {
 	return world.Node{ID: id, Name: "n", Disk: disk, Actors: 1, Boot: func(envs []world.Env) ([]world.Actor, error) {
 		return []world.Actor{make(envs[0])}, nil
 	}}
 }
 
-// add puts such a node into w.
+// add adds a node with the single actor f to w.
 func add(t testing.TB, w *World, id world.NodeID, disk world.Disk, f stepFunc) {
 	t.Helper()
 	require.NoError(t, w.AddNode(oneActor(id, disk, func(world.Env) stepFunc { return f })))
@@ -39,10 +39,10 @@ func echo(_ world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-// mute answers nothing.
+// mute ignores all events.
 func mute(world.Time, []world.Event, *world.Effects) {}
 
-// memDisk is a disk whose commits are numbers. The data outlives crashes as far as it was kept.
+// memDisk is an in-memory disk whose commits are numbers.
 type memDisk struct {
 	data   []uint64
 	torn   bool
@@ -64,7 +64,7 @@ func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func numberOf(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// calm is a network that delivers everything after exactly one millisecond.
+// calm returns a network that delivers everything after exactly one millisecond.
 func calm() NetConfig {
 	return NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond}
 }
@@ -77,7 +77,7 @@ func newWorld(t testing.TB, cfg Config) *World {
 	return w
 }
 
-// panicOf runs f and returns the text of its panic, empty if there was none.
+// panicOf runs f and returns the text of its panic, or "" if it does not panic.
 func panicOf(f func()) (text string) {
 	defer func() {
 		if r := recover(); r != nil {

@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// eagerDisk makes every second commit durable by itself, as a database does that flushes.
+// eagerDisk makes every second commit durable on its own, like a database that flushes.
 type eagerDisk struct{ memDisk }
 
 func (d *eagerDisk) Crash(keep uint64, torn bool) uint64 {
@@ -17,8 +17,8 @@ func (d *eagerDisk) Crash(keep uint64, torn bool) uint64 {
 	return d.memDisk.Crash(max(keep, flushed), torn)
 }
 
-// TestDiskMayKeepMoreThanAsked: a benchmark's seed crashed a store right behind a flush, and the world took the disk
-// that had kept two commits more than were synced for a liar.
+// TestDiskMayKeepMoreThanAsked checks that a disk may keep more commits than were synced. It is a
+// regression test for a crash right after a flush, which the world reported as a faulty disk.
 func TestDiskMayKeepMoreThanAsked(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(20) {

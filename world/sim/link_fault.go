@@ -108,7 +108,7 @@ func (w *World) traceNet(n *node) { w.tracer.add(TraceEvent{Time: w.now, Kind: K
 // active reports whether f, which may be nil, affects any message.
 func (f *linkFault) active() bool { return f != nil && f.LinkFault != world.LinkFault{} }
 
-// hits reports true in the given percentage of calls, and counts those calls.
+// hits returns true in the given percentage of calls, and counts those calls.
 func (f *linkFault) hits(percent uint64, count *uint64) bool {
 	if !chance(f.rng, share(percent)) {
 		return false
@@ -117,7 +117,7 @@ func (f *linkFault) hits(percent uint64, count *uint64) bool {
 	return true
 }
 
-// delay draws the additional latency of one message.
+// delay samples the additional latency of one message.
 func (f *linkFault) delay() time.Duration {
 	if f.Delay == 0 {
 		return 0
@@ -126,7 +126,7 @@ func (f *linkFault) delay() time.Duration {
 	return between(f.rng, 0, f.Delay)
 }
 
-// replayed draws an earlier message of the link to deliver again with ev, or returns nil.
+// replayed picks an earlier message of the link to deliver again with ev, or returns nil.
 func (f *linkFault) replayed(l *link, ev *event) *event {
 	if ev.kind != KindMessage || !chance(f.rng, share(f.Replay)) {
 		return nil

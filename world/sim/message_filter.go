@@ -2,17 +2,20 @@ package sim
 
 import "ordeal/world"
 
-// MessageFilter sees each message that an actor sends to another node, before the network does. It returns what goes on its way,
-// nil for nothing. The payload belongs to the world: a filter that changes something makes another one.
+// MessageFilter intercepts each message that an actor sends to another node, before the network. It
+// returns the payload to send, or nil to drop the message. The world owns the payload, so a filter
+// must copy it to change it.
 type MessageFilter func(from, to world.Addr, payload []byte) []byte
 
-// SetMessageFilter puts a filter before the network, or removes it with nil. Requests and their answers do not pass it.
+// SetMessageFilter installs a filter, or removes it if s is nil. Requests and replies are not
+// filtered.
 func (w *World) SetMessageFilter(s MessageFilter) {
 	w.mustNotStep("SetMessageFilter")
 	w.filter = s
 }
 
-// Forward sends a message, in the name of an actor that sent it, past the filter. The actor's node may be down by now.
+// Forward sends a message on behalf of an actor, bypassing the filter. The actor's node may be
+// down.
 func (w *World) Forward(from, to world.Addr, payload []byte) {
 	w.mustNotStep("Forward")
 	w.transmit(&event{
@@ -20,7 +23,7 @@ func (w *World) Forward(from, to world.Addr, payload []byte) {
 	})
 }
 
-// filtered puts a message through the filter. ok is false if nothing is left.
+// filtered applies the filter to a message. ok is false if the filter dropped it.
 func (w *World) filtered(from world.Addr, s *world.Send, sum *uint64) (ok bool) {
 	if w.filter == nil || from.Node == s.To.Node {
 		return true

@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestMessageFilter: what a filter takes out does not arrive, what it changes does, and what is forwarded later passes it.
+// TestMessageFilter checks that a filter can drop and modify messages, and that forwarded messages
+// bypass it.
 func TestMessageFilter(t *testing.T) {
 	t.Parallel()
 	_, got := burst(t, calm(), 10, time.Millisecond, func(w *World) {
@@ -38,7 +39,7 @@ func TestMessageFilter(t *testing.T) {
 	require.Equal(t, []uint64{0, 1, 2, 50, 6, 7, 8, 9, 3, 4}, got)
 }
 
-// forgetful is a disk of which a failed fsync leaves more than the disk has.
+// forgetful is a disk that, after a failed fsync, still shows commits that are not durable.
 type forgetful struct {
 	memDisk
 	asked uint64
@@ -50,7 +51,8 @@ func (d *forgetful) FailSync(_, upTo uint64) uint64 {
 	return upTo
 }
 
-// TestForgetfulFsync: only the process ends, and finds again what the fsync was for.
+// TestForgetfulFsync checks that only the process exits after a failed fsync, and that the unsynced
+// commits remain readable.
 func TestForgetfulFsync(t *testing.T) {
 	t.Parallel()
 	disk := &forgetful{}

@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// burst sends n numbered messages from node 1 to node 2, one each gap, and returns what arrived, in order. during is
-// called once before the clock starts.
+// burst sends n numbered messages from node 1 to node 2 at intervals of gap, and returns the
+// numbers in arrival order. during is called once before the clock starts.
 func burst(t *testing.T, net NetConfig, n int, gap time.Duration, during func(w *World)) (*World, []uint64) {
 	w := newWorld(t, Config{Seed: 11, Net: net})
 	if net == (NetConfig{}) {
@@ -79,7 +79,7 @@ func TestDuplicate(t *testing.T) {
 	require.Len(t, times, 4000)
 }
 
-// A cut is directed, takes what is on its way, counts what it took, and ends when healed.
+// TestCut checks that a cut is directed, drops and counts messages in flight, and ends when healed.
 func TestCut(t *testing.T) {
 	t.Parallel()
 	slow := NetConfig{LatencyMin: 10 * time.Millisecond, LatencyMax: 10 * time.Millisecond}
@@ -89,8 +89,8 @@ func TestCut(t *testing.T) {
 		w.After(30500*time.Microsecond, func() { w.Cut(1, 2); w.Cut(1, 2) })
 		w.After(60500*time.Microsecond, w.HealNetwork)
 	})
-	// Message i leaves about i ms after the start and arrives 10 ms later: the cut takes 21 to 30 on their way, those
-	// from 31 to 60 when they are sent.
+	// Message i is sent at about i ms and arrives 10 ms later. The cut drops 21 to 30 in flight,
+	// and 31 to 60 when they are sent.
 	var want []uint64
 	for i := range uint64(100) {
 		if i <= 20 || i > 60 {
@@ -101,7 +101,7 @@ func TestCut(t *testing.T) {
 	require.Equal(t, uint64(40), w.MessagesCut())
 }
 
-// What a node tells itself is neither lost nor cut, but dies with it.
+// TestLoopback checks that loopback messages are neither lost nor cut, but do not survive a crash.
 func TestLoopback(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: NetConfig{Loss: 1, Duplicate: 1}})
@@ -117,7 +117,7 @@ func TestLoopback(t *testing.T) {
 	})))
 	w.Cut(1, 1)
 	turns := 100 * (defaultTurnDelay + loopback)
-	w.After(turns-loopback/2, func() { // between a turn and the arrival of what it sent
+	w.After(turns-loopback/2, func() { // between a turn and the arrival of its message
 		require.NoError(t, w.Crash(1))
 		require.NoError(t, w.Restart(1))
 	})
@@ -145,7 +145,7 @@ func TestMessagesToNobodyVanish(t *testing.T) {
 	require.Equal(t, 3, vanished)
 }
 
-// Changing the network changes what is sent from then on.
+// TestSetNet checks that a new network applies to messages sent afterwards.
 func TestSetNet(t *testing.T) {
 	t.Parallel()
 	_, got := burst(t, calm(), 100, time.Millisecond, func(w *World) {

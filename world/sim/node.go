@@ -14,34 +14,36 @@ import (
 	"ordeal/world"
 )
 
-// node is a machine, or just a place on the network for procs and for addresses where nobody lives.
+// node is a simulated machine. Procs and unused addresses also have a node, which serves only as a
+// network endpoint.
 type node struct {
 	id    world.NodeID
 	index int // in World.nodes
-	// degraded and tampered are the faults of DegradeLinks and Tamper that apply, or nil. The node's
-	// successive faults of DegradeLinks all draw from linkRand.
+	// degraded and tampered are the active faults of DegradeLinks and Tamper, or nil. The node's
+	// successive faults of DegradeLinks all use linkRand.
 	degraded, tampered *linkFault
 	linkRand           *rand.Rand
-	links              []*link // to the node with that index; nil if never used
+	links              []*link // by index of the destination; nil if never used
 
-	// The rest means something only once AddNode was called.
+	// The remaining fields are valid only after AddNode.
 	added     bool
 	spec      world.Node
 	clock     nodeClock
 	crashRand *rand.Rand // decides which commits survive a crash
-	disk      world.Disk // nil if the node keeps nothing
+	disk      world.Disk // nil if the node has no disk
 	syncs     syncQueue
 	life      uint64 // counts boots
 	up        bool
 	paused    bool
 	actors    []actor
-	// stall is by how much the turn that runs is to take longer, stalledUntil when the node has its next one.
+	// stall is the extra duration of the current turn, and stalledUntil is the earliest time of the
+	// node's next turn.
 	stall        time.Duration
 	stalledUntil world.Time
 	overdue      []overdue
-	// unanswered are the requests that were delivered in this life and not answered yet.
+	// unanswered holds the requests that this incarnation has received and not replied to.
 	unanswered map[world.CallID]struct{}
-	procsOf    map[string]uint64 // how many procs of a name began here
+	procsOf    map[string]uint64 // number of procs started on this node, by name
 }
 
 // actor is an actor with its inbox.
@@ -53,12 +55,12 @@ type actor struct {
 	held   bool     // a turn waits for the end of a pause
 }
 
-// takes says whether the actor that ev is meant for is there, in the life it is meant for.
+// takes reports whether the actor that ev is addressed to is running in the intended incarnation.
 func (n *node) takes(ev *event) bool {
 	return n.up && (ev.life == 0 || ev.life == n.life) && int(ev.actor) < len(n.actors)
 }
 
-// node returns the node of an id, and creates it on first use.
+// node returns the node with the given ID, and creates it on first use.
 func (w *World) node(id world.NodeID) *node {
 	cached := &w.recent[id%world.NodeID(len(w.recent))]
 	if *cached != nil && (*cached).id == id {
@@ -74,8 +76,8 @@ func (w *World) node(id world.NodeID) *node {
 	return n
 }
 
-// AddNode puts a machine into the world and boots it. It fails if the description is wrong, the id is taken or Boot
-// fails; after a failed boot the node is there, but down.
+// AddNode adds a machine to the world and boots it. It fails if spec is invalid, the ID is in use
+// or Boot fails. After a failed boot the node exists but is down.
 func (w *World) AddNode(spec world.Node) error {
 	w.mustNotStep("AddNode")
 	switch {
@@ -94,7 +96,7 @@ func (w *World) AddNode(spec world.Node) error {
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
 	n.crashRand = stream(w.cfg.Seed, "crash", uint64(n.id))
 	n.syncs.rng = stream(w.cfg.Seed, "disk", uint64(n.id))
-	n.syncs.durable = n.position() // what was there before the world began is safe
+	n.syncs.durable = n.position() // data that predates the world is durable
 	return w.boot(n)
 }
 
@@ -113,8 +115,8 @@ func (w *World) Restart(id world.NodeID) error {
 	return w.boot(n)
 }
 
-// RemoveNode removes a machine and its disk for good, whether it is up or down. Messages to it are dropped from then
-// on, and its id is never used again.
+// RemoveNode permanently removes a machine and its disk, whether it is up or down. Messages to it
+// are dropped from then on, and its ID cannot be reused.
 func (w *World) RemoveNode(id world.NodeID) error {
 	w.mustNotStep("RemoveNode")
 	n := w.nodeOf[id]
@@ -134,19 +136,20 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	return nil
 }
 
-// removed says whether RemoveNode has taken the machine.
+// removed reports whether RemoveNode has removed the machine.
 func (n *node) removed() bool { return n.added && n.spec.Boot == nil }
 
-// nodeIDs returns the ids of all nodes in ascending order.
+// nodeIDs returns the IDs of all nodes in ascending order.
 func (w *World) nodeIDs() []world.NodeID { return slices.Sorted(maps.Keys(w.nodeOf)) }
 
-// Up says whether a node was added and runs.
+// Up reports whether a node exists and is running.
 func (w *World) Up(id world.NodeID) bool {
 	n := w.nodeOf[id]
 	return n != nil && n.up
 }
 
-// Life counts the boots of a node that is up. It is 0 for any other.
+// Life returns the incarnation number of a running node, which counts its boots from 1. It returns
+// 0 if the node is not running.
 func (w *World) Life(id world.NodeID) uint64 {
 	if !w.Up(id) {
 		return 0
@@ -181,7 +184,8 @@ func (w *World) boot(n *node) error {
 	}
 	if err != nil {
 		if n.disk != nil {
-			err = errors.Join(err, n.disk.Close()) // so that it can boot again, and say again what it said now
+			// so that another boot attempt starts from the same state
+			err = errors.Join(err, n.disk.Close())
 		}
 		return fmt.Errorf("booting node %d: %w", n.id, err)
 	}
@@ -194,23 +198,23 @@ func (w *World) boot(n *node) error {
 	return nil
 }
 
-// bootGuarded runs Boot and returns the crash of the node itself that a failpoint asked for.
+// bootGuarded runs Boot and returns the crash, if a failpoint crashed this node.
 func (n *node) bootGuarded(envs []world.Env) (impls []world.Actor, failpoint *world.Crash, err error) {
 	defer func() { failpoint = n.ownCrash(recover()) }()
 	impls, err = n.spec.Boot(envs)
 	return impls, nil, err
 }
 
-// stepGuarded runs Step and returns the crash of the node itself that a failpoint asked for.
+// stepGuarded runs Step and returns the crash, if a failpoint crashed this node.
 func (n *node) stepGuarded(a *actor, now world.Time, out *world.Effects) (failpoint *world.Crash) {
 	defer func() { failpoint = n.ownCrash(recover()) }()
 	a.impl.Step(now, a.inbox, out)
 	return nil
 }
 
-// ownCrash handles a recovered panic: a world.Crash of this node or the failure of its disk takes the node down;
-// anything else panics again. That happens while the frames of the first panic are still on the stack, so the report
-// shows them.
+// ownCrash converts a recovered world.Crash of this node, or a failure of its disk, to a crash. It
+// re-panics with any other value while the original frames are still on the stack, so that the
+// stack trace includes them.
 func (n *node) ownCrash(recovered any) *world.Crash {
 	if recovered == nil {
 		return nil
@@ -225,7 +229,7 @@ func (n *node) ownCrash(recovered any) *world.Crash {
 	return &c
 }
 
-// post puts an event into an inbox. sum is the hash of its payload.
+// post adds an event to an actor's inbox. sum is the hash of its payload.
 func (w *World) post(n *node, to uint16, ev world.Event, sum uint64) {
 	a := &n.actors[to]
 	a.inbox = append(a.inbox, ev)
@@ -243,14 +247,15 @@ func (w *World) planTurn(n *node, to uint16) {
 	w.queue.pushLate(w.later(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, life: n.life})
 }
 
-// turns counts the beginnings and ends of turns in this process.
+// turns is incremented at the start and at the end of every turn in this process.
 var turns atomic.Uint64
 
-// Turns counts the beginnings and ends of turns in this process: while it stays at one odd number, an actor loops. It may
-// be called from any goroutine.
+// Turns returns a counter that is incremented at the start and at the end of every turn in this
+// process. If it stays at the same odd value, an actor is stuck in a loop. Turns is safe for
+// concurrent use.
 func Turns() uint64 { return turns.Load() }
 
-// turn lets an actor handle its inbox and turns the effects into events.
+// turn steps an actor with its inbox and converts the effects to events.
 func (w *World) turn(n *node, of uint16) {
 	a := &n.actors[of]
 	a.queued = false
@@ -280,7 +285,7 @@ func (w *World) turn(n *node, of uint16) {
 	out.Reset()
 }
 
-// checkInbox panics if a step modified a payload it was given.
+// checkInbox panics if a step modified one of its input payloads.
 func (w *World) checkInbox(n *node, of uint16) {
 	a := &n.actors[of]
 	for i, sum := range a.sums {
@@ -291,7 +296,7 @@ func (w *World) checkInbox(n *node, of uint16) {
 	}
 }
 
-// carryOut turns effects into events, in order.
+// carryOut converts effects to events, in order.
 func (w *World) carryOut(n *node, of uint16, out *world.Effects) {
 	for _, s := range out.Sends {
 		w.send(n, of, s, w.seal(s.Payload))
@@ -318,7 +323,7 @@ func (w *World) send(n *node, of uint16, s world.Send, sum uint64) {
 	})
 }
 
-// timer delivers a timer, unless the life that set it is over.
+// timer delivers a timer, unless the incarnation that set it has ended.
 func (w *World) timer(ev *event) {
 	if !ev.to.takes(ev) {
 		return

@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-// Current is the proc that runs. It panics outside of one.
+// Current returns the running proc. It panics if called outside a proc.
 func (w *World) Current() world.Proc {
 	if w.current == nil {
 		panic("sim: no proc runs")
@@ -14,17 +14,18 @@ func (w *World) Current() world.Proc {
 	return w.current
 }
 
-// Park has the proc that runs wait for Wake, but no longer than timeout.
+// Park blocks the running proc until Wake is called or timeout elapses.
 func (w *World) Park(timeout time.Duration) {
 	p := w.Current().(*proc)
 	p.mustRun("Park")
 	p.calls++
-	p.call = call{id: world.CallID(p.id<<callBits | p.calls), deadline: w.later(timeout)} // a call to nobody
+	p.call = call{id: world.CallID(p.id<<callBits | p.calls), deadline: w.later(timeout)} // a call without a callee
 	w.arm(p)
 	p.park()
 }
 
-// Wake lets a proc go on that waits in Park, at the time it is now. It does nothing to any other.
+// Wake resumes a proc that is blocked in Park, at the current virtual time. It has no effect on
+// other procs.
 func (w *World) Wake(parked world.Proc) {
 	w.mustNotStep("Wake")
 	if p := parked.(*proc); p.call.id != 0 && p.call.to == nil {

@@ -10,7 +10,7 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestPark: Wake ends a Park once, and neither a Sleep nor a later Park.
+// TestPark checks that Wake ends one Park, and does not affect a Sleep or a later Park.
 func TestPark(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1})

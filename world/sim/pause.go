@@ -6,13 +6,13 @@ import (
 	"ordeal/world"
 )
 
-// pausedInboxMax bounds the messages that wait for an actor of a node that is paused, like the buffers of its sockets.
-// What comes beyond that is lost.
+// pausedInboxMax bounds the messages queued for an actor of a paused node, like a socket buffer.
+// Further messages are dropped.
 const pausedInboxMax = 4096
 
-// Pause stops a node as SIGSTOP or a hypervisor does. The node keeps its memory, but takes no turns and sends nothing,
-// while its clock goes on; messages to it wait. It fails if the node is down. Pausing a paused node does nothing; a
-// crash ends the pause.
+// Pause suspends a node, like SIGSTOP or a hypervisor. The node keeps its memory and its clock
+// keeps running, but it takes no turns and sends nothing. Messages to it are queued. Pause fails if
+// the node is down, and is idempotent. A crash ends the pause.
 func (w *World) Pause(id world.NodeID) error {
 	w.mustNotStep("Pause")
 	n := w.nodeOf[id]
@@ -26,7 +26,7 @@ func (w *World) Pause(id world.NodeID) error {
 	return nil
 }
 
-// Paused says whether a node is paused.
+// Paused reports whether a node is paused.
 func (w *World) Paused(id world.NodeID) bool {
 	n := w.nodeOf[id]
 	return n != nil && n.paused
@@ -40,7 +40,7 @@ func (w *World) Resume() (waiting uint64) {
 	return waiting
 }
 
-// ResumeNode continues a paused node and returns how many events wait for it.
+// ResumeNode resumes a paused node and returns the number of events queued for it.
 func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	w.mustNotStep("ResumeNode")
 	n := w.nodeOf[id]
@@ -62,5 +62,5 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 	return waiting
 }
 
-// full says whether no more messages can wait for an actor of a paused node.
+// full reports whether the node is paused and the actor's inbox has reached pausedInboxMax.
 func (n *node) full(of uint16) bool { return n.paused && len(n.actors[of].inbox) >= pausedInboxMax }

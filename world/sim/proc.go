@@ -10,45 +10,48 @@ import (
 	"ordeal/world"
 )
 
-// proc is blocking-style code: a coroutine that the event loop resumes and that parks while it waits.
+// proc implements world.Proc as a coroutine that the event loop resumes and that parks while it
+// waits.
 type proc struct {
 	w    *World
-	id   uint64 // from 1, the place in World.procs
+	id   uint64 // index in World.procs, plus 1
 	home *node
 	name string
 	rng  *rand.Rand
 	body func(world.Proc)
 
-	next  func() (struct{}, bool) // runs it until it parks; nil before it starts
-	stop  func()                  // ends it where it parks
-	yield func(struct{}) bool     // parks it
+	next  func() (struct{}, bool) // runs the proc until it parks; nil before it starts
+	stop  func()                  // terminates the parked proc
+	yield func(struct{}) bool     // parks the proc
 
 	call   call
 	calls  uint64
-	alarm  world.Time // when the earliest alarm rings that counts; never if there is none
-	result []byte     // of the call that ended
+	alarm  world.Time // time of the earliest valid alarm, or never
+	result []byte     // reply to the last call
 	err    error
 }
 
 var _ world.Proc = (*proc)(nil)
 
-// stopped unwinds a proc when the world closes.
+// stopped is the panic value that unwinds a proc when the world closes.
 type stopped struct{}
 
-// ProcPanic is what Run panics with when a proc panics: coroutines have stacks of their own, which would not show.
+// ProcPanic is the value that Run panics with when a proc panics. It preserves the coroutine's
+// stack, which would otherwise be lost.
 type ProcPanic struct {
 	Proc  string // name and node
-	Value any    // what it panicked with
-	Stack string // of the proc, down to the panic
+	Value any    // the original panic value
+	Stack string // the proc's stack at the panic
 }
 
-// Error makes the runtime print all of it.
+// Error includes the stack, so that the runtime prints it.
 func (p ProcPanic) Error() string {
 	return fmt.Sprintf("proc %s: %v\n\n%s", p.Proc, p.Value, p.Stack)
 }
 
-// Go starts a proc; it first runs when the event loop comes to it, at the time it is now. Procs of the same node and
-// name draw from different sources. A proc goes on when its node crashes: it stands for somebody outside.
+// Go starts a proc, which first runs when the event loop reaches it, at the current virtual time.
+// Procs with the same node and name have different random sources. A proc represents an external
+// client and keeps running if its node crashes.
 func (w *World) Go(id world.NodeID, name string, f func(world.Proc)) {
 	w.mustNotStep("Go")
 	home := w.node(id)
@@ -75,7 +78,7 @@ func (w *World) resume(p *proc) {
 	}
 }
 
-// run is the coroutine.
+// run is the body of the coroutine.
 func (p *proc) run(yield func(struct{}) bool) {
 	p.yield = yield
 	defer func() {
@@ -88,15 +91,15 @@ func (p *proc) run(yield func(struct{}) bool) {
 	p.body(p)
 }
 
-// park waits for the next resume.
+// park blocks until the next resume.
 func (p *proc) park() {
 	if !p.yield(struct{}{}) {
 		panic(stopped{})
 	}
 }
 
-// mustRun ends a proc that lives on in a closed world, by way of a deferred call, and panics if p is used by anybody
-// but the function it was given to.
+// mustRun unwinds a proc whose deferred calls use it after the world has closed. It panics if p is
+// used outside the function that received it.
 func (p *proc) mustRun(what string) {
 	if p.w.closed {
 		panic(stopped{})
@@ -108,7 +111,7 @@ func (p *proc) mustRun(what string) {
 
 func (p *proc) addr() world.Addr { return world.Addr{Node: p.home.id, Actor: procActor} }
 
-// String names the proc.
+// String returns the proc's name and node.
 func (p *proc) String() string { return fmt.Sprintf("%s on node %d", p.name, p.home.id) }
 
 // Now implements world.Proc.

@@ -7,48 +7,51 @@ import (
 	"ordeal/world"
 )
 
-// event is something that will happen at a time known to the queue. Which fields mean something depends on kind.
+// event is a scheduled event. Its kind determines which fields are used.
 type event struct {
 	kind  Kind
-	actor uint16 // of to
-	// src is the node whose link to the target the event travels on; nil for what does not travel.
+	actor uint16 // actor number on node to
+	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
 	to  *node
-	// life is the life of to that the event is meant for; 0 for what outlives a crash.
+	// life is the incarnation of to that the event is for, or 0 if the event survives crashes.
 	life uint64
 	from world.Addr
 	ref  uint64 // a call, a token or a proc
-	// payload and its hash at the time of sending; the hash is kept only under Config.CheckPayloads.
+	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
 	payload []byte
 	sum     uint64
 	fn      func()
 }
 
-// place is an event's place in the queue: small, because ordering moves it around, while the event itself stays put.
+// place is an event's entry in the queue. It is small because the heap moves entries, while events
+// stay in the slab.
 type place struct {
 	at   world.Time
 	seq  uint64
 	slot int32
 }
 
-// before compares the pairs as one number of 128 bits, by the borrow of a subtraction: in a heap every comparison is a
-// coin toss, and a branch on each would cost more than the comparison. Times are never negative.
+// before compares (at, seq) as one 128-bit number, using the borrow of a subtraction. Comparisons
+// in a heap are unpredictable, so branches would cost more than the arithmetic. Times are never
+// negative.
 func (p *place) before(q *place) bool {
 	_, borrow := bits.Sub64(p.seq, q.seq, 0)
 	_, borrow = bits.Sub64(uint64(p.at), uint64(q.at), borrow)
 	return borrow != 0
 }
 
-// fanout is the number of children in the heap: with four, a heap is half as deep as a binary one and the children
-// compared with each other lie side by side in memory.
+// fanout is the arity of the heap. A 4-ary heap is half as deep as a binary one, and siblings are
+// adjacent in memory.
 const fanout = 4
 
-// queue holds future events, ordered by time and, at equal times, by the order in which they were pushed.
+// queue holds future events, ordered by time and, at equal times, by the order in which they were
+// pushed.
 type queue struct {
 	heap []place
 	lane lane
 	slab []event
-	free []int32 // slots of slab that hold no event
+	free []int32 // unused slots of slab
 	seq  uint64
 }
 
@@ -62,7 +65,7 @@ func (q *queue) next() world.Time {
 	return q.heap[0].at
 }
 
-// laneFirst says whether the earliest event is in the lane.
+// laneFirst reports whether the earliest event is in the lane.
 func (q *queue) laneFirst() bool {
 	return q.lane.len() > 0 && (len(q.heap) == 0 || q.lane.first().before(&q.heap[0]))
 }
@@ -73,8 +76,8 @@ func (q *queue) push(at world.Time, ev *event) {
 	q.up(len(q.heap)-1, q.store(at, ev))
 }
 
-// pushLate adds a copy of ev, at a time not before that of any other event added by pushLate. It is cheaper than push
-// and for those who always add the same delay to the current time.
+// pushLate adds a copy of ev at a time that must not precede that of any earlier pushLate. It is
+// cheaper than push, and suits events that always have the same delay.
 func (q *queue) pushLate(at world.Time, ev *event) {
 	q.lane.push(q.store(at, ev))
 }
@@ -109,12 +112,12 @@ func (q *queue) pop(ev *event) world.Time {
 		}
 	}
 	*ev = q.slab[top.slot]
-	q.slab[top.slot].payload, q.slab[top.slot].fn = nil, nil // let go of what the event held
+	q.slab[top.slot].payload, q.slab[top.slot].fn = nil, nil // allow garbage collection
 	q.free = append(q.free, top.slot)
 	return top.at
 }
 
-// up moves the hole at i towards the root until p fits into it.
+// up moves the hole at i toward the root until p fits into it.
 func (q *queue) up(i int, p place) {
 	for i > 0 {
 		parent := (i - 1) / fanout
@@ -127,7 +130,7 @@ func (q *queue) up(i int, p place) {
 	q.heap[i] = p
 }
 
-// down moves the hole at i towards the leaves until p fits into it.
+// down moves the hole at i toward the leaves until p fits into it.
 func (q *queue) down(i int, p place) {
 	for {
 		first := fanout*i + 1
@@ -149,7 +152,7 @@ func (q *queue) down(i int, p place) {
 	q.heap[i] = p
 }
 
-// lane is a ring of places that come in order.
+// lane is a ring buffer of entries that are pushed in time order.
 type lane struct {
 	ring        []place // its length is a power of two
 	begin, past int     // count pops and pushes

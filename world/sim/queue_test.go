@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// The queue behaves as a list that is sorted stably by time.
+// TestQueueIsAStableSort checks the queue against a list that is stably sorted by time.
 func TestQueueIsAStableSort(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -3,14 +3,16 @@ package sim
 import "math/rand/v2"
 
 const (
-	// replayKinds is how many kinds of messages a link tells apart, and replaysPerKind how many of each it keeps.
+	// replayKinds is the number of message kinds that a link distinguishes, and replaysPerKind is
+	// the number of messages that it keeps of each.
 	replayKinds, replaysPerKind = 64, 4
-	// replayBytesMax is the largest message that is kept.
+	// replayBytesMax is the size of the largest message that is kept.
 	replayBytesMax = 4 << 10
 )
 
-// replayBuffer holds a sample of the messages that a link has delivered, so that old ones can be delivered again.
-// Nearly all messages are alike, so it keeps a few of each kind (reservoir sampling).
+// replayBuffer holds a sample of the messages that a link has delivered, so that old ones can be
+// delivered again. Nearly all messages are alike, so it keeps a few of each kind (reservoir
+// sampling).
 type replayBuffer struct {
 	rng   *rand.Rand
 	kinds []replayKind

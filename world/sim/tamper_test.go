@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// tampered sends messages from node 1 to node 2, of which those from the start on are kept, tampers with some of them,
-// and returns what arrived.
+// tampered sends messages from node 1 to node 2, tampers with the middle third, and returns the
+// numbers that arrived. Messages are sampled for replay from the start.
 func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after world.LinkEffects) {
 	_, got = burst(t, calm(), 3000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
@@ -21,7 +21,7 @@ func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after wor
 	return got, done, after
 }
 
-// kindOf tells one message in a thousand from the others.
+// kindOf puts one message in a thousand into a separate kind.
 func kindOf(payload []byte) uint64 { return min(numberOf(payload)%1000, 1) }
 
 func TestTamperLate(t *testing.T) {
@@ -53,7 +53,7 @@ func TestTamperAgain(t *testing.T) {
 	}
 }
 
-// Old messages are as old as the world, not as the tampering.
+// TestTamperOld checks that replayed messages can predate the start of the fault.
 func TestTamperOld(t *testing.T) {
 	t.Parallel()
 	got, done, _ := tampered(t, world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond})
@@ -69,7 +69,7 @@ func TestTamperOld(t *testing.T) {
 	require.Greater(t, oldest, uint64(900))
 }
 
-// Requests belong to a call, and other nodes are left alone.
+// TestTamperLeavesOthersAlone checks that Tamper affects neither requests nor other nodes.
 func TestTamperLeavesOthersAlone(t *testing.T) {
 	t.Parallel()
 	w, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {

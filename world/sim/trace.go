@@ -9,37 +9,41 @@ import (
 	"ordeal/world"
 )
 
-// Kind says what an event is.
+// Kind is the type of a trace event.
 type Kind uint8
 
-// The kinds of events. The comment says what Ref and Hash of a TraceEvent hold, where they hold something other than
-// the call or token and the hash of the payload.
+// Event kinds. By default, Ref of a TraceEvent is the call or token and Hash is the hash of the
+// payload. The comments note the exceptions.
 const (
-	KindMessage  Kind = iota + 1 // a one-way message reached an inbox
-	KindRequest                  // a request reached an inbox
-	KindReply                    // a reply reached its caller
-	KindRefused                  // a caller learns that the callee was down
-	KindReset                    // a caller learns that the callee went down
-	KindTimer                    // a timer reached an inbox
-	KindTurn                     // an actor stepped: Len events; Ref = disk position after it; Hash = counts of effects
-	KindSync                     // an fsync ended: Ref = the position that is durable, Len = barriers behind it
-	KindSynced                   // a barrier reached an inbox
-	KindStart                    // a proc began: Ref = proc
-	KindWake                     // a proc's sleep ended: Ref = proc
-	KindTimeout                  // a call timed out: Ref = call
-	KindCallback                 // a callback of World.After ran
-	KindLost                     // the network lost something
-	KindCutDrop                  // a cut link dropped something
-	KindVanished                 // something arrived for an actor that is not there, or for an earlier life of it
-	KindBoot                     // a node came up: Ref = life
-	KindCrash                    // a node went down: Ref = commits kept, Len = commits lost, Hash = 1 if torn
-	KindCut                      // From.Node to Node was cut
-	KindHeal                     // all cuts were removed
-	KindNet                      // the network was given another configuration
-	KindPause                    // a node was paused
-	KindResume                   // a node went on: Len = events that wait
-	KindDisk                     // a disk was given trouble, or freed from it
-	KindClock                    // a clock jumped, by Ref, or changed its speed, to Hash parts per million
+	KindMessage Kind = iota + 1 // a one-way message reached an inbox
+	KindRequest                 // a request reached an inbox
+	KindReply                   // a reply reached its caller
+	KindRefused                 // a call was refused because the callee was down
+	KindReset                   // a call was reset because the callee crashed
+	KindTimer                   // a timer reached an inbox
+	// an actor stepped: Len events; Ref = disk position after it; Hash = counts of effects
+	KindTurn
+	// an fsync completed: Ref = durable position, Len = barriers completed
+	KindSync
+	KindSynced   // a barrier reached an inbox
+	KindStart    // a proc started: Ref = proc
+	KindWake     // a proc's sleep ended: Ref = proc
+	KindTimeout  // a call timed out: Ref = call
+	KindCallback // a callback of World.After ran
+	KindLost     // the network lost a message
+	KindCutDrop  // a cut link dropped a message
+	// a message arrived for an actor that is not running, or for an earlier incarnation
+	KindVanished
+	KindBoot   // a node booted: Ref = incarnation
+	KindCrash  // a node went down: Ref = commits kept, Len = commits lost, Hash = 1 if torn
+	KindCut    // From.Node to Node was cut
+	KindHeal   // one or all cuts were removed
+	KindNet    // the network configuration or a link fault changed
+	KindPause  // a node was paused
+	KindResume // a node resumed: Len = queued events
+	KindDisk   // a disk fault was injected or healed
+	// a clock jumped by Ref, or changed its drift to Hash parts per million
+	KindClock
 )
 
 var kindNames = [...]string{
@@ -60,23 +64,24 @@ func (k Kind) String() string {
 
 // TraceEvent is one entry of the trace.
 type TraceEvent struct {
-	// N counts events from 1.
+	// N is the event's sequence number, starting at 1.
 	N uint64
-	// Time is the world's.
+	// Time is the world's virtual time.
 	Time world.Time
 	Kind Kind
-	// Node and Actor are whom it happened to.
+	// Node and Actor identify the event's target.
 	Node  world.NodeID
 	Actor uint16
-	// From is the sender, where there is one.
+	// From is the sender, if any.
 	From world.Addr
-	// Ref is a call or token, Len the bytes and Hash the xxhash64 of the payload; see the kinds for exceptions.
+	// Ref is a call or token. Len and Hash are the length and the xxhash64 of the payload. See the
+	// kinds for exceptions.
 	Ref  uint64
 	Len  int
 	Hash uint64
 }
 
-// String prints the event on one line without a line end.
+// String formats the event as one line without a trailing newline.
 func (e TraceEvent) String() string { return string(e.append(nil)) }
 
 func (e TraceEvent) append(b []byte) []byte {
@@ -103,19 +108,20 @@ func appendAddr(b []byte, a world.Addr) []byte {
 	return strconv.AppendUint(b, uint64(a.Actor), 10)
 }
 
-// Recorder writes a trace, one line an event, so that two runs can be compared.
+// Recorder writes a trace with one line per event, so that two runs can be compared.
 type Recorder struct {
 	w    *bufio.Writer
 	line []byte
 	err  error
 }
 
-// NewRecorder returns a recorder on w. Its Record goes into Config.OnEvent; call Flush at the end.
+// NewRecorder returns a Recorder that writes to w. Use its Record method as Config.OnEvent, and
+// call Flush at the end.
 func NewRecorder(w io.Writer) *Recorder {
 	return &Recorder{w: bufio.NewWriter(w)}
 }
 
-// Record writes one event. After an error it does nothing; Flush reports it.
+// Record writes one event. After a write error it does nothing, and Flush returns the error.
 func (r *Recorder) Record(e TraceEvent) {
 	if r.err != nil {
 		return
@@ -124,7 +130,7 @@ func (r *Recorder) Record(e TraceEvent) {
 	_, r.err = r.w.Write(r.line)
 }
 
-// Flush writes out what is buffered and returns the first error there was.
+// Flush writes buffered events and returns the first write error.
 func (r *Recorder) Flush() error {
 	if r.err == nil {
 		r.err = r.w.Flush()

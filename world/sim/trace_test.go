@@ -22,7 +22,7 @@ func TestTraceEventText(t *testing.T) {
 	require.Equal(t, "kind99", Kind(99).String())
 }
 
-// Every field of an event changes the hash.
+// TestTraceHashSeesEverything checks that every field of an event affects the hash.
 func TestTraceHashSeesEverything(t *testing.T) {
 	t.Parallel()
 	base := TraceEvent{Time: 1, Kind: KindMessage, Node: 1, Ref: 1, Len: 1, Hash: 1}
@@ -45,7 +45,7 @@ func TestTraceHashSeesEverything(t *testing.T) {
 	}
 }
 
-// A recorder writes a line for each event.
+// TestRecorder checks that a Recorder writes one line per event and reports write errors.
 func TestRecorder(t *testing.T) {
 	t.Parallel()
 	record := func(extra bool) string {
