@@ -32,21 +32,21 @@ type benchOptions struct {
 }
 
 func (o *benchOptions) register(fs *flag.FlagSet) {
-	fs.DurationVar(&o.lasts, "for", 10*time.Second, "bench: how long")
-	fs.IntVar(&o.clients, "clients", 32, "bench: `how many` clients, each with one call under way; with 1 and -reads=0 you see how long a write takes")
-	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `share` of reads, 0 to 1")
-	fs.IntVar(&o.keys, "keys", 100_000, "bench: `how many` keys; they begin with "+benchPrefix+" and are deleted in the end")
-	fs.IntVar(&o.bytes, "bytes", 100, "bench: `size` of a value")
+	fs.DurationVar(&o.lasts, "for", 10*time.Second, "bench: duration of the benchmark")
+	fs.IntVar(&o.clients, "clients", 32, "bench: `number` of clients, each with one request in flight; use 1 with -reads=0 to measure write latency")
+	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
+	fs.IntVar(&o.keys, "keys", 100_000, "bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
+	fs.IntVar(&o.bytes, "bytes", 100, "bench: value `size` in bytes")
 }
 
 func (o benchOptions) validate() error {
 	switch {
 	case o.lasts <= 0:
-		return harness.Usagef("-for=%v: want some time", o.lasts)
+		return harness.Usagef("-for=%v: want a positive duration", o.lasts)
 	case o.clients < 1 || o.clients > client.CallsMaxDefault:
 		return harness.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
 	case o.keys < 1:
-		return harness.Usagef("-keys=%d: want 1 at least", o.keys)
+		return harness.Usagef("-keys=%d: want at least 1", o.keys)
 	case o.bytes < 0 || o.bytes > region.MaxValueSize:
 		return harness.Usagef("-bytes=%d: want 0 to %d", o.bytes, region.MaxValueSize)
 	case o.reads < 0 || o.reads > 1:
@@ -56,15 +56,15 @@ func (o benchOptions) validate() error {
 }
 
 // run benchmarks a cluster.
-func (o benchOptions) run(ctx context.Context, places daemon.Topology, id *secure.Identity, out io.Writer) error {
+func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *secure.Identity, out io.Writer) error {
 	if err := o.validate(); err != nil {
 		return err
 	}
-	options := client.Options{ClusterID: places.Cluster}
+	options := client.Options{ClusterID: topology.Cluster}
 	if id != nil {
 		options.TLS = id.Client()
 	}
-	at := xslices.Map(places.PD, func(p daemon.NodeAddrs) string { return p.Clients })
+	at := xslices.Map(topology.PD, func(p daemon.NodeAddrs) string { return p.Clients })
 	c, err := client.New(at, options)
 	if err != nil {
 		return err
@@ -149,12 +149,12 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 		took took
 	}{{"get", all.get}, {"put", all.put}} {
 		if n := kind.took.count(); n > 0 {
-			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   most %.1f ms\n", kind.name, rate(n), kind.took.at(0.5), kind.took.at(0.99),
+			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind.name, rate(n), kind.took.at(0.5), kind.took.at(0.99),
 				kind.took.at(1))
 		}
 	}
 	if all.failures > 0 {
-		fmt.Fprintf(out, "  %d failed, the last: %v\n", all.failures, all.last)
+		fmt.Fprintf(out, "  %d failed; last error: %v\n", all.failures, all.last)
 	}
 	return c.DeleteRange(context.WithoutCancel(ctx), []byte(benchPrefix), []byte(benchEnd))
 }

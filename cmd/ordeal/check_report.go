@@ -40,7 +40,7 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 		return nil
 	}
 	if filepath.Ext(c.report) != ".html" {
-		return harness.Usagef("-report=%s: want a name that ends in .html", c.report)
+		return harness.Usagef("-report=%s: want a file name ending in .html", c.report)
 	}
 	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(remarks(f), r.Reasons...),
 		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}

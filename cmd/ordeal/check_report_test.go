@@ -32,7 +32,7 @@ func TestCheckDemandsLessOfReads(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(staleRead), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "-report=pages/bad/report.html", "h.edn")
 	require.Equal(t, 1, code, stderr)
-	require.Contains(t, stdout, "less holds, -reads=own-writes")
+	require.Contains(t, stdout, "a weaker level holds, -reads=own-writes")
 	code, stdout, stderr = ordeal(t, dir, "check", "-reads=own-writes", "-report=pages/good/report.html", "h.edn")
 	require.Equal(t, 0, code, "%s%s", stdout, stderr)
 	for page, words := range map[string][]string{
@@ -83,7 +83,7 @@ func TestCheckDemandsWhatTheRunDid(t *testing.T) {
 	require.NoError(t, flags.Set("reads", "linearizable"))
 	c = checking{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
 	c.asInRun()
-	require.Equal(t, "serializable", c.level, "flags have the last word")
+	require.Equal(t, "serializable", c.level, "flags take precedence")
 	require.Empty(t, c.opts.Reads)
 	c = checking{files: []string{filepath.Join(dir, "absent")}}
 	c.asInRun()
@@ -103,5 +103,5 @@ func TestCheckJudgesTheHistoryAlone(t *testing.T) {
 	}
 	code, _, stderr := ordeal(t, dir, "check", ".")
 	require.Zero(t, code, stderr)
-	require.Regexp(t, "judges the history alone.*Two leaders in one term", stderr)
+	require.Regexp(t, "Checking the history only.*Two leaders in one term", stderr)
 }

@@ -28,10 +28,10 @@ func (c *checking) levelOf(f *formats.File) txn.Level {
 
 func (c *checking) runTransactions(name string, f *formats.File) error {
 	if c.model != nil {
-		return harness.Usagef("-model=%s: a model is of single operations: want it without -consistency", c.model.Name)
+		return harness.Usagef("-model=%s: models apply to single operations and cannot be combined with -consistency", c.model.Name)
 	}
 	if c.opts.Reads != "" {
-		return harness.Usagef("-reads=%s is about single operations on registers; want -consistency= for transactions", c.opts.Reads)
+		return harness.Usagef("-reads=%s: applies only to single register operations; use -consistency=LEVEL for transactions", c.opts.Reads)
 	}
 	if c.out != "" {
 		h, err := f.Transactions()
@@ -39,7 +39,7 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 			return harness.Usagef("%s: %v", name, err)
 		}
 		if filepath.Ext(c.out) != ".edn" || h.Untimed {
-			return harness.Usagef("-out=%s: transactions are written as edn, with their times: want a name that ends in .edn, and a history with times", c.out)
+			return harness.Usagef("-out=%s: writing transactions requires a file name ending in .edn and a history with timestamps", c.out)
 		}
 		if err := toNewFile(c.out, func(w io.Writer) error { return formats.WriteTransactions(w, h) }); err != nil {
 			return err
@@ -67,7 +67,7 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 		}
 		return exitWith(r.Verdict)
 	}
-	fmt.Printf("verdict: %s (%d transactions recorded, %d operations judged, on %d keys; %s, judged as %s)\n",
+	fmt.Printf("verdict: %s (%d transactions recorded, %d operations checked, on %d keys; %s, checked as %s)\n",
 		harness.Coloured(os.Stdout, r.Verdict), f.Len(), r.OpsChecked, r.KeysChecked, f.Format, level)
 	if r.Verdict == checker.OK && r.Holds[0] != level {
 		fmt.Println(r.Strongest())

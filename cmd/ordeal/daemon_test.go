@@ -60,7 +60,7 @@ func TestDaemonsKnowEachOther(t *testing.T) {
 	for _, stranger := range [][]string{nil, certificates(testutil.NewAuthority(t).Issue(t, "node"))} {
 		code, out := ctl(stranger, "get", "a")
 		require.Equal(t, harness.ExitUnknown, code, out)
-		require.Contains(t, out, "no node answers")
+		require.Contains(t, out, "no node responded")
 	}
 	resp, err := http.Get("http://" + at[4] + "/readyz")
 	require.NoError(t, err)

@@ -19,7 +19,7 @@ func requireSettings(t *testing.T, args, env []string) {
 	cmd.Dir, cmd.Env = t.TempDir(), append(os.Environ(), env...)
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, "%q %q: %s", env, args, out)
-	require.Equal(t, "the settings are right\n", string(out))
+	require.Equal(t, "configuration is valid\n", string(out))
 }
 
 func TestCompose(t *testing.T) {

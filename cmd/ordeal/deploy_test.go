@@ -104,7 +104,7 @@ func TestKubernetesManifest(t *testing.T) {
 	require.NoError(t, yaml.Unmarshal([]byte(lower), &m))
 	spec := m.Spec.JobTemplate.Spec
 	require.Equal(t, "Indexed", spec.CompletionMode)
-	require.Equal(t, spec.Completions, spec.Parallelism, "all shards run in the same night")
+	require.Equal(t, spec.Completions, spec.Parallelism, "all shards must run concurrently")
 	require.Len(t, spec.Template.Spec.Containers, 1)
 	c := spec.Template.Spec.Containers[0]
 	require.Equal(t, "SHARD", c.Env[0].Name)
@@ -139,7 +139,7 @@ func TestWorkflows(t *testing.T) {
 			}
 			line, ok := strings.CutPrefix(step.Run, "go run -buildvcs=true ./cmd/ordeal ")
 			if !ok {
-				require.True(t, step.Run == "" || strings.HasPrefix(step.Run, "go test "), "job %s: what is checked here is `go run ./cmd/ordeal`, scripts and `go test`, not %q", name, step.Run)
+				require.True(t, step.Run == "" || strings.HasPrefix(step.Run, "go test "), "job %s: want `go run ./cmd/ordeal`, a script or `go test`, got %q", name, step.Run)
 				continue
 			}
 			commands++
@@ -158,7 +158,7 @@ func TestWorkflows(t *testing.T) {
 	}
 	require.Equal(t, 2, commands)
 	require.Equal(t, "seeds", w.Jobs["merge"].Needs)
-	require.Equal(t, "always()", w.Jobs["merge"].If, "a shard that found a failure has failed its job")
+	require.Equal(t, "always()", w.Jobs["merge"].If, "the merge must also run after a shard has failed")
 	require.Equal(t, 2, scripts)
 	require.Equal(t, "bash .ci/run long", w.commands("long-tests"))
 	require.Equal(t, "bash .ci/run", readWorkflow(t, workflows, "ci.yml").commands("ci"))
@@ -220,7 +220,7 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 	names := map[string]bool{}
 	for _, m := range regexp.MustCompile(`(?m)^compile_native_go_fuzzer_v2 "\$module/(\S+)" (\S+) (\w+)$`).FindAllStringSubmatch(string(script), -1) {
 		lite = append(lite, target{"./" + m[1], m[2]})
-		require.False(t, names[m[3]], "two fuzzers are called %s", m[3])
+		require.False(t, names[m[3]], "duplicate fuzzer name %s", m[3])
 		names[m[3]] = true
 	}
 	require.ElementsMatch(t, want, lite)
@@ -237,7 +237,7 @@ func TestFuzzTargetsAreRun(t *testing.T) {
 	// -fuzz takes a pattern, so a name that is a prefix of another would match both targets.
 	for _, a := range want {
 		for _, b := range want {
-			require.False(t, a.pkg == b.pkg && a.name != b.name && strings.HasPrefix(b.name, a.name), "-fuzz=%s is also %s", a.name, b.name)
+			require.False(t, a.pkg == b.pkg && a.name != b.name && strings.HasPrefix(b.name, a.name), "-fuzz=%s also matches %s", a.name, b.name)
 		}
 	}
 }

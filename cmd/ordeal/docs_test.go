@@ -143,7 +143,7 @@ func (p *page) print(t *testing.T, s sample) string {
 		return strings.ReplaceAll(string(out), p.example, "go run .")
 	}
 	args := ownArgs(s.command)
-	require.NotEmpty(t, args, "samples are commands of ordeal, cat FILE, or cd FOLDER and go run .")
+	require.NotEmpty(t, args, "a sample must be an ordeal command, cat FILE, cd DIR or go run .")
 	if args[0] == "run" && !strings.Contains(s.command, "-seeds=") {
 		// with several seeds, the first failure would be nondeterministic
 		args = append(args, "-seeds=1", "-shrink=0")
@@ -183,7 +183,7 @@ func TestSamples(t *testing.T) {
 					want[i] = strings.ReplaceAll(want[i], "go run ./cmd/ordeal", "ordeal")
 				}
 				if printed := p.print(t, s); !isPrinted(want, printed) {
-					t.Errorf("$ %s\nprints something else than the page says:\n%s", s.command, printed)
+					t.Errorf("$ %s\noutput differs from the document:\n%s", s.command, printed)
 				}
 			}
 		})

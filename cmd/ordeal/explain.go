@@ -11,7 +11,7 @@ func explainCommand() command {
 	topics := strings.Join(lessonNames(), "|")
 	return command{
 		name: "explain", args: topics,
-		short: "Watch one such thing happen in a small simulated run, step by step, with the source files",
+		short: "Walk through a cluster operation in a small simulated run, step by step, with pointers to the source",
 		examples: `  ordeal explain split
   ordeal explain merge`,
 		flags: func(*flag.FlagSet) func(context.Context, []string) error {

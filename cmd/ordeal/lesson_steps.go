@@ -8,80 +8,80 @@ type step struct{ file, function, about string }
 var steps = map[string]step{
 	journal.AskedSplit: {
 		"system/store/split.go", "askSplit",
-		"The region's leader wants to split it. New regions and their peers need ids that nobody has, and " +
-			"only the placement driver gives them out.",
+		"The region's leader starts a split. The new region and its peers need unique IDs, so the leader " +
+			"requests them from the placement driver.",
 	},
 	journal.SplitProposed: {
 		"system/store/split.go", "onSplitIDs",
-		"With the ids it proposes the split, like any write: an entry in the region's own Raft log. From here " +
-			"on all replicas will split at the same place between the same writes.",
+		"The leader proposes the split like any write, as an entry in the region's Raft log. All replicas " +
+			"will therefore split at the same key and at the same log index.",
 	},
 	journal.RegionChanged: {
 		"system/store/store.go", "setRegion",
-		"Once a majority has the entry, each store applies it by itself. The version rises with each change " +
-			"of a range, conf_ver with each change of members, so that whoever knows an older region is refused.",
+		"Once the entry is committed, each store applies it. The epoch's version increases with every range " +
+			"change, and conf_ver with every membership change, so requests with a stale epoch are rejected.",
 	},
 	journal.PeerCreated: {
 		"system/store/store.go", "addPeer",
-		"The store has a peer of a region that it did not have before.",
+		"The store creates a peer for a region that it did not host before.",
 	},
 	journal.Split: {
 		"system/store/split_apply.go", "applySplit",
-		"The split is done on this store: one batch on its disk held both regions, so no crash leaves half of " +
-			"it.",
+		"The split is complete on this store. Both regions were written in one batch, so the split is " +
+			"atomic.",
 	},
 	journal.Campaigned: {
 		"raft/group.go", "Campaign",
-		"A peer asks for the votes of the others, in a new term. After a split the old leader's store does so " +
-			"at once; otherwise a follower does that has heard nothing for an election timeout.",
+		"A peer starts an election in a new term. After a split, the peer on the old leader's store campaigns " +
+			"immediately. Otherwise a follower campaigns after an election timeout without contact with a leader.",
 	},
 	journal.Elected: {
 		"system/store/peer.go", "onLeaderChange",
-		"A majority has voted for it: it leads the region in this term, and nobody else does.",
+		"A majority has voted for this peer, which makes it the region's only leader in this term.",
 	},
 	journal.Reported: {
 		"system/store/pd_client.go", "heartbeatRegion",
-		"The leader reports the region to the placement driver, which now knows its range, epoch and members.",
+		"The leader sends a heartbeat, from which the placement driver learns the region's range, epoch and peers.",
 	},
 	journal.MergeProposed: {
 		"system/store/merge.go", "prepareMerge",
-		"The leader of the source proposes to freeze it. Both regions must have their replicas on the same " +
+		"The source region's leader proposes to freeze it. Both regions must have their replicas on the same " +
 			"stores.",
 	},
 	journal.MergeFrozen: {
 		"system/store/merge.go", "applyPrepareMerge",
-		"The source is frozen from this log entry on: it takes neither reads nor writes, so nothing can be " +
+		"From this log entry on, the source is frozen. It serves neither reads nor writes, so no update can be " +
 			"lost.",
 	},
 	journal.CommitProposed: {
 		"system/store/merge_commit.go", "proposeCommit",
-		"The leader of the target proposes to take the source over. The command carries the entries of the " +
-			"source's log that some replica may lack.",
+		"The target region's leader proposes to absorb the source. The command carries the entries of the " +
+			"source's log that some replicas may still lack.",
 	},
 	journal.Merged: {
 		"system/store/merge_commit.go", "mergeSource",
-		"On each store the target's peer takes over the source's data, which are there already. The source " +
-			"has ended.",
+		"On each store, the target's peer takes over the source's data, which is already local. The source " +
+			"region no longer exists.",
 	},
 	journal.PeerDestroyed: {
 		"system/store/merge_commit.go", "destroyPeer",
-		"The peer has ended for good. A tombstone on the disk keeps late messages from bringing it back.",
+		"The peer is destroyed. A tombstone on disk prevents delayed messages from recreating it.",
 	},
 	journal.OperatorStarted: {
 		"pd/member.go", "take",
-		"The placement driver has found something to improve, and makes a plan of a few steps for one region.",
+		"The placement driver starts an operator: a short sequence of steps that repairs or rebalances one region.",
 	},
 	journal.ChangeProposed: {
 		"system/store/confchange_propose.go", "proposeConfChange",
-		"The leader proposes a change of members. A new replica begins as a learner, which does not vote, " +
-			"until it has the data.",
+		"The leader proposes a membership change. A new replica starts as a learner, which does not vote, " +
+			"until it has caught up.",
 	},
 	journal.SnapshotApplied: {
 		"system/store/snapshot.go", "restore",
-		"The new replica has got all data at once, as of this index, and follows the log from there.",
+		"The new replica has applied a snapshot at this index and replicates the log from there.",
 	},
 	journal.OperatorEnded: {
 		"pd/member.go", "ended",
-		"The region has the state that the plan wanted, as its leader's reports show.",
+		"The leader's heartbeats show that the region has reached the operator's target state.",
 	},
 }

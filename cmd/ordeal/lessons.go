@@ -28,22 +28,22 @@ type lesson struct {
 
 var lessons = []lesson{
 	{
-		Name: "split", About: "one region becomes two",
+		Name: "split", About: "a region splits in two",
 		regions: 1, schedule: "+0.300s split region(0)\n",
 		from: journal.AskedSplit, to: journal.Reported, takes: 100 * time.Millisecond,
 	},
 	{
-		Name: "merge", About: "a region becomes part of its neighbour",
+		Name: "merge", About: "a region merges into its neighbor",
 		regions: 2, schedule: "+0.300s merge region(0) left\n",
 		from: journal.MergeProposed, to: journal.Reported, takes: 100 * time.Millisecond,
 	},
 	{
-		Name: "election", About: "a leader's machine dies, and another replica takes over",
+		Name: "election", About: "the leader's machine crashes, and another replica is elected",
 		regions: 1, schedule: "+0.300s for 2.000s kill store(1)\n",
 		from: journal.Campaigned, to: journal.Elected, takes: time.Second,
 	},
 	{
-		Name: "replace", About: "a machine stays away, and the placement driver replaces its replica",
+		Name: "replace", About: "a machine stays down, and the placement driver replaces its replica",
 		regions: 1, schedule: "+0.300s for 5.000s kill store(1)\n",
 		from: journal.OperatorStarted, to: journal.OperatorEnded, takes: 4 * time.Second,
 	},
@@ -73,7 +73,7 @@ func (l *lesson) config() simtest.Config {
 func showLesson(name string, w io.Writer) error {
 	i := slices.IndexFunc(lessons, func(l lesson) bool { return l.Name == name })
 	if i < 0 {
-		return harness.Usagef("explain %s: there is no such lesson: want one of %s", name, strings.Join(lessonNames(), ", "))
+		return harness.Usagef("explain: unknown topic %q (valid: %s)", name, strings.Join(lessonNames(), ", "))
 	}
 	l := &lessons[i]
 	lines, err := simtest.RunLogged(l.config())
@@ -82,14 +82,14 @@ func showLesson(name string, w io.Writer) error {
 	}
 	shown := l.part(lines)
 	if len(shown) == 0 {
-		return fmt.Errorf("explain %s: the run has no line %q: its lesson has to be written anew", l.Name, l.from)
+		return fmt.Errorf("explain %s: the run logged no %q event; the lesson is out of date", l.Name, l.from)
 	}
 	fmt.Fprintf(w, "%s: %s.\n"+
-		"Four simulated stores, s1 to s4, and the placement driver, pd. The time is that of their world.\n", l.Name, l.About)
-	told := map[string]bool{}
+		"The cluster has four simulated stores, s1 to s4, and the placement driver, pd. Times are virtual.\n", l.Name, l.About)
+	explained := map[string]bool{}
 	for _, line := range shown {
-		if s, known := steps[line.Event]; known && !told[line.Event] {
-			told[line.Event] = true
+		if s, known := steps[line.Event]; known && !explained[line.Event] {
+			explained[line.Event] = true
 			fmt.Fprintf(w, "\n%s\n  %s: %s\n\n", harness.Wrap(s.about, aboutWidth, 0), s.file, s.function)
 		}
 		fmt.Fprintln(w, line)

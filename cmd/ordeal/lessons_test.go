@@ -30,10 +30,10 @@ func TestLessons(t *testing.T) {
 			require.True(t, found, "%s lacks %s after the steps before it:\n%s", name, event, text.String())
 			rest = after
 		}
-		require.Less(t, strings.Count(text.String(), "\n"), 100, "a learner reads all of it:\n%s", text.String())
+		require.Less(t, strings.Count(text.String(), "\n"), 100, "lesson is too long:\n%s", text.String())
 		t.Log("\n" + text.String())
 	}
-	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "want one of split, merge, election, replace")
+	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "(valid: split, merge, election, replace)")
 }
 
 // TestStepsAreWhereLessonsSay checks that the functions that lessons refer to exist in the named

@@ -85,14 +85,14 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 		args string
 		want []string
 	}{
-		{"fly", []string{`unknown command "fly"`, "allowed are check, ctl, explain, nightly, replay, run, serve, test, up"}},
-		{"-fly", []string{"fly", "allowed are check, ctl, explain, nightly, replay, run"}},
+		{"fly", []string{`unknown command "fly"`, "(valid: check, ctl, explain, nightly, replay, run, serve, test, up)"}},
+		{"-fly", []string{"fly", "(valid: check, ctl, explain, nightly, replay, run"}},
 		{"run fly", []string{`"fly"`, "flags only"}},
 		{"run -fly", []string{"unknown flag -fly", "-workload"}},
 		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
 		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},
 		{"run -workload=register -seeds=1", []string{"out/register-1", "so it is not replaced"}},
-		{"run -trace=x -seeds=2 -out=traces", []string{"-trace=x", "takes one run"}},
+		{"run -trace=x -seeds=2 -out=traces", []string{"-trace=x", "requires a single run"}},
 		{"run -out=cut.jsonl/deep -seeds=1", []string{"cut.jsonl/deep", "not a directory"}},
 		{"nightly -merge -out=empty", []string{"no nightly.json below empty"}},
 		{"nightly -system=fly", []string{`unknown system "fly"`, "etcd"}},
@@ -108,26 +108,26 @@ func TestMistakesAreAnsweredInOneLine(t *testing.T) {
 		{"replay cut", []string{"cut/summary.json is damaged: unexpected end"}},
 		{"replay empty", []string{"empty is not the directory of a run", "summary.json"}},
 		{"replay bad", []string{"bad/schedule.txt", "line 2, column 9"}},
-		{"serve gone", []string{"folder gone", "out"}},
+		{"serve gone", []string{"directory gone", "out"}},
 		{"serve a b", []string{"serve takes one argument"}},
 		{"serve -addr=nowhere:1:2 out", []string{"-addr=nowhere:1:2", "127.0.0.1:7474"}},
-		{"check", []string{"check takes files that are one history", "there is none"}},
-		{"check gone.jsonl", []string{"gone.jsonl", "want files that are one history"}},
-		{"check bad", []string{"folder bad has no history", "history.jsonl"}},
-		{"check first.jsonl", []string{"first.jsonl", "no history of format json", "line 1", "cut off"}},
-		{"check thesis.txt", []string{"thesis.txt", "format can't be told", "years of", "-format="}},
+		{"check", []string{"want the files of one history", "missing argument"}},
+		{"check gone.jsonl", []string{"gone.jsonl", "want the files of one history"}},
+		{"check bad", []string{"no history in directory bad", "history.jsonl"}},
+		{"check first.jsonl", []string{"first.jsonl", "invalid json history", "line 1", "truncated"}},
+		{"check thesis.txt", []string{"thesis.txt", "unrecognized history format", "years of", "-format="}},
 		{"check -format=fly cut.jsonl", []string{"-format=fly", "auto, jsonl, edn, json, records, log"}},
-		{"check -format=edn cut.jsonl", []string{"cut.jsonl", "no history of format edn", "line 1"}},
+		{"check -format=edn cut.jsonl", []string{"cut.jsonl", "invalid edn history", "line 1"}},
 		{"check -model=fly cut.jsonl", []string{"-model=fly", "register, kv"}},
 		{"check -consistency=linearizable txn.edn", []string{"-consistency=linearizable", "strict-serializable", "read-committed"}},
-		{"check -consistency=serializable -model=kv txn.edn", []string{"-model=kv", "without -consistency"}},
-		{"check -out=copy.jsonl txn.edn", []string{"-out=copy.jsonl", "transactions are written as edn"}},
-		{"check -model=register txn.edn", []string{"txn.edn", ":txn of line 1", "no model of single objects"}},
+		{"check -consistency=serializable -model=kv txn.edn", []string{"-model=kv", "cannot be combined with -consistency"}},
+		{"check -out=copy.jsonl txn.edn", []string{"-out=copy.jsonl", "writing transactions requires"}},
+		{"check -model=register txn.edn", []string{"txn.edn", ":txn of line 1", "unsupported by single-object models"}},
 		{"check -out=x.txt cut.jsonl", []string{"-out=x.txt", ".edn or .jsonl"}},
 		{"check -out=cut.jsonl cut.jsonl", []string{"-out=cut.jsonl", "exists", "new file"}},
 		{"check -reads=fresh cut.jsonl", []string{`"fresh"`, "own-writes, monotonic, stale or eventual"}},
 		{"check -reads=stale txn.edn", []string{"-reads=stale", "-consistency="}},
-		{"check -reads=stale -model=set cut.jsonl", []string{"-reads=stale is about registers", "set"}},
+		{"check -reads=stale -model=set cut.jsonl", []string{"-reads=stale applies only to registers", "set"}},
 		{"check -report=page.txt cut.jsonl", []string{"-report=page.txt", ".html"}},
 		{"check -timeout=-1s cut.jsonl", []string{"-timeout=-1s"}},
 		{"run -schedule=empty/nothing", []string{"the file is empty", "-nemesis=none"}},
@@ -208,7 +208,7 @@ func TestCheckJudgesHistories(t *testing.T) {
 	require.Len(t, line.Violations[0].Ops, 2)
 	code, stdout, stderr = ordeal(t, dir, "check", "-model=register", "history.edn")
 	require.Equal(t, harness.ExitFail, code, stderr)
-	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 judged, on 1 keys; edn, judged as register)")
+	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; edn, checked as register)")
 }
 
 // TestCheckJudgesObjects checks that a set history keeps its verdict when it is converted from a
@@ -222,8 +222,8 @@ func TestCheckJudgesObjects(t *testing.T) {
 	for _, to := range []string{"ours.jsonl", "theirs.edn", "again.jsonl"} {
 		code, stdout, stderr := ordeal(t, dir, "check", "-out="+to, from)
 		require.Equal(t, harness.ExitFail, code, stderr)
-		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 judged, on 1 keys; ")
-		require.Contains(t, stdout, "judged as set)")
+		require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; ")
+		require.Contains(t, stdout, "checked as set)")
 		require.Contains(t, stdout, `lacks "7", although c0's add of "7" had been acknowledged`)
 		from = to
 	}
@@ -246,7 +246,7 @@ func TestCheckJudgesTransactions(t *testing.T) {
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "history.edn"), []byte(text.String()), 0o644))
 	code, stdout, stderr := ordeal(t, dir, "check", "history.edn")
 	require.Equal(t, harness.ExitFail, code, stderr)
-	require.Contains(t, stdout, "verdict: FAIL (2 transactions recorded, 4 operations judged, on 2 keys; edn, judged as strict-serializable)")
+	require.Contains(t, stdout, "verdict: FAIL (2 transactions recorded, 4 operations checked, on 2 keys; edn, checked as strict-serializable)")
 	require.Contains(t, stdout, "the strongest level that holds is strong-snapshot-isolation")
 	require.Contains(t, stdout, "\nwrite skew (G2-item): c1 at ")
 	code, _, stderr = ordeal(t, dir, "check", "-consistency=snapshot-isolation", "history.edn")
@@ -270,9 +270,9 @@ func TestCheckJudgesWhatThereIs(t *testing.T) {
 		code  int
 		lines []string
 	}{
-		good + third + third[:20]: {harness.ExitOK, []string{"verdict: OK (3 operations recorded, 2 judged",
-			"line 4: the file is cut off in the middle of it; the 3 operations before it were judged, those that were not over by then as open"}},
-		good + third + "{}\n":                              {harness.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were judged"}},
+		good + third + third[:20]: {harness.ExitOK, []string{"verdict: OK (3 operations recorded, 2 checked",
+			"line 4: the file is truncated in the middle of a value; the 3 operations before it were checked, treating incomplete ones as indeterminate"}},
+		good + third + "{}\n":                              {harness.ExitUnknown, []string{"verdict: UNKNOWN", "line 4: ", "only the 3 operations before it were checked"}},
 		history(t, "") + third + third[:20]:                {harness.ExitFail, []string{"verdict: FAIL", "line 4: "}},
 		history(t, "") + third + third[:20] + "\n" + third: {harness.ExitFail, []string{"verdict: FAIL", "line 4: ", "only the 3"}},
 	} {
@@ -301,7 +301,7 @@ func TestHelp(t *testing.T) {
 		for _, w := range want {
 			require.Contains(t, stdout, w, args)
 		}
-		require.NotContains(t, stdout, "for a driver", "the worker is no command for people")
+		require.NotContains(t, stdout, "for a driver", "the worker command must be hidden")
 	}
 	code, stdout, _ := ordeal(t, dir, "run", "-bug=list")
 	require.Equal(t, harness.ExitOK, code)

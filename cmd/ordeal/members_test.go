@@ -64,13 +64,13 @@ func TestMembersAreChanged(t *testing.T) {
 	c.kill(t, "pd2")
 	ctl("split", "m") // requires PD to allocate IDs
 	require.Equal(t, "1", ctl("get", "a"))
-	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new one may lead")
+	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new member may be the leader")
 	code, _, errs := ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd1.toml"))
 	require.Equal(t, harness.ExitUnknown, code)
 	require.Contains(t, errs, "was removed from the placement driver and can't come back")
 	code, _, errs = ordeal(t, dir, "ctl", "remove-member", "pd1")
 	require.Equal(t, harness.ExitFail, code)
-	require.Contains(t, errs, "there is no member pd1")
+	require.Contains(t, errs, "member pd1 not found")
 }
 
 // freePort returns an unused local address.

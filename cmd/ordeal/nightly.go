@@ -8,7 +8,7 @@ import (
 	"ordeal/harness/process"
 )
 
-const nightlyUsage = `Run fresh seeds on all cores until the time is up, and keep the fastest run of each kind of failure
+const nightlyUsage = `Run new seeds on all cores for a given duration, and keep the fastest run of each kind of failure
 
 Usage:
   ordeal nightly [flags]
@@ -21,8 +21,8 @@ Examples:
   ordeal nightly -system=etcd@v3.5.4 -nemesis=partition,kill
 
 Shards write to directories of their own below -out, which they may share; or copy those directories
-into one before -merge. After an interruption, the same command resumes the night. Once its time is
-up, the same command begins the next night, with the seeds that follow.
+into one before -merge. After an interruption, the same command resumes the run. Once its time is
+up, the same command starts the next nightly run with the following seeds.
 `
 
 func nightlyMain(args []string) int {

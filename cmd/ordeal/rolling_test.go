@@ -20,7 +20,7 @@ import (
 	"ordeal/system/client"
 )
 
-var rollingRounds = flag.Int("rolling.rounds", 1, "how often TestRollingRestarts restarts all nodes, one after the other")
+var rollingRounds = flag.Int("rolling.rounds", 1, "number of times that TestRollingRestarts restarts all nodes")
 
 const (
 	// rollingWriters is the number of clients. Each writes and reads one key in its own region.
@@ -100,7 +100,7 @@ func TestRollingRestarts(t *testing.T) {
 		}
 		total.wrong = append(total.wrong, s.wrong...)
 	}
-	t.Logf("%d restarts, %d calls, %d of unknown outcome, %d wrong, the slowest took %v, from %s", restarted, total.calls,
+	t.Logf("%d restarts, %d calls, %d indeterminate, %d violations; slowest call took %v, starting at %s", restarted, total.calls,
 		total.unknown, len(total.wrong), total.worst, total.worstAt.Format("15:04:05.000"))
 	require.Empty(t, total.wrong)
 	require.LessOrEqual(t, float64(total.unknown), rollingUnknown*float64(total.calls))
@@ -150,7 +150,7 @@ func (r *rolling) call(f func(context.Context) error) error {
 	}
 	switch {
 	case took > rollingDeadline+rollingSlack:
-		r.wrong = append(r.wrong, fmt.Sprintf("answered after %v: %v", took, err))
+		r.wrong = append(r.wrong, fmt.Sprintf("returned after %v: %v", took, err))
 	case errors.Is(err, client.ErrUnknown):
 		r.unknown++
 	case err != nil:

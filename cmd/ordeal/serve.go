@@ -25,16 +25,16 @@ const (
 func serveCommand() command {
 	return command{
 		name: "serve", args: "[DIR]",
-		short: "Browse the runs of a folder (default out)",
+		short: "Browse the runs in a directory (default out)",
 		examples: `  ordeal serve
   ordeal serve -addr=127.0.0.1:0 nightly/out`,
 		flags: func(fs *flag.FlagSet) func(context.Context, []string) error {
-			addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 takes a free one")
+			addr := fs.String("addr", serveAddr, "`address` to listen on; port 0 picks a free port")
 			return func(ctx context.Context, args []string) error {
 				dir := "out"
 				if len(args) > 0 {
 					var err error
-					if dir, err = oneArgument("serve", "a folder with runs", args); err != nil {
+					if dir, err = oneArgument("serve", "a directory of runs", args); err != nil {
 						return err
 					}
 				}
@@ -47,14 +47,14 @@ func serveCommand() command {
 func serveRuns(ctx context.Context, dir, addr string) error {
 	root, err := os.OpenRoot(dir)
 	if err != nil {
-		return harness.Usagef("folder %s: %v; want a folder with runs, such as out", dir, err)
+		return harness.Usagef("open directory %s: %v; want a directory of runs, such as out", dir, err)
 	}
 	defer root.Close()
 	l, err := net.Listen("tcp", addr)
 	if err != nil {
 		return harness.Usagef("-addr=%s: %v; want an address and a free port, such as %s", addr, err, serveAddr)
 	}
-	fmt.Printf("runs of %s: http://%s\n", dir, l.Addr())
+	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
 	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: serveHeader}
 	context.AfterFunc(ctx, func() {
 		end, cancel := context.WithTimeout(context.Background(), serveEnd)

@@ -24,7 +24,7 @@ func TestSimulatedProcessesRepeat(t *testing.T) {
 	require.Contains(t, first, "verdict: OK")
 	again := run("replay", "-v", filepath.Join(dir, "register-1"))
 	require.Contains(t, again, "this is the same run, event by event")
-	require.Contains(t, again, "pd1 ", "nodes' own lines are shown")
+	require.Contains(t, again, "pd1 ", "node logs must be shown")
 	left, err := filepath.Glob(filepath.Join(dir, "*"))
 	require.NoError(t, err)
 	require.Equal(t, []string{filepath.Join(dir, "register-1")}, left)

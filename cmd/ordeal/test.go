@@ -93,7 +93,7 @@ func buildAdapter(dir string) (string, error) {
 	}
 	cache, err := os.UserCacheDir()
 	if err != nil {
-		return "", fmt.Errorf("programs are kept in the user's cache: %w", err)
+		return "", fmt.Errorf("locate cache directory for adapters: %w", err)
 	}
 	bin := filepath.Join(cache, "ordeal", "adapters", fmt.Sprintf("%s-%x", filepath.Base(path), xxhash.Sum64String(path)))
 	build := exec.Command("go", "build", "-o", bin, ".")

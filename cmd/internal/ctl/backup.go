@@ -77,7 +77,7 @@ func amount(t backup.Total) string {
 // resumes replaces a cancellation error with instructions for resuming.
 func resumes(err error) error {
 	if errors.Is(err, context.Canceled) {
-		return errors.New("interrupted: say the same again, and it goes on")
+		return errors.New("interrupted: run the same command again to resume")
 	}
 	return err
 }
@@ -106,7 +106,7 @@ func backUp(s *session, args []string) error {
 func restore(s *session, args []string) error {
 	replace := len(args) > 1
 	if replace && args[1] != "replace" {
-		return &usageError{fmt.Sprintf("%q: want nothing, or replace", args[1])}
+		return &usageError{fmt.Sprintf("invalid argument %q (valid: replace)", args[1])}
 	}
 	j, err := s.job(args[0])
 	if err != nil {
@@ -125,6 +125,6 @@ func verify(s *session, args []string) error {
 		return err
 	}
 	return s.print(m, func() {
-		fmt.Fprintf(s.Out, "all is well: %s, from %s to %s\n", amount(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
+		fmt.Fprintf(s.Out, "backup is intact: %s, from %s to %s\n", amount(m.Total), m.Began.Format(time.DateTime), m.Ended.Format(time.TimeOnly))
 	})
 }

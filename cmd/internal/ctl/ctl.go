@@ -74,27 +74,27 @@ var verbs = []verb{
 	{"get", "KEY", "print a value", 1, 1, onKeys(get)},
 	{"put", "KEY VALUE", "write a value", 2, 2, onKeys(put)},
 	{"delete", "KEY", "delete a key", 1, 1, onKeys(remove)},
-	{"scan", "[FROM [TO]]", "print pairs from FROM on, before TO, " + fmt.Sprint(scanMax) + " at most", 0, 2, onKeys(scan)},
-	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; - for OLD stands for no value", 3, 3, onKeys(cas)},
-	{"backup", "DIR [FROM [TO]]", "write the pairs from FROM on, before TO, to files in DIR", 1, 3, backUp},
-	{"restore", "DIR [replace]", "write a backup into the cluster, after deleting all in its range if you say so", 1, 2, restore},
-	{verifyVerb, "DIR", "read a backup, and say whether it is whole; this needs no cluster", 1, 1, verify},
+	{"scan", "[FROM [TO]]", "print the pairs in [FROM, TO), at most " + fmt.Sprint(scanMax), 0, 2, onKeys(scan)},
+	{"cas", "KEY OLD NEW", "write NEW if the value is OLD; use - as OLD for an absent key", 3, 3, onKeys(cas)},
+	{"backup", "DIR [FROM [TO]]", "back up the pairs in [FROM, TO) to DIR", 1, 3, backUp},
+	{"restore", "DIR [replace]", "restore a backup; replace first deletes all keys in its range", 1, 2, restore},
+	{verifyVerb, "DIR", "verify the integrity of a backup (needs no cluster)", 1, 1, verify},
 	{"regions", "", "show regions, their leaders and replicas", 0, 0, regions},
 	{"region", "KEY", "show the region that holds KEY", 1, 1, regionOf},
 	{"stores", "", "show stores", 0, 0, stores},
-	{"operators", "", "show what the placement driver does, and has done", 0, 0, operators},
-	{"doctor", "", "say what is wrong with the cluster", 0, 0, doctor},
+	{"operators", "", "show the placement driver's running and finished operators", 0, 0, operators},
+	{"doctor", "", "diagnose problems with the cluster", 0, 0, doctor},
 	{"members", "", "show the members of the placement driver", 0, 0, members},
-	{"remove-member", "MEMBER", "remove a member of the placement driver, for good", 1, 1, removeMember},
-	{"split", "KEY", "cut a region in two at KEY", 1, 1, split},
-	{"merge", "REGION INTO", "make a region part of its neighbour INTO", 2, 2, merge},
-	{"transfer-leader", "REGION STORE", "have a region led by its replica on STORE", 2, 2, transferLeader},
-	{"add-peer", "REGION STORE", "give a region a replica on STORE; one too many is soon removed", 2, 2, addPeer},
-	{"remove-peer", "REGION STORE", "take its replica off STORE; a missing one is soon made anew", 2, 2, removePeer},
+	{"remove-member", "MEMBER", "permanently remove a member of the placement driver", 1, 1, removeMember},
+	{"split", "KEY", "split a region at KEY", 1, 1, split},
+	{"merge", "REGION INTO", "merge a region into its neighbor INTO", 2, 2, merge},
+	{"transfer-leader", "REGION STORE", "transfer a region's leadership to STORE", 2, 2, transferLeader},
+	{"add-peer", "REGION STORE", "add a replica on STORE; PD soon removes surplus replicas", 2, 2, addPeer},
+	{"remove-peer", "REGION STORE", "remove the replica on STORE; PD soon replaces missing replicas", 2, 2, removePeer},
 	{"move-peer", "REGION FROM TO", "move a replica from one store to another", 3, 3, movePeer},
-	{"decommission", "STORE", "empty a store, which then never comes back", 1, 1, decommission},
-	{"recommission", "STORE", "end that, as long as the store is not empty", 1, 1, recommission},
-	{"schedulers", "[add|remove NAME]", "show or change what the placement driver balances by", 0, 2, schedulers},
+	{"decommission", "STORE", "drain a store and remove it permanently", 1, 1, decommission},
+	{"recommission", "STORE", "cancel decommissioning, unless the store is already drained", 1, 1, recommission},
+	{"schedulers", "[add|remove NAME]", "list, add or remove the placement driver's schedulers", 0, 2, schedulers},
 }
 
 // Verbs returns the help text for the subcommands, one per line.
@@ -124,7 +124,7 @@ func Run(ctx context.Context, o Options, args []string) error {
 		return err
 	}
 	if o.Identity != nil && o.Identity.Role() < secure.Administer {
-		return fmt.Errorf("the certificate has the role %s, and ctl needs the organizational unit (OU) administer", o.Identity.Role())
+		return fmt.Errorf("certificate has role %s, but ctl requires the organizational unit (OU) administer", o.Identity.Role())
 	}
 	net := daemon.World(o.Identity)
 	refused := make(chan error, 1)
@@ -149,7 +149,7 @@ func Run(ctx context.Context, o Options, args []string) error {
 		select {
 		case err = <-ended:
 		case <-time.After(endMax):
-			err = errors.New("interrupted: what was sent may have taken effect, or may yet do so")
+			err = errors.New("interrupted: requests already sent may still take effect")
 		}
 	}
 	return errors.Join(err, w.Shutdown())
@@ -166,7 +166,7 @@ func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, err
 			return
 		}
 		if members = slices.DeleteFunc(members, func(a world.Addr) bool { return a.Node == to }); len(members) == 0 {
-			report <- fmt.Errorf("the placement driver refuses ctl; check -data, -at and -cluster: %w", err)
+			report <- fmt.Errorf("placement driver refused the connection (check -data, -at and -cluster): %w", err)
 		}
 	}
 }
@@ -185,18 +185,18 @@ func Alone(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
 
 func find(args []string) (verb, error) {
 	if len(args) == 0 {
-		return verb{}, &usageError{"say what to do:\n" + Verbs()}
+		return verb{}, &usageError{"missing subcommand; valid subcommands:\n" + Verbs()}
 	}
 	for _, v := range verbs {
 		if v.name != args[0] {
 			continue
 		}
 		if n := len(args) - 1; n < v.least || n > v.most {
-			return v, &usageError{fmt.Sprintf("want: ordeal ctl %s %s", v.name, v.args)}
+			return v, &usageError{fmt.Sprintf("usage: ordeal ctl %s %s", v.name, v.args)}
 		}
 		return v, nil
 	}
-	return verb{}, &usageError{fmt.Sprintf("there is no %q; there are:\n%s", args[0], Verbs())}
+	return verb{}, &usageError{fmt.Sprintf("unknown subcommand %q; valid subcommands:\n%s", args[0], Verbs())}
 }
 
 // print writes v as JSON if JSON output was requested, and otherwise calls plain.

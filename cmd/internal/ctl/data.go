@@ -79,7 +79,7 @@ func get(s *session, c keys, args []string) error {
 		return err
 	}
 	if !found {
-		return fmt.Errorf("%w: there is no key %s", ErrNo, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNo, text([]byte(args[0])))
 	}
 	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
 }
@@ -124,7 +124,7 @@ func scan(s *session, c keys, args []string) error {
 			fmt.Fprintf(s.Out, "%s\t%s\n", text(kv.Key), text(kv.Value))
 		}
 		if len(pairs) == scanMax {
-			fmt.Fprintf(s.Out, "(%d pairs; there may be more behind %s)\n", scanMax, text(pairs[scanMax-1].Key))
+			fmt.Fprintf(s.Out, "(%d pairs; more may follow after %s)\n", scanMax, text(pairs[scanMax-1].Key))
 		}
 	})
 }
@@ -139,7 +139,7 @@ func cas(s *session, c keys, args []string) error {
 		return s.done()
 	}
 	if !found {
-		return fmt.Errorf("%w: there is no key %s", ErrNo, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNo, text([]byte(args[0])))
 	}
-	return fmt.Errorf("%w: the value is %s", ErrNo, text(seen))
+	return fmt.Errorf("%w: current value is %s", ErrNo, text(seen))
 }

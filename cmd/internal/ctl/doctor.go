@@ -19,7 +19,7 @@ func operators(s *session, _ []string) error {
 	}
 	return s.print(map[string][]daemon.OperatorView{"running": v.Operators, "ended": v.Ended}, func() {
 		if len(v.Operators) == 0 {
-			fmt.Fprintln(s.Out, "nothing is under way")
+			fmt.Fprintln(s.Out, "no running operators")
 		}
 		for _, o := range v.Operators {
 			fmt.Fprintln(s.Out, "running:", o)
@@ -38,7 +38,7 @@ func doctor(s *session, _ []string) error {
 			fmt.Fprintln(s.Out, "-", one)
 		}
 		if len(found) == 0 {
-			fmt.Fprintf(s.Out, "all is well: %d regions on %d stores, in cluster %d\n", len(v.Regions), len(v.Stores), s.c.ClusterID())
+			fmt.Fprintf(s.Out, "healthy: %d regions on %d stores, in cluster %d\n", len(v.Regions), len(v.Stores), s.c.ClusterID())
 		}
 	}); err != nil {
 		return err

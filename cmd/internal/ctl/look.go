@@ -53,7 +53,7 @@ func (s *session) showRegions(all []regionView) error {
 				replicas += ", learner " + names(v.Learners)
 			}
 			if len(v.Down) > 0 {
-				replicas += ", silent: " + names(v.Down)
+				replicas += ", down: " + names(v.Down)
 			}
 			from := text(v.Start)
 			if len(v.Start) == 0 {

@@ -77,7 +77,7 @@ func removeMember(s *session, args []string) error {
 			return s.done()
 		}
 	}
-	return fmt.Errorf("%w: there is no member %s", ErrNo, memberName(id))
+	return fmt.Errorf("%w: member %s not found", ErrNo, memberName(id))
 }
 
 // learnMembers records the addresses of the current PD members.

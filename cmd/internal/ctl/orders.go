@@ -14,7 +14,7 @@ import (
 func number(what, text string) (uint64, error) {
 	id, err := strconv.ParseUint(text, 10, 64)
 	if err != nil || id == 0 {
-		return 0, &usageError{fmt.Sprintf("%q is no %s: want its number, as `ordeal ctl %ss` shows it", text, what, what)}
+		return 0, &usageError{fmt.Sprintf("invalid ID %q: want a %s ID as listed by `ordeal ctl %ss`", text, what, what)}
 	}
 	return id, nil
 }
@@ -38,7 +38,7 @@ func (s *session) regionAndStore(args []string) (*metapb.Region, uint64, error) 
 			return r.GetRegion(), store, nil
 		}
 	}
-	return nil, 0, fmt.Errorf("%w: there is no region %d", ErrNo, id)
+	return nil, 0, fmt.Errorf("%w: region %d not found", ErrNo, id)
 }
 
 func split(s *session, args []string) error {
@@ -113,7 +113,7 @@ func (s *session) order(req *ordealpb.OperatorRequest) error {
 	if err != nil {
 		return err
 	}
-	return s.print(map[string]string{"operator": what}, func() { fmt.Fprintln(s.Out, "begun:", what) })
+	return s.print(map[string]string{"operator": what}, func() { fmt.Fprintln(s.Out, "started:", what) })
 }
 
 func merge(s *session, args []string) error {
@@ -166,7 +166,7 @@ func schedulers(s *session, args []string) error {
 	case len(args) == 2 && args[0] == "remove":
 		req.Change = &ordealpb.PolicyRequest_Remove{Remove: args[1]}
 	default:
-		return &usageError{"want: ordeal ctl schedulers [add|remove NAME]"}
+		return &usageError{"usage: ordeal ctl schedulers [add|remove NAME]"}
 	}
 	policy, err := s.c.Policy(req)
 	if err != nil {

@@ -19,7 +19,7 @@ func TestBrowserListFitsScreens(t *testing.T) {
 	ctx := browsertest.Open(t, server.URL)
 	browsertest.OnScreens(t, ctx, "serve-list", func(s browsertest.Screen) {
 		inside := browsertest.Ask[bool](t, ctx, "[...document.querySelectorAll('.runs td')].every((n) => n.getBoundingClientRect().right <= innerWidth)")
-		require.True(t, inside, "everything about a run is visible on %s", s.Name)
+		require.True(t, inside, "all columns must be visible on %s", s.Name)
 	})
 }
 

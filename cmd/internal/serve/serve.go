@@ -70,7 +70,7 @@ func (s *server) file(w http.ResponseWriter, r *http.Request) {
 	}
 	f, err := s.root.Open(name)
 	if err != nil {
-		http.Error(w, "no such file of a run", status(err))
+		http.Error(w, "run artifact not found", status(err))
 		return
 	}
 	defer f.Close()

@@ -1,17 +1,17 @@
-// Shows new runs as they end, by fetching the list again.
+// Refetches the list to show newly finished runs.
 async function update() {
   if (document.hidden) return;
-  const answer = await fetch(location.href).catch(() => null); // the next time may do
-  if (!answer?.ok) return;
-  const now = new DOMParser().parseFromString(await answer.text(), 'text/html');
+  const response = await fetch(location.href).catch(() => null); // retried on the next poll
+  if (!response?.ok) return;
+  const now = new DOMParser().parseFromString(await response.text(), 'text/html');
   for (const id of ['nightly', 'found', 'list']) {
     const [old, fresh] = [document, now].map((page) => page.getElementById(id));
-    if (old.querySelector('details[open]')) continue; // the reader has unfolded something
+    if (old.querySelector('details[open]')) continue; // keep expanded sections open
     if (old.innerHTML !== fresh.innerHTML) old.replaceWith(fresh);
   }
 }
 
-// A folder of many runs takes long to read: it is left alone for ten times as long.
+// Listing a large directory is slow, so wait at least ten times as long as the last update took.
 async function follow() {
   const began = performance.now();
   await update();
