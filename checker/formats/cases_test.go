@@ -65,7 +65,7 @@ func userCases(t *testing.T) []*userCase {
 }
 
 // answer checks the case and returns the verdict, or "refused", and all messages.
-func (c *userCase) answer(t *testing.T) (verdict, said string) {
+func (c *userCase) answer(t *testing.T) (verdict, output string) {
 	t.Helper()
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
 	initial, values, order, fields := fs.String("initial", "", ""), fs.String("values", "auto", ""), fs.String("order", "auto", ""), fs.String("fields", "", "")
@@ -131,19 +131,19 @@ func TestUserCases(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			verdict, said := c.answer(t)
+			verdict, output := c.answer(t)
 			if c.needs != "" {
-				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, said)
+				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, output)
 				args := strings.Fields(c.args + " " + c.needs)
-				require.Contains(t, said, Command(args, c.files))
+				require.Contains(t, output, Command(args, c.files))
 				c.args = strings.Join(args, " ")
 				var more string
 				verdict, more = c.answer(t)
-				said += more
+				output += more
 			}
-			require.Contains(t, strings.Fields(c.right), verdict, said)
+			require.Contains(t, strings.Fields(c.right), verdict, output)
 			for _, words := range c.words {
-				require.Contains(t, said, words)
+				require.Contains(t, output, words)
 			}
 		})
 	}
@@ -187,5 +187,5 @@ func TestPackedFilesAndFolders(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 2, f.Len())
 	_, err = OpenFiles([]string{t.TempDir()}, nil)
-	require.ErrorContains(t, err, "has no history: want one of history.jsonl")
+	require.ErrorContains(t, err, "no history in directory")
 }

@@ -32,7 +32,7 @@ func (r *reader) client(process *value, typ, f string, line int) (index int32, c
 		return index, true
 	case c.name == "nemesis" || !isNumber && typ == unsure || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
 		matters := verbs[f] != "" && c.name != "nemesis"
-		reason := map[bool]string{false: "not operations of clients", true: "they look like operations, but have no client"}[matters]
+		reason := map[bool]string{false: "not operations of clients", true: "they resemble operations but have no client"}[matters]
 		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, Hides: matters, Explains: matters})
 	default:
 		c.name = strings.Clone(c.name)
@@ -67,7 +67,7 @@ func (s *clients) numbers(files []string) (numbers []int, renamed string) {
 		}
 	}
 	if more := len(names) - most; more > 0 {
-		names = append(names[:most], fmt.Sprintf("and so on for %d more", more))
+		names = append(names[:most], fmt.Sprintf("and %d more", more))
 	}
 	if names != nil {
 		renamed = "clients: " + strings.Join(names, ", ")

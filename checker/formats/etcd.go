@@ -83,7 +83,7 @@ func (r *reader) addEtcd() *Broken {
 	if !slices.ContainsFunc(versions, func(v *int64) bool { return *v > 1 }) {
 		for _, v := range versions {
 			*v = 0
-			r.skip(0, Unchecked{What: `field "Version"`, Reason: "it is always 1, and taken for a placeholder"})
+			r.skip(0, Unchecked{What: `field "Version"`, Reason: "it is always 1 and is treated as a placeholder"})
 		}
 	}
 	return nil

@@ -155,7 +155,7 @@ func ParseFields(text string) (Fields, error) {
 		means, name, ok := strings.Cut(pair, "=")
 		at := slices.IndexFunc(fieldTable[:], func(row fieldRow) bool { return row.name == means && means != "" })
 		if !ok || name == "" || at < 0 {
-			return nil, fmt.Errorf("%q: want a name of ours and one of the file, such as key=account; ours are %s", pair, fieldNames())
+			return nil, fmt.Errorf("invalid pair %q: want MEANING=NAME, such as key=account (valid meanings: %s)", pair, fieldNames())
 		}
 		fields[name] = field(at)
 	}

@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-var misread = flag.Int("misread", testutil.Size(500, 20_000), "how many histories of a sound store are read with fields renamed, dropped and added")
+var misread = flag.Int("misread", testutil.Size(500, 20_000), "number of valid histories to check with renamed, dropped and added fields")
 
 // soundHistory returns a linearizable history of a few registers, in which each operation takes
 // effect at its invocation.
@@ -186,24 +186,24 @@ var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
 
 // checkFollowing checks a history like a user who knows its fields: it runs each suggested command
 // whose flags are among the truths. It returns "" if the history is still refused.
-func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, said string) {
+func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, output string) {
 	t.Helper()
 	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}
 	if fields != "" {
 		c.args = "-fields=" + fields
 	}
-	verdict, said := c.answer(t)
-	if strings.Contains(said, "is not understood") {
-		require.Contains(t, said, "if it does not matter: ordeal check -fields=")
+	verdict, output := c.answer(t)
+	if strings.Contains(output, "is not understood") {
+		require.Contains(t, output, "if it does not matter: ordeal check -fields=")
 	}
-	for _, m := range printedFields.FindAllStringSubmatch(said, -1) {
+	for _, m := range printedFields.FindAllStringSubmatch(output, -1) {
 		entries := strings.Split(m[1], ",")
 		isFalse := func(entry string) bool { return !slices.Contains(truths, entry) }
 		if len(m[1]) > len(fields) && len(entries) <= len(truths) && !slices.ContainsFunc(entries, isFalse) {
 			return checkFollowing(t, text, m[1], truths)
 		}
 	}
-	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), said
+	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), output
 }
 
 // TestSoundStoresAreNeverBlamed checks that a renamed, missing or unrelated field never causes a
@@ -221,8 +221,8 @@ func TestSoundStoresAreNeverBlamed(t *testing.T) {
 		for _, l := range lines {
 			text += l.String()
 		}
-		verdict, said := checkFollowing(t, text, "", truths)
-		require.NotEqual(t, checker.FAIL, verdict, "%s%s%s", what, text, said)
+		verdict, output := checkFollowing(t, text, "", truths)
+		require.NotEqual(t, checker.FAIL, verdict, "%s%s%s", what, text, output)
 		verdicts[verdict]++
 	}
 	t.Log(verdicts)

@@ -75,7 +75,7 @@ func find(name string) ([]string, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("folder %s has no history: want one of %s (.gz, .zst) in it; name the file itself if it is called otherwise",
+	return nil, fmt.Errorf("no history in directory %s: want one of %s (optionally .gz or .zst), or pass the file itself",
 		name, strings.Join(historyNames, ", "))
 }
 
@@ -136,6 +136,6 @@ var signatures = []signature{
 }
 
 func unrecognised(head []byte) error {
-	return fmt.Errorf("its format can't be told: it begins with %q; want JSON lines of Ordeal, events as edn or JSON, operations with Call and Return, or lines with :invoke or :ok as in a Jepsen log; -format= names it",
+	return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
 		head[:min(len(head), headShown)])
 }

@@ -204,7 +204,7 @@ func (r *reader) read(s Source) error {
 		format = JSON // each line shows whether it is an event or a whole operation
 	}
 	if r.file > 0 && format != r.Format && r.Len()+r.pairs.events+len(r.etcd) > 0 {
-		return fmt.Errorf("it has the format %s, but %s has %s: want files of one format", format, r.files[0], r.Format)
+		return fmt.Errorf("format is %s, but %s has format %s: all files must have the same format", format, r.files[0], r.Format)
 	}
 	r.Format = format
 	switch format {
@@ -269,7 +269,7 @@ func (r *reader) finish() error {
 	}
 	if p.pipelined && p.ambiguous.line != 0 {
 		r.skip(int(p.ambiguous.line), Unchecked{What: "the pairing of completions", Hides: true, Explains: true,
-			Reason: "a client has several operations in flight that look alike; give each its own :process"})
+			Reason: "a client has several indistinguishable operations in flight; give each its own :process"})
 	}
 	r.untimed, r.whole = r.untimed || p.onlyEnds, p.records
 	r.unsorted = p.records || r.many || p.indexes.unsorted() || p.times.unsorted() || p.ambiguous.line != 0
@@ -299,7 +299,7 @@ func (f *File) say(what string) {
 // Says returns warnings about how the input was interpreted.
 func (f *File) Says() []string {
 	if f.names.mixed != "" {
-		return append(slices.Clone(f.says), fmt.Sprintf("%s occurs as a text and as something else, which is taken for the same", f.names.mixed))
+		return append(slices.Clone(f.says), fmt.Sprintf("%s occurs both as a string and as another type; the two are treated as equal", f.names.mixed))
 	}
 	return f.says
 }

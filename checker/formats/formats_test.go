@@ -87,11 +87,11 @@ func TestHistoriesFromElsewhere(t *testing.T) {
 		ops        int
 	}{
 		{"log", logOf("3"), Log, checker.OK, 6},
-		{"log, the cas of unknown outcome acted", logOf("4"), Log, checker.OK, 6},
-		{"log, a cas that failed had no effect", logOf("1"), Log, checker.FAIL, 6},
-		{"log, a lost write", logOf("nil"), Log, checker.FAIL, 6},
+		{"log, indeterminate cas took effect", logOf("4"), Log, checker.OK, 6},
+		{"log, failed cas has no effect", logOf("1"), Log, checker.FAIL, 6},
+		{"log, lost write", logOf("nil"), Log, checker.FAIL, 6},
 		{"history.txt", lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read 1"), Log, checker.OK, 2},
-		{"history.txt, nothing read", lines("0 :invoke :write 1", "0 :ok :write 1"), Log, checker.INCONCLUSIVE, 1},
+		{"history.txt, no reads", lines("0 :invoke :write 1", "0 :ok :write 1"), Log, checker.INCONCLUSIVE, 1},
 		{"edn", ednOf("1"), EDN, checker.OK, 3},
 		{"edn, the value of another key", ednOf("2"), EDN, checker.FAIL, 3},
 		{"edn, absent", ednOf("nil"), EDN, checker.FAIL, 3},
@@ -110,8 +110,8 @@ func TestHistoriesFromElsewhere(t *testing.T) {
 	require.Equal(t, 2, f.Skipped)
 	h, err := Models[0].History(read(t, ednOf("1")))
 	require.NoError(t, err)
-	require.EqualValues(t, 4000, h.At(0, nil).Return, "times are those of the file")
-	require.Equal(t, checker.Unknown, h.At(1, nil).Outcome, "it has no end")
+	require.EqualValues(t, 4000, h.At(0, nil).Return, "times must come from the file")
+	require.Equal(t, checker.Unknown, h.At(1, nil).Outcome, "the operation never completed")
 }
 
 // TestMalformedFiles checks the line and the error reported for malformed input, and that the
@@ -126,41 +126,41 @@ func TestMalformedFiles(t *testing.T) {
 		cut  bool
 		what string
 	}{
-		{good + "{:process 0 :type :inv", 3, true, "cut off"},
-		{good + "{:process 0 :value \"a", 3, true, "cut off"},
-		{good + "#tag", 3, true, "cut off"},
+		{good + "{:process 0 :type :inv", 3, true, "truncated"},
+		{good + "{:process 0 :value \"a", 3, true, "truncated"},
+		{good + "#tag", 3, true, "truncated"},
 		{"[" + good, 2, true, "not closed"},
-		{good + "{:process 0 :type :inv\n\n", 3, true, "cut off"},
-		{good + "{:process 0 :type :invoke :f (\n" + good + good, 3, false, "cut off"},
-		{good + "\n}", 4, false, `'}' closes nothing`},
-		{"[" + good + "] 1", 3, false, "follows the list"},
-		{good + "{:process (0]}", 3, false, `']' closes what ')' should`},
-		{good + "{:process}", 3, false, "without a value, :process"},
+		{good + "{:process 0 :type :inv\n\n", 3, true, "truncated"},
+		{good + "{:process 0 :type :invoke :f (\n" + good + good, 3, false, "truncated"},
+		{good + "\n}", 4, false, `unmatched '}'`},
+		{"[" + good + "] 1", 3, false, "after the list"},
+		{good + "{:process (0]}", 3, false, `unexpected ']': want ')'`},
+		{good + "{:process}", 3, false, "key :process has no value"},
 		{good + "[" + strings.Repeat("[", ednDepthMax), 3, false, "nested more than 64"},
-		{good + `{:process "\q"}`, 3, false, `\q is no escape`},
+		{good + `{:process "\q"}`, 3, false, `invalid escape \q`},
 		{good + `{:process "\u12g4"}`, 3, false, `\u12g4`},
-		{good + `{:process "\ud83d!"}`, 3, false, `\ud83d is no escape of a character`},
-		{good + `{:process "\ud83d\u0020"}`, 3, false, `is no escape of a character`},
-		{good + "\x00", 3, false, "is no edn"},
-		{good + "7", 3, false, "it is no map, but 7"},
-		{good + "{:type :ok}", 3, false, "without :process"},
-		{good + "{:process 2147483648 :type :ok}", 3, false, "an operation without a name, such as :f :read"},
-		{good + "{:process 0 :type :did}", 3, false, ":type is :did: want :invoke"},
-		{good + "{:process 0 :type :ok :f [1]}", 3, false, "an operation without a name"},
-		{good + "{:process 0 :type :ok :f :read}", 3, false, "has invoked none"},
-		{good + "{:process 0 :type :ok :f :read :time :now}", 3, false, ":time is :now: want nanoseconds"},
-		{good + "{:process 0 :type :ok :f :read :time 9223372036854775807}", 3, false, "later than any clock"},
-		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n{:process 1 :type :ok :f :write}", 5, false, "in line 4 it invoked a :cas"},
-		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :ok :f :write}", 4, false, "in line 3 it invoked a :read"},
+		{good + `{:process "\ud83d!"}`, 3, false, `invalid escape \ud83d`},
+		{good + `{:process "\ud83d\u0020"}`, 3, false, `invalid escape`},
+		{good + "\x00", 3, false, "invalid EDN token"},
+		{good + "7", 3, false, "want a map, got 7"},
+		{good + "{:type :ok}", 3, false, "missing :process"},
+		{good + "{:process 2147483648 :type :ok}", 3, false, "missing operation name"},
+		{good + "{:process 0 :type :did}", 3, false, "unknown :type :did: want :invoke"},
+		{good + "{:process 0 :type :ok :f [1]}", 3, false, "missing operation name"},
+		{good + "{:process 0 :type :ok :f :read}", 3, false, "completion without an invocation"},
+		{good + "{:process 0 :type :ok :f :read :time :now}", 3, false, "invalid :time :now: want non-negative nanoseconds"},
+		{good + "{:process 0 :type :ok :f :read :time 9223372036854775807}", 3, false, "time is out of range"},
+		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :invoke :f :cas :value [1 2]}\n{:process 1 :type :ok :f :write}", 5, false, "the :cas invoked in line 4"},
+		{good + "{:process 1 :type :invoke :f :read}\n{:process 1 :type :ok :f :write}", 4, false, "the :read invoked in line 3"},
 		{strings.ReplaceAll(good, ":f", ":key 1 :f") + "{:process 1 :type :invoke :f :read :key 1}\n{:process 1 :type :ok :f :read :key 2}", 4, false, "on key 2"},
-		{good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}", 4, false, "want the operation with which it began"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :inv", 3, true, "does not end"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write 12", 3, true, "does not end"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke\n", 3, false, "lacks its function"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke 5 6\n", 3, false, "the function 5"},
-		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write [\n", 3, false, "cut off"},
-		{op + op[:20], 2, true, "cut off"},
-		{op + op[:20] + "\n" + op, 2, false, "cut off"},
+		{good + "{:process 1 :type :invoke :f :txn :value [[:r 1 nil]]}\n{:process 1 :type :ok :f :txn :value [[:r 2 nil]]}", 4, false, "does not match the micro-operation invoked"},
+		{"1 :invoke :write 1\n1 :ok :write 1\n1 :inv", 3, true, "missing newline"},
+		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write 12", 3, true, "missing newline"},
+		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke\n", 3, false, "missing function or value"},
+		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke 5 6\n", 3, false, "(function 5)"},
+		{"1 :invoke :write 1\n1 :ok :write 1\n1 :invoke :write [\n", 3, false, "truncated"},
+		{op + op[:20], 2, true, "truncated"},
+		{op + op[:20] + "\n" + op, 2, false, "truncated"},
 		{op + `{"kind":"fly"}` + "\n", 2, false, "unknown kind"},
 	} {
 		f := read(t, c.text)
@@ -178,7 +178,7 @@ func TestMalformedFiles(t *testing.T) {
 	}
 	for _, text := range []string{"a text\nof another kind", "\x7fELF", "<html>"} {
 		_, err := Read(strings.NewReader(text), Auto)
-		require.ErrorContains(t, err, "format can't be told", text)
+		require.ErrorContains(t, err, "unrecognized history format", text)
 	}
 }
 
@@ -225,17 +225,17 @@ func TestLinesOfOthers(t *testing.T) {
 func TestOperationsThatAModelHasNot(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, invoke, end, want string }{
-		{"register", ":f :append :value 1", "", ":append of line 1: it is no operation of model register: want one of :read"},
-		{"register", ":f :txn :value [[:r 1 nil] [:w 2 3]]", "", ":txn of line 1: it is a transaction of several operations"},
-		{"register", ":f :txn :value [[:append 1 2]]", "", "it is no operation of model register"},
+		{"register", ":f :append :value 1", "", ":append of line 1: unsupported by model register: want one of :read"},
+		{"register", ":f :txn :value [[:r 1 nil] [:w 2 3]]", "", ":txn of line 1: multi-operation transaction"},
+		{"register", ":f :txn :value [[:append 1 2]]", "", "unsupported by model register"},
 		{"register", ":f :cas :value 1", "", "want [expected new]"},
-		{"register", ":f :read :value [1 nil]", ":f :read :value [2 5]", "want one of key 1"},
+		{"register", ":f :read :value [1 nil]", ":f :read :value [2 5]", "with key 1"},
 		{"register", ":f :read :value nil} {:process 1 :type :invoke :f :read :value [1 nil]", "", "is keyed, but that of the :read of line 1 is plain"},
 		{"register", ":f :scan :value 1", "", "want a map"},
 		{"register", ":f :scan :value {:limit -1}", "", ":limit is -1"},
-		{"register", ":f :scan :value {}", ":f :scan :value {:pairs [1]}", "the pair 1"},
-		{"kv", ":f :cas :key \"a\" :value [1 2]", "", ":cas of line 1: it is no operation of model kv"},
-		{"kv", ":f :append :key \"a\" :value 1", "", "its value is 1: want a string"},
+		{"register", ":f :scan :value {}", ":f :scan :value {:pairs [1]}", "invalid pair 1"},
+		{"kv", ":f :cas :key \"a\" :value [1 2]", "", ":cas of line 1: unsupported by model kv"},
+		{"kv", ":f :append :key \"a\" :value 1", "", "invalid value 1: want a string"},
 	} {
 		text := "{:process 0 :type :invoke " + c.invoke + "}\n"
 		if c.end != "" {
@@ -268,7 +268,7 @@ func TestTextOfNumbers(t *testing.T) {
 		f, r := judge(t, lines("0 :invoke :write "+c.wrote, "0 :ok :write "+c.wrote, "0 :invoke :read nil", "0 :ok :read "+c.read))
 		require.Equal(t, c.want, r.Verdict, "%s, %s: %v", c.wrote, c.read, r.Reasons)
 		if c.want == checker.OK {
-			require.Contains(t, strings.Join(f.Says(), "\n"), "occurs as a text and as something else")
+			require.Contains(t, strings.Join(f.Says(), "\n"), "occurs both as a string and as another type")
 		}
 	}
 }
@@ -302,15 +302,15 @@ func TestCutFilesAreJudged(t *testing.T) {
 	f, r := judge(t, cutIn(history("v2"), 4))
 	require.Equal(t, 3, f.Len())
 	require.Equal(t, checker.OK, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
-	require.Contains(t, r.Reasons[0], "line 4: the file is cut off in the middle of it; the 3 operations before it were judged")
+	require.Contains(t, r.Reasons[0], "line 4: the file is truncated in the middle of a value; the 3 operations before it were checked")
 	_, r = judge(t, cutIn(history("v3"), 5))
-	require.Equal(t, checker.OK, r.Verdict, "what is missing may have written v3")
+	require.Equal(t, checker.OK, r.Verdict, "a missing operation may have written v3")
 	late := strings.Replace(history("v3"), `"invoke_ns":11,"return_ns":12`, `"invoke_ns":13,"return_ns":14`, 1)
 	_, r = judge(t, late+late[:30])
-	require.Equal(t, checker.FAIL, r.Verdict, "no write that is missing was invoked before the read of v3 returned")
+	require.Equal(t, checker.FAIL, r.Verdict, "no missing write was invoked before the read of v3 returned")
 
 	all := strings.SplitAfter(late, "\n")
 	all[0], all[3] = all[3], all[0]
 	_, r = judge(t, strings.Join(all, "")+late[:30])
-	require.Equal(t, checker.UNKNOWN, r.Verdict, "out of order, any write may be missing")
+	require.Equal(t, checker.UNKNOWN, r.Verdict, "in an unsorted file, any write may be missing")
 }

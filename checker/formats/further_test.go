@@ -67,7 +67,7 @@ func TestLockNames(t *testing.T) {
 	t.Parallel()
 	const two = "0 invoke acquire :a\n0 ok acquire :a\n1 invoke acquire :b\n1 ok acquire :b"
 	_, err := Check(read(t, eventsOf(two)), ModelFor(read(t, eventsOf(two))), checker.Options{})
-	require.ErrorContains(t, err, "the :acquire of line 3: its value :b may name another lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
+	require.ErrorContains(t, err, "the :acquire of line 3: value :b may name a different lock than :a in line 1\nif values are keyed: ordeal check -values=keyed")
 	for _, c := range []struct {
 		lines  string
 		values Values
@@ -99,7 +99,7 @@ func TestFences(t *testing.T) {
 		}
 	}
 	_, r := judge(t, eventsOf("3 invoke acquire nil\n3 ok acquire 7\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 8\n1 invoke release nil\n1 ok release nil\n3 invoke acquire nil\n3 ok acquire 8"))
-	require.Equal(t, checker.FAIL, r.Verdict, "a fence that is given out again")
+	require.Equal(t, checker.FAIL, r.Verdict, "a fencing token was issued twice")
 	_, r = judge(t, eventsOf("3 invoke acquire nil\n3 ok acquire 3\n3 invoke release nil\n3 ok release nil\n1 invoke acquire nil\n1 ok acquire 1"))
 	require.Equal(t, checker.OK, r.Verdict)
 }
@@ -108,12 +108,12 @@ func TestFences(t *testing.T) {
 func TestFurtherObjectsThatAreNone(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, lines, want string }{
-		{"queue", "0 invoke push 1\n0 ok push 1", "the :push of line 1: it is no operation of model queue: want one of :enqueue, :dequeue, :drain"},
-		{"queue", "0 invoke drain nil\n0 ok drain 1", "it returned 1: want a list of elements"},
+		{"queue", "0 invoke push 1\n0 ok push 1", "the :push of line 1: unsupported by model queue: want one of :enqueue, :dequeue, :drain"},
+		{"queue", "0 invoke drain nil\n0 ok drain 1", "invalid result 1: want a list of elements"},
 		{"bank", "0 invoke transfer 5\n0 ok transfer 5", "want {:from account, :to account, :amount n}"},
 		{"bank", "0 invoke read nil\n0 ok read 5", "want the balances of all accounts"},
 		{"bank", "0 invoke enqueue 5\n0 ok enqueue 5", "want one of :transfer, :read"},
-		{"register", "0 invoke enqueue 5\n0 ok enqueue 5", "model queue has it"},
+		{"register", "0 invoke enqueue 5\n0 ok enqueue 5", "model queue supports it"},
 	} {
 		m, err := ParseModel(c.model)
 		require.NoError(t, err)

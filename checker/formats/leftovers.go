@@ -37,7 +37,7 @@ func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 
 // Common reasons for skipPart.
 var (
-	missing = Unchecked{Reason: "missing, and taken for nil", Explains: true}
+	missing = Unchecked{Reason: "missing, and treated as nil", Explains: true}
 	unused  = Unchecked{Reason: "no model checks it", Hides: true, Explains: true}
 )
 
@@ -82,7 +82,7 @@ func (r *convert) locks() error {
 		c := &r.f.calls[i]
 		if c.kind() == checker.Acquire && c.key == nil && c.in.named() {
 			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(r.f.Values, AnyValues) == AnyValues {
-				return r.f.refuseShape(c, Keyed, fmt.Sprintf("its value %.60s may name another lock than %.60s in line %d", c.in, named.in, named.line()))
+				return r.f.refuseShape(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
 			}
 		}
 		r.lockNames = named != nil && r.values.keyed()

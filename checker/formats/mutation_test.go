@@ -174,8 +174,8 @@ func (m *mutant) verdict(t *testing.T) (verdict checker.Verdict, details string)
 	for _, l := range slices.Concat(m.ops...) {
 		text += l.String()
 	}
-	got, said := (&userCase{files: []string{"h"}, texts: map[string]string{"h": text}}).answer(t)
-	return checker.Verdict(got), "\n" + text + said
+	got, output := (&userCase{files: []string{"h"}, texts: map[string]string{"h": text}}).answer(t)
+	return checker.Verdict(got), "\n" + text + output
 }
 
 // mutant is a history as lines for each operation. The operations from planted on are a violation.

@@ -71,22 +71,22 @@ func TestObjectsFromElsewhere(t *testing.T) {
 		want              checker.Verdict
 		words             string
 	}{
-		{"list, the unknown one acted", listOf("1 2"), "append", checker.OK, ""},
-		{"list, it came first", listOf("2 1"), "append", checker.OK, ""},
-		{"list, it did not act", listOf("1"), "append", checker.OK, ""},
+		{"list, indeterminate append took effect", listOf("1 2"), "append", checker.OK, ""},
+		{"list, indeterminate append came first", listOf("2 1"), "append", checker.OK, ""},
+		{"list, indeterminate append had no effect", listOf("1"), "append", checker.OK, ""},
 		{"list, a lost append", listOf("2"), "append", checker.FAIL, `["2"] at [70 ns, 80 ns] lacks "1"`},
 		{"list, appended twice", listOf("1 2 2"), "append", checker.FAIL, `"2" twice`},
 		{"append", appendOf("2 1"), "append", checker.OK, ""},
-		{"append, a lost one", appendOf(""), "append", checker.FAIL, `lacks "1"`},
-		{"append, one of nobody", appendOf("1 3"), "append", checker.FAIL, "nobody ever wrote"},
+		{"append, lost element", appendOf(""), "append", checker.FAIL, `lacks "1"`},
+		{"append, element never written", appendOf("1 3"), "append", checker.FAIL, "nobody ever wrote"},
 		{"kv", kvOf("ab"), kv, checker.OK, ""},
 		{"set", setOf("1"), "set", checker.OK, ""},
-		{"set, the unknown one acted", setOf("2 1"), "set", checker.OK, ""},
+		{"set, indeterminate add took effect", setOf("2 1"), "set", checker.OK, ""},
 		{"set, a lost element", setOf("2"), "set", checker.FAIL, `lacks "1"`},
-		{"set, one that failed", setOf("1 3"), "set", checker.FAIL, "failed"},
+		{"set, failed add is visible", setOf("1 3"), "set", checker.FAIL, "failed"},
 		{"counter, one of two", counterOf("1"), "counter", checker.OK, ""},
 		{"counter, both", counterOf("3"), "counter", checker.OK, ""},
-		{"counter, the other", counterOf("2"), "counter", checker.FAIL, "no order"},
+		{"counter, only the indeterminate add", counterOf("2"), "counter", checker.FAIL, "no order"},
 	} {
 		f, r := judge(t, c.text)
 		require.Nil(t, f.Broken, c.name)
@@ -107,18 +107,18 @@ func TestObjectsThatAreNone(t *testing.T) {
 	}
 	ours := `{"id":3,"client":1,"kind":"append","key":"k","value":"v","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
 	for _, c := range []struct{ model, text, want string }{
-		{"append", op("enqueue", "1", "1"), "the :enqueue of line 1: it is no operation of model append: want one of :append,"},
-		{"append", op("write", "1", "1"), "it is no operation of model append"},
-		{"set", op("append", "1", "1"), "the :append of line 1: it is no operation of model set: want one of :add, :remove"},
-		{"counter", op("remove", "1", "1"), "no operation of model counter: want one of :add, :read"},
-		{"counter", op("add", "1.5", "1.5"), "its value is 1.5: want a whole number"},
-		{"counter", op("read", "nil", "[1]"), "its value is [1]: want a whole number"},
-		{"set", op("read", "nil", "7"), "it returned 7: want a list of elements"},
-		{"append", op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), "it is a transaction of several operations"},
+		{"append", op("enqueue", "1", "1"), "the :enqueue of line 1: unsupported by model append: want one of :append,"},
+		{"append", op("write", "1", "1"), "unsupported by model append"},
+		{"set", op("append", "1", "1"), "the :append of line 1: unsupported by model set: want one of :add, :remove"},
+		{"counter", op("remove", "1", "1"), "unsupported by model counter: want one of :add, :read"},
+		{"counter", op("add", "1.5", "1.5"), "invalid value 1.5: want an integer"},
+		{"counter", op("read", "nil", "[1]"), "invalid value [1]: want an integer"},
+		{"set", op("read", "nil", "7"), "invalid result 7: want a list of elements"},
+		{"append", op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), "multi-operation transaction"},
 		{"append", op("add", "1", "1") + op("append", "[1 2]", "[1 2]"), "the :add of line 1"},
 		{"set", ours, "operation 3 is append: want one of add, remove, get for model set"},
-		{"register", ours, "it seems to be made for model append"},
-		{kv, ours, "it seems to be made for model append"},
+		{"register", ours, "it appears to need model append"},
+		{kv, ours, "it appears to need model append"},
 	} {
 		m, err := ParseModel(c.model)
 		require.NoError(t, err)
@@ -140,10 +140,10 @@ func TestObjectsCutOff(t *testing.T) {
 		want       checker.Verdict
 		words      string
 	}{
-		{"its last line", first + good + third[:40], checker.OK, "line 3"},
-		{"before its end", first + good + third[:40] + "\n" + third, checker.UNKNOWN, "line 3"},
-		{"a violation before", first + second + third + third[:40], checker.FAIL, "line 4"},
-		{"the other half of an append may be missing", first + second + third[:40], checker.OK, "line 3"},
+		{"last line truncated", first + good + third[:40], checker.OK, "line 3"},
+		{"broken before the last line", first + good + third[:40] + "\n" + third, checker.UNKNOWN, "line 3"},
+		{"violation before the truncation", first + second + third + third[:40], checker.FAIL, "line 4"},
+		{"the truncated line may be the missing append", first + second + third[:40], checker.OK, "line 3"},
 	} {
 		f, r := judge(t, c.text)
 		require.NotNil(t, f.Broken, c.name)

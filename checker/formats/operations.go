@@ -87,7 +87,7 @@ func (r *convert) operations() (h checker.Operations, err error) {
 	for _, k := range []kind{kindList, kindMap} {
 		if c := r.found[k]; c != nil && !r.stored[k] && r.of.Name == "register" {
 			return nil, f.refuseShape(c, map[bool]Values{false: Versioned, true: KeyedVersioned}[r.values.keyed()], fmt.Sprintf(
-				"it returned %.60s, and no operation writes such a value: a register holds one value, and not a list, a set or the balances of accounts (-model=bank)", c.out))
+				"result %.60s matches no written value: a register holds a single value, not a list, a set or the balances of accounts (see -model=bank)", c.out))
 		}
 	}
 	return packer.Packed(), nil
@@ -99,7 +99,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 		return r.single(c, op)
 	}
 	if c.ops != nil || c.f == txnCall {
-		return errors.New("it is a transaction of several operations, which no model of single objects has a place for")
+		return errors.New("multi-operation transaction: unsupported by single-object models")
 	}
 	if op.Kind = c.kind(); op.Kind == checker.Add && r.of.Name == "counter" {
 		op.Kind = checker.Increment
@@ -158,7 +158,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 		op.Value = text(in)
 	}
 	if r.of.Name == kv && op.Kind != checker.Get && in.kind != kindString {
-		err = fmt.Errorf("its value is %.60s: want a string", in)
+		err = fmt.Errorf("invalid value %.60s: want a string", in)
 	}
 	return err
 }
@@ -202,11 +202,11 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 		case tuple.pair():
 			from, in = &tuple.items[0], &tuple.items[1]
 		default:
-			return "", nil, nil, fmt.Errorf("it has no key, while others have one: its value is %.60s; want [key value]", tuple)
+			return "", nil, nil, fmt.Errorf("missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
 		if c.outcome == checker.Ok && out.kind != kindNil && !out.truth() {
 			if !out.pair() && (!out.triple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
-				return "", nil, nil, fmt.Errorf("it ends with the value %.60s: want one of key %.60s, as it began: [key value]", out, from)
+				return "", nil, nil, fmt.Errorf("invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
 			out = &out.items[1]
 		}
@@ -222,7 +222,7 @@ var declinable = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release,
 // if the file records it.
 func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 	if !in.pair() {
-		return fmt.Errorf("its value is %.60s: want [expected new], or [key [expected new]]", in)
+		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
 	}
 	if !in.items[0].absent() {
 		expect := r.f.names.text(&in.items[0])
@@ -245,12 +245,12 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 func (r *convert) scan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
-		return fmt.Errorf("its value is %.60s, and its :limit is %.60s: want a map with :start, :end and a number of pairs", c.in, c.in.at("limit"))
+		return fmt.Errorf("invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit", c.in, c.in.at("limit"))
 	}
 	op.Start, op.End, op.Limit = r.f.names.key(c.in.at("start")), r.f.names.key(c.in.at("end")), int(limit)
 	for _, p := range c.out.at("pairs").items {
 		if !p.pair() {
-			return fmt.Errorf("it returned the pair %.60s: want [key value]", &p)
+			return fmt.Errorf("invalid pair %.60s in result: want [key value]", &p)
 		}
 		if c.outcome == checker.Ok {
 			op.Pairs = append(op.Pairs, checker.KV{Key: r.f.names.text(&p.items[0]), Value: r.f.names.text(&p.items[1])})
@@ -266,7 +266,7 @@ func (r *convert) single(c *call, op *checker.Op) error {
 		return r.notOf(c, op.Kind)
 	}
 	if unanswered(*step) && c.outcome == checker.Ok {
-		return errors.New("it ends without its result: want the operation with which it began")
+		return errors.New("completion has no result: want the invoked micro-operation with its result")
 	}
 	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && r.f.txns.lists.line != 0 {
 		op.Items = step.Saw
@@ -278,7 +278,7 @@ func (r *convert) single(c *call, op *checker.Op) error {
 
 func (r *convert) elements(v *value) (texts []string, err error) {
 	if v.kind != kindList {
-		err = fmt.Errorf("it returned %.60s: want a list of elements", v)
+		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
 	}
 	for i := range v.items {
 		texts = append(texts, r.f.names.text(&v.items[i]))
@@ -291,7 +291,7 @@ func whole(v *value) (string, error) {
 	if n, ok := v.number(); ok || v.kind == kindNil {
 		return fmt.Sprint(map[bool]int64{true: n, false: 1}[ok]), nil
 	}
-	return "", fmt.Errorf("its value is %.60s: want a whole number", v)
+	return "", fmt.Errorf("invalid value %.60s: want an integer", v)
 }
 
 // transfer parses {:from account, :to account, :amount n}.
@@ -301,7 +301,7 @@ func (r *convert) transfer(v *value) ([]checker.KV, error) {
 	}
 	n, ok := v.at("amount").number()
 	if !ok || v.at("from").kind == kindNil || v.at("to").kind == kindNil {
-		return nil, fmt.Errorf("its value is %.60s: want {:from account, :to account, :amount n}, with a whole number", v)
+		return nil, fmt.Errorf("invalid value %.60s: want {:from account, :to account, :amount n} with an integer amount", v)
 	}
 	return []checker.KV{{Key: r.f.names.text(v.at("from")), Value: fmt.Sprint(-n)}, {Key: r.f.names.text(v.at("to")), Value: fmt.Sprint(n)}}, nil
 }
@@ -309,7 +309,7 @@ func (r *convert) transfer(v *value) ([]checker.KV, error) {
 // balances parses {account n, account n}.
 func (r *convert) balances(v *value) ([]checker.KV, error) {
 	if v.kind != kindMap || len(v.items) == 0 {
-		return nil, fmt.Errorf("it returned %.60s: want the balances of all accounts, {account n, account n}", v)
+		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)
 	}
 	var all []checker.KV
 	for i := 0; i+1 < len(v.items); i += 2 {

@@ -21,7 +21,7 @@ func ownFields(o *checker.Op) map[string]any {
 // own reads a line of Ordeal's own format, whose fields are those of checker.Op.
 func (r *reader) own(v *value, line int) error {
 	if v.kind != kindMap {
-		return fmt.Errorf("no operation: it is no map, but %.60s", v.JSON())
+		return fmt.Errorf("invalid operation: want a map, got %.60s", v.JSON())
 	}
 	o := &r.op
 	*o = checker.Op{Return: checker.Never}
@@ -36,7 +36,7 @@ func (r *reader) own(v *value, line int) error {
 			}
 			r.skipField(as.name, as.field, val, line, v.JSON)
 		case !decode(val, to):
-			return fmt.Errorf("field %q is %.60s, but Ordeal's format has the type %s there", name.text, val.JSON(), strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
+			return fmt.Errorf("invalid field %q: got %.60s, want type %s", name.text, val.JSON(), strings.TrimLeft(fmt.Sprintf("%T", to), "*"))
 		}
 	}
 	o.ReadUnknown = slices.Contains(swaps, o.Kind) && o.Outcome == checker.Ok && !o.Swapped && v.at("found").kind == kindNil
@@ -44,7 +44,7 @@ func (r *reader) own(v *value, line int) error {
 		return err
 	}
 	if o.Invoke == 0 && v.at("invoke_ns").kind == kindNil {
-		return fmt.Errorf("an operation without invoke_ns: %.200s", v.JSON())
+		return fmt.Errorf("missing invoke_ns in operation %.200s", v.JSON())
 	}
 	r.packed.Add(o)
 	r.lines = append(r.lines, int32(line))

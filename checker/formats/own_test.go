@@ -41,6 +41,6 @@ func TestOwnFormatRejectsWrongTypes(t *testing.T) {
 	t.Parallel()
 	for _, field := range []string{`"id":1.5`, `"id":"x"`, `"found":1`, `"key":[]`, `"items":"a"`, `"pairs":[1]`, `"return_ns":1e3`} {
 		f := read(t, `{"kind":"get","invoke_ns":1,"outcome":"unknown",`+field+"}\n")
-		require.ErrorContains(t, f.Broken, "line 1: field", field)
+		require.ErrorContains(t, f.Broken, "line 1: invalid field", field)
 	}
 }

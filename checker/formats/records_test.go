@@ -60,15 +60,15 @@ func TestEtcdConditions(t *testing.T) {
 		last string
 		want checker.Verdict
 	}{
-		{"from the present revision", record("50", "60", cas("3", "c"), done("4")), checker.OK},
-		{"from one that was replaced", record("50", "60", cas("2", "c"), done("4")), checker.FAIL},
-		{"of nothing, though there is something", record("50", "60", cas("0", "c"), done("4")), checker.FAIL},
-		{"refused, and then read", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
-		{"refused, though nothing had changed", record("50", "60", cas("3", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.FAIL},
-		{"refused as new, though something is there", record("50", "60", cas("0", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
-		{"refused, and read the past", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},"Revision":3}`), checker.FAIL},
-		{"a scan that lacks it", record("50", "60", `{"Type":"range","Range":{"Start":"a","End":"z"}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.FAIL},
-		{"a read of the past", record("50", "60", `{"Type":"range","Range":{"Start":"k","End":"","Revision":1}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.OK},
+		{"current revision", record("50", "60", cas("3", "c"), done("4")), checker.OK},
+		{"outdated revision", record("50", "60", cas("2", "c"), done("4")), checker.FAIL},
+		{"expects absent, but key exists", record("50", "60", cas("0", "c"), done("4")), checker.FAIL},
+		{"rejected, then read", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
+		{"rejected although the key is unchanged", record("50", "60", cas("3", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.FAIL},
+		{"expects absent and is rejected", record("50", "60", cas("0", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"b"},"ModRevision":3}]}]},"Revision":3}`), checker.OK},
+		{"rejected, with a stale read", record("50", "60", cas("2", "c"), `{"Txn":{"Failure":true,"Results":[{"KVs":[{"Key":"k","Value":{"Value":"a"},"ModRevision":2}]}]},"Revision":3}`), checker.FAIL},
+		{"scan misses the key", record("50", "60", `{"Type":"range","Range":{"Start":"a","End":"z"}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.FAIL},
+		{"read of a past revision", record("50", "60", `{"Type":"range","Range":{"Start":"k","End":"","Revision":1}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.OK},
 	} {
 		_, r := judge(t, lines(record("10", "20", cas("0", "a"), done("2")), record("30", "40", cas("2", "b"), done("3")), c.last))
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
@@ -93,19 +93,19 @@ func TestEtcdRevisions(t *testing.T) {
 		name, last string
 		want       checker.Verdict
 	}{
-		{"the latest", read("50", "0", "3"), checker.OK},
-		{"an older one", read("50", "0", "2"), checker.FAIL},
-		{"an older one, asked for in time", read("40", "0", "2"), checker.OK},
-		{"the past was asked for", lines(read("50", "2", "2"), read("50", "0", "3")), checker.OK},
-		{"refused, though nothing had changed", refused, checker.FAIL},
+		{"latest revision", read("50", "0", "3"), checker.OK},
+		{"stale revision", read("50", "0", "2"), checker.FAIL},
+		{"older revision, concurrent with the write", read("40", "0", "2"), checker.OK},
+		{"past revision requested", lines(read("50", "2", "2"), read("50", "0", "3")), checker.OK},
+		{"rejected although the key is unchanged", refused, checker.FAIL},
 	} {
 		f, err := ReadAll([]Source{{"client-2", strings.NewReader(c.last)}, {"client-1", strings.NewReader(lines(put("a", "10", "20", "2"), put("b", "30", "40", "3")))}}, Options{})
 		require.NoError(t, err)
 		r, err := Check(f, ModelFor(f), checker.Options{})
 		require.NoError(t, err)
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
-		if c.name == "an older one" {
-			require.Contains(t, r.Violations[0].Message, "at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first wrong answer came in line 1 of client-2")
+		if c.name == "stale revision" {
+			require.Contains(t, r.Violations[0].Message, "at revision 2 began after c1's put b = \"b1\" at revision 3 had returned, by 40 ns. The first invalid result is in line 1 of client-2")
 		}
 	}
 }
@@ -176,10 +176,10 @@ func TestRecordsThatAreNone(t *testing.T) {
 	t.Parallel()
 	const good = `{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Return":2}` + "\n"
 	for _, c := range []struct{ text, want string }{
-		{`{"ClientId":0,"Input":{"Op":"put"},"Return":2}`, "line 2: an operation without the time of its call"},
-		{`{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, "an operation without a name"},
-		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":"soon","Return":4}`, `its call was at "soon": want nanoseconds`},
-		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":3,"Return":1}`, "it returned at 1, before its call at 3"},
+		{`{"ClientId":0,"Input":{"Op":"put"},"Return":2}`, "line 2: missing call time"},
+		{`{"ClientId":0,"Input":{"Key":"x"},"Call":3,"Return":4}`, "missing operation name"},
+		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":"soon","Return":4}`, `invalid call time "soon": want non-negative nanoseconds`},
+		{`{"ClientId":0,"Input":{"Op":"put","Key":"x"},"Call":3,"Return":1}`, "return time 1 precedes call time 3"},
 	} {
 		f := read(t, good+c.text+"\n")
 		require.ErrorContains(t, f.Broken, c.want, c.text)

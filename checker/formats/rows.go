@@ -197,7 +197,7 @@ func isTime(v *value) bool { return new(mark).readTime(v, 1) == nil }
 // take parses one map: an event, or a whole operation with call and return times.
 func (r *reader) take(v *value, line int) error {
 	if v.kind != kindMap {
-		return fmt.Errorf("no event: it is no map, but %.60s", v)
+		return fmt.Errorf("invalid event: want a map, got %.60s", v)
 	}
 	w := r.readRow(v, line)
 	typ := endings[r.word(w.of[fieldOutcome])]
@@ -205,7 +205,7 @@ func (r *reader) take(v *value, line int) error {
 	case w.of[fieldCall] != nil && typ != invoked:
 		return r.operation(w)
 	case w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil:
-		return r.lacks(w, fieldCall, isTime, "an operation without the time of its call: "+r.show(v))
+		return r.lacks(w, fieldCall, isTime, "missing call time in operation "+r.show(v))
 	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].item(1).kind == kindWord):
 		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
 	}
@@ -215,14 +215,14 @@ func (r *reader) take(v *value, line int) error {
 // event reads the invocation or the completion of an operation.
 func (r *reader) event(w *row, typ string) error {
 	if w.of[fieldClient] == nil {
-		return r.lacks(w, fieldClient, (*value).named, fmt.Sprintf("an event without :process: %.200s", r.show(w.all)))
+		return r.lacks(w, fieldClient, (*value).named, fmt.Sprintf("missing :process in event %.200s", r.show(w.all)))
 	}
 	client, isClient := r.client(w.of[fieldClient], typ, w.f, int(w.line))
 	switch outcome := w.of[fieldOutcome]; {
 	case !isClient:
 		return nil
 	case outcome == nil:
-		return r.lacks(w, fieldOutcome, (*value).named, "an event without :type: want :invoke, :ok, :fail or :info")
+		return r.lacks(w, fieldOutcome, (*value).named, "missing :type: want :invoke, :ok, :fail or :info")
 	case typ == "":
 		return r.unknownEnding(outcome, map[bool]string{false: invoked, true: wasOk}[r.pairs.events > 0])
 	}
@@ -239,7 +239,7 @@ func (r *reader) event(w *row, typ string) error {
 	e := event{mark: w.mark, client: client, typ: typ, revisions: w.revisions()}
 	if at := w.of[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
 		if err := e.readTime(at, w.as[fieldTime].unit); err != nil {
-			return fmt.Errorf("an event's :time is %.60s: %w", at, err)
+			return fmt.Errorf("invalid :time %.60s: %w", at, err)
 		}
 	}
 	if n, ok := orNothing(w.of[fieldIndex]).number(); ok && n >= 0 && n <= math.MaxInt32 {
@@ -257,7 +257,7 @@ func (r *reader) event(w *row, typ string) error {
 // unknownEnding returns the error for an event type or outcome that is not in the table, and
 // suggests a meaning.
 func (r *reader) unknownEnding(v *value, likely string) error {
-	return &NotUnderstoodError{fmt.Sprintf("its :type is %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
+	return &NotUnderstoodError{fmt.Sprintf("unknown :type %.60s: want :invoke, :ok, :fail or :info\nif it means %s: %s",
 		v, likely, r.command("-ops="+r.word(v)+"="+likely))}
 }
 
@@ -270,7 +270,7 @@ func (w *row) failedWith() bool {
 // set.
 func (r *reader) body(w *row, e *event) error {
 	if e.f = w.f; e.f == "" {
-		return r.lacks(w, fieldKind, (*value).named, fmt.Sprintf("an operation without a name, such as :f :read: %.200s", r.show(w.all)))
+		return r.lacks(w, fieldKind, (*value).named, fmt.Sprintf("missing operation name, such as :f :read, in %.200s", r.show(w.all)))
 	}
 	e.value = orNothing(w.of[fieldValue])
 	e.bare = w.of[fieldValue] == nil && w.of[fieldFound] == nil
@@ -337,7 +337,7 @@ func (r *reader) operation(w *row) error {
 // times reads the times of the call and the return.
 func (c *call) times(w *row) error {
 	if err := c.began.readTime(w.of[fieldCall], w.as[fieldCall].unit); err != nil {
-		return fmt.Errorf("its call was at %.60s: %w", w.of[fieldCall], err)
+		return fmt.Errorf("invalid call time %.60s: %w", w.of[fieldCall], err)
 	}
 	ret := w.of[fieldReturn]
 	if ret == nil {
@@ -346,13 +346,13 @@ func (c *call) times(w *row) error {
 	ended := w.mark
 	switch err := ended.readTime(ret, w.as[fieldReturn].unit); {
 	case errors.Is(err, errNoTime):
-		return fmt.Errorf("its return was at %.60s: %w", ret, err)
+		return fmt.Errorf("invalid return time %.60s: %w", ret, err)
 	case err != nil || ended.time <= 0 && ended.since(&c.began) < 0:
 		// tools write the maximum time, zero or a negative time for an operation that never
 		// returned
 		return nil
 	case ended.since(&c.began) < 0:
-		return fmt.Errorf("it returned at %s, before its call at %s", ret, w.of[fieldCall])
+		return fmt.Errorf("return time %s precedes call time %s", ret, w.of[fieldCall])
 	}
 	c.ended, c.outcome = ended, checker.Ok
 	return nil

@@ -24,7 +24,7 @@ func (r *reader) readCalls(buf *bufio.Reader) error {
 	return r.stop(eachLine(buf, func(line string, n int) error {
 		m := callLine.FindStringSubmatch(strings.TrimSpace(line))
 		if m == nil {
-			return fmt.Errorf("%.60q is no call: want r(key,value,session,transaction) or w(…)", strings.TrimSpace(line))
+			return fmt.Errorf("invalid line %.60q: want r(key,value,session,transaction) or w(…)", strings.TrimSpace(line))
 		}
 		at := [2]string{m[4], m[5]}
 		if _, known := places[at]; !known || m[5] == "-1" {
@@ -68,7 +68,7 @@ func (r *reader) readSessions(v *value, line int) error {
 		for _, t := range session.items {
 			committed := cmp.Or(t.get("committed"), t.at("success"))
 			if !committed.truth() || t.at("events").kind != kindList {
-				return fmt.Errorf("%.80s is no transaction: want its events, and whether it committed", t.JSON())
+				return fmt.Errorf("invalid transaction %.80s: want its events and whether it committed", t.JSON())
 			}
 			place := r.session(fmt.Sprint(s), line, committed.text == "true")
 			for _, e := range t.at("events").items {
@@ -76,7 +76,7 @@ func (r *reader) readSessions(v *value, line int) error {
 				did := cmp.Or(e.get("Read"), e.get("Write"), &e)
 				key, val := did.get("variable"), cmp.Or(did.get("version"), did.get("value"))
 				if key == nil || val == nil {
-					return fmt.Errorf(`%.80s is no event of a transaction: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
+					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
 				}
 				if did.at("success").text != "false" {
 					r.pairs.calls[place].did(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))

@@ -74,11 +74,11 @@ func (f *File) shape() (Values, error) {
 		if c := &f.calls[i]; c.hasShape() {
 			want, got := shapeOf(first), shapeOf(c)
 			if (c.key == nil) != (first.key == nil) {
-				return "", f.at(c, fmt.Errorf("either it or the :%s of line %d has no key; want one for all or for none", first.f, first.line()))
+				return "", f.at(c, fmt.Errorf("only one of this operation and the :%s of line %d has a key: want a key for all operations or for none", first.f, first.line()))
 			}
 			if got != want && (want != Plain || !c.needsArgument() || f.model == "") {
 				return "", f.refuseShape(c, cmp.Or(map[Values]Values{Plain: want}[got], got),
-					fmt.Sprintf("its value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
+					fmt.Sprintf("value %.60s is %s, but that of the :%s of line %d is %s", c.in, got, first.f, first.line(), want))
 			}
 		}
 	}
@@ -91,7 +91,7 @@ func (c *call) hasShape() bool { return c.ops == nil && c.f != scanCall }
 // refuseShape returns the error for a call whose value does not have the file's shape, and suggests
 // another shape.
 func (f *File) refuseShape(c *call, other Values, problem string) error {
-	return f.at(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif they have no parts: %s",
+	return f.at(c, &NotUnderstoodError{fmt.Sprintf("%s\nif values are %s: %s\nif values are opaque: %s",
 		problem, other, f.command("-values="+string(other)), f.command("-values=plain"))})
 }
 

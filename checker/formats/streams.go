@@ -101,7 +101,7 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 		if out.pair() {
 			out = &out.items[0]
 		}
-		if n, told := out.number(); told && op.Outcome == checker.Ok && (out.String() != in.String()) {
+		if n, isOffset := out.number(); isOffset && op.Outcome == checker.Ok && (out.String() != in.String()) {
 			op.Found, op.Read = true, fmt.Sprint(n)
 		}
 		return []checker.Op{op}, nil
@@ -128,7 +128,7 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 		}
 		n, ok := record.item(0).number()
 		if !ok || !record.pair() || r.unnumbered {
-			return nil, fmt.Errorf("it returned the record %.60s: want [offset value], with a whole number", record)
+			return nil, fmt.Errorf("invalid record %.60s in result: want [offset value] with an integer offset", record)
 		}
 		op.Pairs = append(op.Pairs, checker.KV{Key: fmt.Sprint(n), Value: r.f.names.text(&record.items[1])})
 	}
@@ -154,7 +154,7 @@ func (r *convert) number(h *checker.History) error {
 	for i := range h.Ops {
 		if o := &h.Ops[i]; o.Kind == checker.Send && o.Outcome != checker.Failed {
 			if records[checker.KV{Key: o.Key, Value: o.Value}] != nil {
-				return r.f.at(&r.f.calls[o.ID-1], errors.New("its value was sent before: want offsets, or unique values"))
+				return r.f.at(&r.f.calls[o.ID-1], errors.New("duplicate value sent: want offsets or unique values"))
 			}
 			rec := &record{invoked: o.Invoke, returned: checker.Never}
 			if o.Outcome == checker.Ok {

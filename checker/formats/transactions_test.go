@@ -67,7 +67,7 @@ func TestTransactionsOfRegisters(t *testing.T) {
 	require.False(t, h.Lists)
 	require.Len(t, h.Txns, 2)
 	require.Equal(t, []txn.Op{{Kind: txn.Read, Key: "x", Known: true, Saw: []string{"1"}}, {Kind: txn.Read, Key: "z", Known: true}}, h.Txns[1].Ops)
-	require.Equal(t, checker.AtLine(3), h.Txns[1].Invoke, "nobody kept time")
+	require.Equal(t, checker.AtLine(3), h.Txns[1].Invoke, "the file has no times")
 }
 
 // TestTransactionsOfNoKind checks that a mix of lists and registers is refused with both line
@@ -110,7 +110,7 @@ func TestPlainOperationsAsTransactions(t *testing.T) {
 	f := read(t, lines(
 		"0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :cas [1 2]", "0 :ok :cas [1 2]", "0 :invoke :read nil", "0 :ok :read 2", "0 :invoke :delete nil"))
 	_, err := f.Transactions()
-	require.ErrorContains(t, err, "the :delete of line 7: it has no place in a history of transactions")
+	require.ErrorContains(t, err, "the :delete of line 7: unsupported in a history of transactions")
 	f.calls = f.calls[:3]
 	h, err := f.Transactions()
 	require.NoError(t, err)

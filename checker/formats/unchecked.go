@@ -62,7 +62,7 @@ func (f *File) Unchecked() []Unchecked { return f.unchecked }
 
 // fieldReasons has the reason for each kind of field that is not checked.
 var fieldReasons = [...]string{fieldUnknown: "its meaning is unknown", fieldIgnored: "irrelevant",
-	fieldExpiry: "it says that values expire, which no model supports"}
+	fieldExpiry: "it makes values expire, which no model supports"}
 
 // skipField counts a field that no model checks, and reports whether the field can matter.
 func (f *File) skipField(name string, means field, v *value, line int, text func() string) bool {
@@ -152,8 +152,8 @@ func (f *File) refuseField(u *Unchecked, flags []string) error {
 	name := fieldTable[means].name
 	mapped := slices.Clone(flags)
 	mapped[slices.Index(flags, u.Flag)] = "-fields=" + name + "=" + u.unknown
-	return &NotUnderstoodError{fmt.Sprintf("field %q is not understood, and could change the verdict. Line %d is the first with it: %.300s\n"+
-		"if it is the %s: %s\nif it does not matter: %s\nthe meanings of -fields are %s",
+	return &NotUnderstoodError{fmt.Sprintf("field %q is not understood and could change the verdict; first in line %d: %.300s\n"+
+		"if it is the %s: %s\nif it does not matter: %s\nvalid meanings for -fields: %s",
 		u.unknown, u.Line, u.text, name, f.command(mapped...), f.command(flags...), fieldNames())}
 }
 
@@ -190,9 +190,9 @@ func Command(flags, files []string) string {
 // operations that precede those that were read.
 func (f *File) skipRest(r *checker.Result, earlier bool) {
 	if b := f.Broken; b != nil {
-		text := "%v; only the %d operations before it were judged"
+		text := "%v; only the %d operations before it were checked"
 		if b.Cut {
-			text = "%v; the %d operations before it were judged, those that were not over by then as open"
+			text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
 		}
 		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
 		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", Hides: !b.Cut, Explains: earlier})

@@ -92,9 +92,9 @@ func listed[T any](items []T, name func(T) string) string {
 func (r *convert) notOf(c *call, kind checker.OpKind) error {
 	also := ""
 	if other := ofObject(kind); other != "" {
-		also = "; model " + other + " has it"
+		also = "; model " + other + " supports it"
 	}
-	return &NotUnderstoodError{fmt.Sprintf("it is no operation of model %s: want one of %s%s; -model= takes %s\nif it does not matter: %s",
+	return &NotUnderstoodError{fmt.Sprintf("unsupported by model %s: want one of %s%s; valid for -model: %s\nif it does not matter: %s",
 		r.of.Name, wanted(r.of.kinds), also, ModelNames(), r.f.command("-ops="+c.f+"=ignore"))}
 }
 
@@ -110,7 +110,7 @@ func ofObject(kind checker.OpKind) string {
 }
 
 // findObjects returns the name of the model for the names of the operations, or "" for registers.
-// Two names belong to two models each, and the type of what reads return selects one: append is for
+// Two names belong to two models each, and the type of read results selects one: append is for
 // lists or else strings, and add is for numbers or else sets.
 func (f *File) findObjects() string {
 	if f.ops != nil {
@@ -161,7 +161,7 @@ func ParseOps(text string) (Ops, error) {
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
 		if name == "" || verbs[means] == "" && endings[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
-			return nil, fmt.Errorf("%q: want a name in the file and its meaning, such as publish=append; the meanings are %s", pair, opNames())
+			return nil, fmt.Errorf("invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
 		}
 		ops[strings.TrimPrefix(name, ":")] = means
 	}
@@ -207,7 +207,7 @@ func (f *File) refuseOps() error {
 	}
 	slices.Sort(mapped)
 	return f.at(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
-		"if these meanings are right: %s\nif the operations do not matter: %s\nthe meanings of -ops are %s",
+		"if these meanings are right: %s\nif the operations do not matter: %s\nvalid meanings for -ops: %s",
 		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
 }
 
