@@ -30,11 +30,11 @@ func TestTornBatchesAreReported(t *testing.T) {
 	}{
 		{"whole", pairs("a", "a", "a", "a"), 4, true, false},
 		{"absent", nil, 4, true, false},
-		{"cut by its limit", pairs("a", "a"), 2, true, false},
+		{"truncated by the limit", pairs("a", "a"), 2, true, false},
 		{"two batches", pairs("a", "a", "b", "b"), 4, true, true},
-		{"a part", pairs("a", "a"), 4, true, true},
-		{"a part of what its limit allows", pairs("a"), 3, true, true},
-		{"two moments", pairs("a", "b", "b", "b"), 4, false, false},
+		{"partial batch", pairs("a", "a"), 4, true, true},
+		{"fewer keys than the limit", pairs("a"), 3, true, true},
+		{"non-atomic read", pairs("a", "b", "b", "b"), 4, false, false},
 	} {
 		reports := 0
 		ctx := &Ctx{Proc: noProc{}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
@@ -57,23 +57,23 @@ func TestDeletionsInPieces(t *testing.T) {
 		do            func(w *atomicity) [][]string
 		before, after int // reports before and after the last step
 	}{
-		{"seen during a deletion that was one", func(w *atomicity) [][]string {
+		{"seen during an atomic deletion", func(w *atomicity) [][]string {
 			w.deleting++
 			return [][]string{w.seen("torn"), w.deleted(true)}
 		}, 0, 1},
-		{"seen during a deletion in pieces", func(w *atomicity) [][]string {
+		{"seen during a multi-part deletion", func(w *atomicity) [][]string {
 			w.deleting++
 			return [][]string{w.seen("torn"), w.deleted(false)}
 		}, 0, 0},
-		{"seen after a deletion in pieces", func(w *atomicity) [][]string {
+		{"seen after a multi-part deletion", func(w *atomicity) [][]string {
 			w.deleting++
 			return [][]string{w.deleted(false), w.seen("torn")}
 		}, 0, 0},
-		{"seen after a deletion that was one", func(w *atomicity) [][]string {
+		{"seen after an atomic deletion", func(w *atomicity) [][]string {
 			w.deleting++
 			return [][]string{w.deleted(true), w.seen("torn")}
 		}, 0, 1},
-		{"one of two deletions is still under way", func(w *atomicity) [][]string {
+		{"one of two deletions is still in progress", func(w *atomicity) [][]string {
 			w.deleting += 2
 			w.seen("torn")
 			return [][]string{w.deleted(true), w.deleted(true)}
@@ -98,7 +98,7 @@ func TestCompanion(t *testing.T) {
 	require.GreaterOrEqual(t, g.companion(), g.end())
 	require.Less(t, g.companion(), g.endOfAll())
 	next := groupOf(coarse.hotKey("/b", 3, 8, 3))
-	require.False(t, g.prefix < next.key(0) && next.key(0) < g.endOfAll(), "nobody else has keys in its range")
+	require.False(t, g.prefix < next.key(0) && next.key(0) < g.endOfAll(), "no other keys may lie in the group's range")
 }
 
 // noProc is a proc that implements only Now.

@@ -15,7 +15,7 @@ func TestClientsBurstAroundFaults(t *testing.T) {
 	var r Burst
 	r.Expect([]world.Time{at(2000), at(1000)})
 	require.Equal(t, calmMax, r.calmFor(at(0), calmMax))
-	require.Equal(t, 10*time.Millisecond-burstBefore, r.calmFor(at(990), calmMax), "awake before the fault")
+	require.Equal(t, 10*time.Millisecond-burstBefore, r.calmFor(at(990), calmMax), "the pause must end before the fault")
 	require.Zero(t, r.calmFor(at(1001), calmMax))
 	require.Equal(t, calmMax, r.calmFor(at(1000).Add(burstAfter), calmMax))
 	r.Begin(at(1500)) // a delayed fault

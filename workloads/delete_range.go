@@ -16,7 +16,7 @@ func (c *Ctx) deleteRange(start, end string) (done string, err error) {
 	if errors.Is(err, ErrNoEffect) && done > start && !c.Keys.denied {
 		c.Keys.denied = true
 		c.Fail(rejectedDeletions,
-			"a deletion of client %d at %s is reported as not executed, and has deleted the keys in front of %q: %v", c.ID,
+			"range deletion by client %d at %s was reported as not executed, but deleted the keys before %q: %v", c.ID,
 			c.Proc.Now(), done, err)
 	}
 	return done, err

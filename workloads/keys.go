@@ -66,7 +66,7 @@ func SplitKeys(n int) [][]byte {
 // borders returns the first bucket of each of n regions, except the first region.
 func borders(n int) []int {
 	if n < 1 || n > RegionsMax {
-		panic(fmt.Sprintf("traffic: can't split keys into %d regions, want 1 to %d", n, RegionsMax))
+		panic(fmt.Sprintf("workloads: cannot split keys into %d regions: want 1 to %d", n, RegionsMax))
 	}
 	var buckets []int
 	for i := 1; i < n; i++ {

@@ -82,9 +82,9 @@ func TestNotSwappedSaysNoMore(t *testing.T) {
 
 func TestNoEffect(t *testing.T) {
 	t.Parallel()
-	cause := errors.New("the leader is another one")
+	cause := errors.New("not the leader")
 	err := NoEffect(cause)
-	require.EqualError(t, err, "the leader is another one")
+	require.EqualError(t, err, "not the leader")
 	require.ErrorIs(t, err, ErrNoEffect)
 	require.ErrorIs(t, err, cause)
 	require.NoError(t, NoEffect(nil))

@@ -71,5 +71,5 @@ func findStaleRead(t *testing.T, d *harness.Driver, cfg harness.Config) {
 			"%q and %q", s.Reasons, r.Reasons)
 		return
 	}
-	t.Fatalf("%d runs have not found it", staleSeedsMax)
+	t.Fatalf("no stale read found in %d runs", staleSeedsMax)
 }

@@ -8,13 +8,13 @@ const readSkew = "torn batch (read skew)"
 var (
 	// AtomicBatches is checked by every read of a group of keys that are written together.
 	AtomicBatches = checker.Property{Title: readSkew, Anomaly: readSkew,
-		Text: "What is written at one moment is seen whole or not at all."}
+		Text: "Keys that are written atomically are observed all together or not at all."}
 	// AtomicRegionReads is checked by every read of several keys that is served in parts.
-	AtomicRegionReads = checker.Property{Title: "a read of several keys sees a region at two moments",
-		Anomaly: readSkew, Text: "What a read of several keys sees in one region is of one moment."}
+	AtomicRegionReads = checker.Property{Title: "a multi-key read observes two states of one region",
+		Anomaly: readSkew, Text: "A multi-key read observes a single snapshot of each region."}
 
-	rejectedDeletions = checker.Property{Title: "a deletion takes effect in part though reported as not executed",
-		Text: "What is reported as not executed has changed nothing."}
+	rejectedDeletions = checker.Property{Title: "a rejected range deletion partly takes effect",
+		Text: "An operation that is reported as not executed has no effect."}
 	completeResponses = checker.Property{Title: "incomplete response to a transaction",
 		Text: "A transaction returns one value for each key that it reads."}
 	consumerProgress = checker.Property{Title: "a consumer does not catch up", Follows: true,

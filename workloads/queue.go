@@ -56,9 +56,9 @@ func (c *Ctx) work(queue string, acknowledge bool) (found bool) {
 // backlog is a failed drain but not a violation, because a wall clock that jumped back can delay a
 // redelivery for hours.
 func finalQueue(c *Ctx, queue string) bool {
-	for looks := 1; ; looks++ {
+	for polls := 1; ; polls++ {
 		if c.work(queue, true) {
-			looks = 0
+			polls = 0
 			continue
 		}
 		op := c.begin(checker.Op{Kind: checker.Drain, Key: queue})
@@ -69,7 +69,7 @@ func finalQueue(c *Ctx, queue string) bool {
 		if answered && left > 0 {
 			err = fmt.Errorf("%d messages are left", left)
 		}
-		if c.end(op, NoEffect(err)) || looks == queueLooksMax {
+		if c.end(op, NoEffect(err)) || polls == queueLooksMax {
 			return answered
 		}
 		c.Proc.Sleep(queueLookEvery)

@@ -14,7 +14,7 @@ const RateMin, RateMax = 10, 10_000
 // RateMax.
 func CheckRate(rate int) error {
 	if rate != 0 && (rate < RateMin || rate > RateMax) {
-		return fmt.Errorf("a rate of %d operations a second: want %d to %d, or 0 for as many as there can be",
+		return fmt.Errorf("invalid rate of %d operations per second: want %d to %d, or 0 for unlimited",
 			rate, RateMin, RateMax)
 	}
 	return nil

@@ -46,7 +46,7 @@ func (c *Ctx) checkMoments(what string, err error) {
 	if p, q, found := apart(at); found && !c.Keys.apart {
 		c.Keys.apart = true
 		c.Fail(AtomicRegionReads,
-			"%s of client %d at %s saw one region at two moments: region %d, version %d, answered at index %d and "+
+			"%s of client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
 				"at %d", what, c.ID, c.Proc.Now(), p.Region, p.Epoch.Version, p.Index, q.Index)
 	}
 }

@@ -28,19 +28,19 @@ func TestMoments(t *testing.T) {
 		at          []LogPosition
 		once, apart bool
 	}{
-		{"no place", nil, true, false},
+		{"no position", nil, true, false},
 		{"one region", []LogPosition{at(7, 1, 10)}, true, false},
 		{"two regions", []LogPosition{at(7, 1, 10), at(8, 1, 10)}, false, false},
-		{"one region twice, at one moment", []LogPosition{at(7, 1, 10), at(7, 1, 10)}, true, false},
-		{"one region twice, at two moments", []LogPosition{at(7, 1, 10), at(7, 1, 11)}, false, true},
-		{"that behind another one", []LogPosition{at(8, 1, 10), at(7, 1, 10), at(7, 1, 11)}, false, true},
-		{"a region that has split meanwhile", []LogPosition{at(7, 1, 10), at(7, 2, 11)}, false, false},
+		{"one region twice, same index", []LogPosition{at(7, 1, 10), at(7, 1, 10)}, true, false},
+		{"one region twice, different indexes", []LogPosition{at(7, 1, 10), at(7, 1, 11)}, false, true},
+		{"different indexes after another region", []LogPosition{at(8, 1, 10), at(7, 1, 10), at(7, 1, 11)}, false, true},
+		{"region split between the parts", []LogPosition{at(7, 1, 10), at(7, 2, 11)}, false, false},
 		{"nodes of a system without regions", []LogPosition{{Store: 1}, {Store: 2, Index: 1}}, false, false},
 	} {
 		reports := 0
 		ctx := &Ctx{Proc: noProc{}, Client: placed{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		require.Equal(t, c.once, ctx.atomic(nil), c.what)
-		ctx.checkMoments("batch get", errors.New("it has failed"))
+		ctx.checkMoments("batch get", errors.New("read failed"))
 		ctx.checkScanned("scan", nil, nil) // the page size is unknown
 		ctx.Knobs.PageBytes = 3
 		ctx.checkScanned("scan", []checker.KV{{Key: "ab", Value: "c"}}, nil)

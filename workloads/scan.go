@@ -99,7 +99,7 @@ func (w *window) borderKeys() (keys []string) {
 // renew advances the window to a generation and returns the keys of the previous one.
 func (w *window) renew(generation, clients int) (retired []string) {
 	if generation >= generationsMax {
-		panic(fmt.Sprintf("traffic: generation %d of a window, at most %d fit into its keys", generation,
+		panic(fmt.Sprintf("workloads: window generation %d exceeds the maximum of %d", generation,
 			generationsMax))
 	}
 	w.generation = generation - 1

@@ -220,7 +220,7 @@ func TestServices(t *testing.T) {
 		{"stream", "repeats", checker.FAIL, "Record out of order"},
 		{"watch", "", checker.OK, ""},
 		{"watch", "hides compaction", checker.FAIL, "Skipped record"},
-		{"watch", "falls silent", checker.FAIL, "got nothing"},
+		{"watch", "falls silent", checker.FAIL, "received nothing"},
 		{"lock", "", checker.OK, ""},
 		{"lock", "ignores renewals", checker.FAIL, "Two holders of a lock"},
 		{"lock", "repeats fences", checker.FAIL, "Fence that does not rise"},

@@ -159,7 +159,7 @@ func (s *streamClient[A]) catchUp(key string) bool {
 		case s.Proc.Now().Sub(since) > catchUpMax:
 			if !s.Keys.stuck {
 				s.Fail(consumerProgress,
-					"c%d got nothing of %s behind offset %d for %v after all faults, although offset %d is acknowledged",
+					"c%d received nothing from %s after offset %d for %v once all faults had healed, although offset %d is acknowledged",
 					s.ID, key, s.after, catchUpMax, last)
 			}
 			s.Keys.stuck = true

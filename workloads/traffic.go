@@ -79,7 +79,7 @@ func onKeys() []Workload {
 		},
 		{
 			Name:   "scan",
-			About:  "writes on both sides of region borders, and scans across them",
+			About:  "writes on both sides of region boundaries, and scans across them",
 			Setup:  scanSetup,
 			Client: scan,
 			busy:   windowBuckets,
@@ -87,41 +87,41 @@ func onKeys() []Workload {
 		},
 		{
 			Name:   "churn",
-			About:  "new keys with values of some size, until regions split; old ones are read, changed and deleted",
+			About:  "inserts of large values until regions split, with reads, updates and deletes of old keys",
 			Client: churn,
 			busy:   churnBuckets,
 		},
 		{
 			Name:   "batch",
-			About:  "groups of keys written and deleted together, and read at one moment: no batch is ever torn",
+			About:  "atomic writes, deletes and reads of groups of keys: no batch may be torn",
 			Client: batch,
 			busy:   hotBuckets,
 			needs:  []ability{canRanges, canBatches},
 		},
 		{
 			Name:   "append",
-			About:  "lists that are appended to by a read and a compare-and-swap, and read",
+			About:  "reads of lists, and appends implemented with compare-and-swap",
 			Client: lists,
 			Model:  modelAppend,
 			busy:   hotBuckets,
 		},
 		{
 			Name:   "set",
-			About:  "sets that are added to by a read and a compare-and-swap, and read",
+			About:  "reads of sets, and adds implemented with compare-and-swap",
 			Client: sets,
 			Model:  modelSet,
 			busy:   hotBuckets,
 		},
 		{
 			Name:   "counter",
-			About:  "counters that are incremented by a read and a compare-and-swap, and read",
+			About:  "reads of counters, and increments implemented with compare-and-swap",
 			Client: counters,
 			Model:  modelCounter,
 			busy:   hotBuckets,
 		},
 		{
 			Name:         "txn",
-			About:        "transactions on lists: transfers that append to two, and reads of several",
+			About:        "transactions on lists: transfers that append to two lists, and multi-key reads",
 			Client:       accounts,
 			Model:        modelAppend,
 			Transactions: true,
@@ -134,13 +134,13 @@ func onKeys() []Workload {
 // onServices returns the workloads of queues, streams, watches and locks.
 func onServices() []Workload {
 	return []Workload{
-		{Name: "queue", About: "messages are enqueued, taken and acknowledged: none is lost, none returns after its acknowledgement",
+		{Name: "queue", About: "enqueue, take and acknowledge: no message is lost, or redelivered after its acknowledgment",
 			Client: queues, Final: finalQueue, Model: "work-queue", needs: []ability{canQueues}},
-		{Name: "stream", About: "records are appended and read from an offset: none is lost, doubled or out of order",
+		{Name: "stream", About: "append records and read from an offset: no record is lost, duplicated or reordered",
 			Client: streams, Final: finalStream, Model: "stream", needs: []ability{canStreams}},
-		{Name: "watch", About: "keys are changed and watched from a revision, also slowly: each change comes once, in order",
+		{Name: "watch", About: "change keys and watch them, sometimes slowly: each change is delivered once, in order",
 			Client: watches, Final: finalWatch, Model: "stream", needs: []ability{canWatches}},
-		{Name: "lock", About: "locks with leases are taken, renewed and given back: one holder at a time, and fences rise",
+		{Name: "lock", About: "acquire, renew and release leased locks: mutual exclusion holds and fencing tokens increase",
 			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []ability{canLocks}},
 	}
 }
@@ -183,7 +183,7 @@ func ByName(name string) (Workload, error) {
 			return w, nil
 		}
 	}
-	return Workload{}, fmt.Errorf("unknown workload %q, want one of: %s", name, strings.Join(Names(), ", "))
+	return Workload{}, fmt.Errorf("unknown workload %q (valid: %s)", name, strings.Join(Names(), ", "))
 }
 
 // Knobs tune workloads. A zero field selects the default.

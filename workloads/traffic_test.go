@@ -102,7 +102,7 @@ func run(t *testing.T, seed uint64, w Workload, knobs Knobs, faults TestFaults, 
 		})
 	}
 	stopped := sw.RunWhile(func() bool { return o.contents == nil }, sw.Now().Add(time.Hour))
-	require.True(t, stopped, "seed %d: clients do not stop", seed)
+	require.True(t, stopped, "seed %d: clients did not stop", seed)
 	o.history = checker.Merge(recs...)
 	return o
 }
@@ -162,7 +162,7 @@ func TestHistoriesAreValid(t *testing.T) {
 			require.NotZero(t, kinds[kind].Ok, "%s: %s", w.Name, kind)
 		}
 		require.NotZero(t, kinds[kindsOf[w.Name][1]].Unknown, w.Name)
-		require.Less(t, kinds[checker.Delete].Total()*30, total, "%s: blind deletes must be few", w.Name)
+		require.Less(t, kinds[checker.Delete].Total()*30, total, "%s: unconditional deletes must be rare", w.Name)
 	}
 }
 
@@ -316,7 +316,7 @@ func TestThinkTime(t *testing.T) {
 	require.NoError(t, err)
 	o := run(t, 1, w, Knobs{ThinkMax: 200 * time.Millisecond}, TestFaults{}, 10*time.Second)
 	n := len(o.history.Ops) - len(o.keys.Used())
-	require.InDelta(t, clients*100, n, clients*20, "ten a second each")
+	require.InDelta(t, clients*100, n, clients*20, "want 10 operations per second per client")
 }
 
 // TestKeysAreSpread checks that each workload's keys are spread evenly over the regions of
@@ -350,7 +350,7 @@ func TestKeysAreSpread(t *testing.T) {
 			for _, n := range quarters {
 				require.Greater(t, n, len(all)/10, "%d regions, %s: %v", regions, name, quarters)
 			}
-			require.GreaterOrEqual(t, len(met), min(regions, len(all)*3/10), "%d regions, %s: %d are met", regions, name, len(met))
+			require.GreaterOrEqual(t, len(met), min(regions, len(all)*3/10), "%d regions, %s: %d regions used", regions, name, len(met))
 		}
 	}
 }
@@ -414,7 +414,7 @@ func TestByName(t *testing.T) {
 		require.NotEmpty(t, w.About)
 	}
 	_, err := ByName("banking")
-	require.EqualError(t, err, `unknown workload "banking", want one of: register, scan, churn, batch, append, set, counter, txn, queue, stream, watch, lock`)
+	require.EqualError(t, err, `unknown workload "banking" (valid: register, scan, churn, batch, append, set, counter, txn, queue, stream, watch, lock)`)
 }
 
 func TestShort(t *testing.T) {

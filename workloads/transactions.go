@@ -66,7 +66,7 @@ func (c *Ctx) transact(keys []string, appends int) {
 		return kv.Transact(ctx, keys, change)
 	})
 	if err == nil && len(seen) != len(keys) {
-		c.Fail(completeResponses, "a transaction of %d keys was answered with %d values", len(keys), len(seen))
+		c.Fail(completeResponses, "a transaction on %d keys returned %d values", len(keys), len(seen))
 		return
 	}
 	for i, op := range ops[:len(keys)] {
