@@ -28,7 +28,7 @@ type DiskFault struct {
 // OutOfSpace reports whether the disk is full or nearly full.
 func (f DiskFault) OutOfSpace() bool { return f.Full || f.Low }
 
-// LinkFault describes what a link does to messages, or to packets, in addition to the normal
+// LinkFault describes the faults of a link for messages or packets, in addition to the normal
 // behavior of the network. The zero value is a healthy link.
 type LinkFault struct {
 	// Loss, Duplicate, Reorder and Replay are the percentages of messages that are lost, are

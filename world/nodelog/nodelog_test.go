@@ -39,7 +39,7 @@ func TestFileFormats(t *testing.T) {
 	w.Add(Line{At: 1e9, Node: "n1", Text: "\tindented"})
 	w.Add(Line{At: 1.5e9, Node: "n1", Text: long})
 	output := "     1.000 \tindented\n     1.500 " + long + "\n"
-	require.Equal(t, output, read(), "output is written whole, and at once")
+	require.Equal(t, output, read(), "output must be written unclipped and immediately")
 	require.Equal(t, long[:textMax], w.Since(0)[0].Text)
 
 	w.Add(Line{At: 2e9, Node: "s2", Region: 7, Event: "elected", Text: "term=2"})

@@ -55,11 +55,11 @@ func fieldOffset(t reflect.Type, name string) uintptr {
 	f, ok := t.FieldByName(name)
 	if !ok {
 		panic("raftjitter: go.etcd.io/raft/v3 has no field " + t.String() + "." + name +
-			" any more: election jitter can't be seeded; use v3.7.0 of the library")
+			": cannot seed election jitter; use v3.7.0 of the library")
 	}
 	if name == "randomizedElectionTimeout" && f.Type.Kind() != reflect.Int {
 		panic("raftjitter: go.etcd.io/raft/v3 changed the type of " + name + " to " + f.Type.String() +
-			": election jitter can't be seeded; use v3.7.0 of the library")
+			": cannot seed election jitter; use v3.7.0 of the library")
 	}
 	return f.Offset
 }

@@ -150,7 +150,7 @@ func await[T any](t *testing.T, c <-chan T) T {
 	case v := <-c:
 		return v
 	case <-time.After(deadline):
-		require.FailNow(t, "what had to happen did not")
+		require.FailNow(t, "timed out waiting for a channel")
 		panic("unreachable")
 	}
 }

@@ -43,7 +43,7 @@ func (w *World) noticeSuspension() {
 func sinceBoot() int64 {
 	var t unix.Timespec
 	if err := unix.ClockGettime(unix.CLOCK_BOOTTIME, &t); err != nil {
-		panic(fmt.Sprintf("real: the clock that counts through suspensions: %v", err)) // available since Linux 2.6.39
+		panic(fmt.Sprintf("real: read CLOCK_BOOTTIME: %v", err)) // available since Linux 2.6.39
 	}
 	return t.Nano()
 }

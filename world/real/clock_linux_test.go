@@ -19,7 +19,7 @@ func TestSuspensionIsNoticed(t *testing.T) {
 	w.looked.Store(int64(time.Hour))     // disable the periodic check
 	w.born -= int64(time.Hour)
 	w.noticeSuspension()
-	require.Less(t, w.suspended.Load(), int64(time.Second), "no clock has gained")
+	require.Less(t, w.suspended.Load(), int64(time.Second), "the wall clock has not jumped")
 	w.apart.Add(-int64(time.Hour))
 	w.noticeSuspension()
 	require.Greater(t, w.suspended.Load(), most)
@@ -27,7 +27,7 @@ func TestSuspensionIsNoticed(t *testing.T) {
 	w.born -= int64(time.Hour)
 	w.looked.Store(-lookAgain)
 	w.noticeSuspension()
-	require.Greater(t, w.suspended.Load(), int64(time.Hour)+most, "the time was set back meanwhile")
+	require.Greater(t, w.suspended.Load(), int64(time.Hour)+most, "the periodic check must detect a suspension that the wall clock hides")
 }
 
 func BenchmarkNoticeSuspension(b *testing.B) {

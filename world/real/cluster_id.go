@@ -36,7 +36,7 @@ func (w *World) IsOtherCluster(id uint64) bool {
 // otherCluster is the error for a peer that belongs to the cluster with this ID.
 type otherCluster uint64
 
-func (o otherCluster) Error() string { return fmt.Sprintf("it belongs to cluster %d", o) }
+func (o otherCluster) Error() string { return fmt.Sprintf("peer belongs to cluster %d", o) }
 
 // hangUpsMax is the number of consecutive connections that a node may close during the handshake
 // before that counts as a refusal. A node that is shutting down closes one.
@@ -53,19 +53,19 @@ func (l *link) refusal(addr string, err error) error {
 	)
 	switch {
 	case errors.As(err, &other):
-		err = fmt.Errorf("the node at %s belongs to cluster %d, and this process to cluster %d: correct that address in the settings, "+
+		err = fmt.Errorf("the node at %s belongs to cluster %d, but this process belongs to cluster %d: correct the address in the configuration, "+
 			"or start this node with the data of that cluster", addr, uint64(other), w.ClusterID())
 	case errors.As(err, &certificate), errors.Is(err, secure.ErrRole):
 		err = fmt.Errorf("the node at %s needs a certificate for that address, signed by this cluster's authority: %w", addr, err)
 	case errors.As(err, &alert) && alert.Op == "remote error":
-		err = fmt.Errorf("the node at %s does not accept the certificate of this one, which must be valid now, for clients "+
-			"too, and signed by that node's authority: %w", addr, err)
+		err = fmt.Errorf("the node at %s rejected this process's certificate, which must be unexpired, valid for client "+
+			"authentication, and signed by that node's authority: %w", addr, err)
 	case errors.Is(err, io.EOF), errors.Is(err, syscall.ECONNRESET), errors.Is(err, syscall.EPIPE):
 		if l.hangUps++; l.hangUps < hangUpsMax {
 			return err
 		}
-		err = fmt.Errorf("the node at %s closes the connection at the greeting: that is not the port for peers of the node "+
-			"in the settings, or only one of the two has certificates", addr)
+		err = fmt.Errorf("the node at %s closed the connection during the handshake: either the address is not the peer port of the "+
+			"configured node, or only one side uses TLS", addr)
 	default:
 		return err
 	}

@@ -23,8 +23,8 @@ type ConnLimiter struct {
 
 // NewConnLimiter returns a limiter with the given number of slots. One host may use at most three
 // quarters of them.
-func NewConnLimiter(places int) *ConnLimiter {
-	return &ConnLimiter{most: places, mostOfHost: max(places*3/4, 1), ofHost: map[string]int{}}
+func NewConnLimiter(slots int) *ConnLimiter {
+	return &ConnLimiter{most: slots, mostOfHost: max(slots*3/4, 1), ofHost: map[string]int{}}
 }
 
 // LimitedConn is a connection's slot in a ConnLimiter.
@@ -45,14 +45,14 @@ func (r *ConnLimiter) Enter(c net.Conn) *LimitedConn {
 	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	crowd := r.ofHost[g.host] >= r.mostOfHost
-	if crowd || r.open >= r.most {
-		goes := r.longestSilent(g.host, crowd)
-		if goes == nil {
+	hostFull := r.ofHost[g.host] >= r.mostOfHost
+	if hostFull || r.open >= r.most {
+		victim := r.longestSilent(g.host, hostFull)
+		if victim == nil {
 			return nil
 		}
-		r.leave(goes)
-		goes.conn.Close()
+		r.leave(victim)
+		victim.conn.Close()
 	}
 	r.open++
 	r.ofHost[g.host]++

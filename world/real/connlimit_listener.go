@@ -4,8 +4,8 @@ import "net"
 
 // LimitListener returns a listener whose connections are bounded by a ConnLimiter with the given
 // number of slots.
-func LimitListener(l net.Listener, places int) net.Listener {
-	return &listener{l, NewConnLimiter(places)}
+func LimitListener(l net.Listener, slots int) net.Listener {
+	return &listener{l, NewConnLimiter(slots)}
 }
 
 type listener struct {

@@ -56,15 +56,15 @@ func TestRefusedOnlyWhatWasSurelyNotDelivered(t *testing.T) {
 			to   world.Addr
 			size int
 		}{
-			"node unknown":         {to: addr(77)},
-			"node down":            {to: addr(2)},
-			"no such actor":        {to: world.Addr{Node: 1, Actor: 5}},
-			"larger than the wire": {to: addr(1), size: 2 << 10},
+			"node unknown":    {to: addr(77)},
+			"node down":       {to: addr(2)},
+			"no such actor":   {to: world.Addr{Node: 1, Actor: 5}},
+			"frame too large": {to: addr(1), size: 2 << 10},
 		} {
 			inProc(t, client, func(p world.Proc) {
 				_, err := p.Call(c.to, make([]byte, c.size), deadline)
 				if err == nil {
-					t.Errorf("%s: answered", name)
+					t.Errorf("%s: call succeeded unexpectedly", name)
 					return
 				}
 				require.ErrorIs(t, err, world.ErrRefused, name)
@@ -133,7 +133,7 @@ func TestLateReplyIsNotTakenForAnother(t *testing.T) {
 					return
 				}
 			}
-			t.Error("never answered")
+			t.Error("no reply received")
 		})
 	})
 }
@@ -225,12 +225,12 @@ func TestListenerSurvivesStrangers(t *testing.T) {
 	other := hello(5, 1)
 	other[frameHeaderBytes]++
 	for name, sent := range map[string][]byte{
-		"another protocol":  []byte("GET / HTTP/1.1\r\nHost: somewhere.example\r\n\r\n"),
-		"a huge length":     bytes.Repeat([]byte{0xff}, 64),
-		"another magic":     other,
-		"another node":      hello(5, 2),
-		"a wrong kind":      append(hello(5, 1), append([]byte{0, 0, 0, 13, 99}, make([]byte, 12)...)...),
-		"a reply to nobody": append(hello(5, 1), append([]byte{0, 0, 0, 13, byte(frameReply)}, make([]byte, 12)...)...),
+		"wrong protocol":    []byte("GET / HTTP/1.1\r\nHost: somewhere.example\r\n\r\n"),
+		"huge length":       bytes.Repeat([]byte{0xff}, 64),
+		"wrong magic":       other,
+		"wrong node":        hello(5, 2),
+		"invalid kind":      append(hello(5, 1), append([]byte{0, 0, 0, 13, 99}, make([]byte, 12)...)...),
+		"unsolicited reply": append(hello(5, 1), append([]byte{0, 0, 0, 13, byte(frameReply)}, make([]byte, 12)...)...),
 	} {
 		c, err := net.Dial("tcp", w.Addr(1))
 		require.NoError(t, err, name)
@@ -288,7 +288,7 @@ func TestSendQueueIsBounded(t *testing.T) {
 	t.Parallel()
 	of := func(n int) outgoing { return outgoing{frame: frame{payload: make([]byte, n)}} }
 	q := newSendQueue(3, 200)
-	require.True(t, q.put(of(500)), "what is larger than the bound fits alone")
+	require.True(t, q.put(of(500)), "an oversized frame must fit into an empty queue")
 	require.False(t, q.put(of(0)))
 	require.Len(t, q.takeAll(nil), 1)
 	for range 3 {

@@ -80,7 +80,7 @@ func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 	}
 	n := int64(binary.BigEndian.Uint32(h[0:]))
 	if n < frameFixedBytes || n+4 > int64(sizeMax) {
-		return frame{}, fmt.Errorf("%w: length %d, allowed are %d to %d", errFrame, n, frameFixedBytes, sizeMax-4)
+		return frame{}, fmt.Errorf("%w: length %d is outside [%d, %d]", errFrame, n, frameFixedBytes, sizeMax-4)
 	}
 	f := frame{
 		kind:      frameKind(h[4]),
@@ -133,7 +133,7 @@ func parseHello(f *frame) (h hello, err error) {
 		return h, fmt.Errorf("%w: a connection must begin with a hello", errFrame)
 	}
 	if m := binary.BigEndian.Uint64(f.payload); m != helloMagic {
-		return h, fmt.Errorf("%w: protocol %#x, ours is %#x", errFrame, m, helloMagic)
+		return h, fmt.Errorf("%w: protocol %#x, want %#x", errFrame, m, helloMagic)
 	}
 	h.from = world.NodeID(binary.BigEndian.Uint64(f.payload[8:]))
 	h.to = world.NodeID(binary.BigEndian.Uint64(f.payload[16:]))

@@ -238,7 +238,7 @@ func (l *link) connect() (*wire, error) {
 	l.lost(c) // redial to announce this node's new cluster ID
 	now := time.Now()
 	if now.Before(l.retryAt) {
-		return nil, fmt.Errorf("node %d could not be reached a moment ago", l.to)
+		return nil, fmt.Errorf("node %d is unreachable; backing off", l.to)
 	}
 	c, err := l.dial()
 	if err != nil {
@@ -275,7 +275,7 @@ func (l *link) dial() (*wire, error) {
 	defer context.AfterFunc(l.set.ctx, func() { c.Close() })()
 	if err := l.handshake(w); err != nil {
 		c.Close()
-		return nil, fmt.Errorf("greet node %d at %s: %w", l.to, addr, l.refusal(addr, err))
+		return nil, fmt.Errorf("handshake with node %d at %s: %w", l.to, addr, l.refusal(addr, err))
 	}
 	return w, nil
 }

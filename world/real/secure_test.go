@@ -51,10 +51,10 @@ func TestNodesTalkToNodesOnly(t *testing.T) {
 		c   Config
 		why string
 	}{
-		{config(ours, "write"), "does not accept the certificate of this one"},
-		{untrusted, "does not accept the certificate of this one"},
+		{config(ours, "write"), "rejected this process's certificate"},
+		{untrusted, "rejected this process's certificate"},
 		{config(stranger, "node"), "needs a certificate for that address"},
-		{Config{}, "only one of the two has certificates"},
+		{Config{}, "only one side uses TLS"},
 	} {
 		var why atomic.Value
 		row.c.Refused = func(_ world.NodeID, err error) { why.Store(err.Error()) }
@@ -102,7 +102,7 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 	}
 	require.NoError(t, ask(hello{from: 2, to: 1}.frame()))
 	require.NoError(t, ask(&frame{kind: frameRequest, call: 1}))
-	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}), "the connection is closed")
+	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}), "the connection must be closed")
 }
 
 // TestCertificateIsThatOfTheAddress checks that a node is rejected if its certificate does not

@@ -32,7 +32,7 @@ func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event)
 	e.Kind, e.Call = world.EventRequest, localConn<<32|world.CallID(c.id)
 	if !l.post(to.Actor, e) && l.local.take(c.id) != nil {
 		w.refused.Add(1)
-		return fmt.Errorf("%w: actor %s is not there or its inbox is full", world.ErrRefused, to)
+		return fmt.Errorf("%w: actor %s does not exist or its inbox is full", world.ErrRefused, to)
 	}
 	return nil
 }

@@ -100,7 +100,7 @@ func TestNothingIsFromTheFuture(t *testing.T) {
 		})
 	}
 	w.Wait()
-	require.Zero(t, early.Load(), "requests came to a turn that began before they were made")
+	require.Zero(t, early.Load(), "requests were delivered to a turn that began before they were sent")
 }
 
 func TestBarrierReleasesOnlyWhatIsDurableAndSharesSyncs(t *testing.T) {
@@ -187,18 +187,18 @@ func TestCrashKeepsTheDiskAndRestartBootsAgain(t *testing.T) {
 		}
 	})
 	require.NoError(t, w.Crash(1))
-	require.ErrorContains(t, w.Crash(1), "down already")
+	require.ErrorContains(t, w.Crash(1), "already down")
 	require.Equal(t, 1, disk.closes)
 	inProc(t, w, func(p world.Proc) {
 		if _, err := count(p); err == nil {
-			t.Error("a node that is down answered")
+			t.Error("a call to a crashed node succeeded")
 		}
 		if _, err := count(p); err == nil {
-			t.Error("a node that is down answered")
+			t.Error("a call to a crashed node succeeded")
 		}
 	})
 	require.NoError(t, w.Restart(1))
-	require.ErrorContains(t, w.Restart(1), "is up")
+	require.ErrorContains(t, w.Restart(1), "already up")
 	inProc(t, w, func(p world.Proc) {
 		// The link may still be backing off after the failed dial.
 		for end := p.Now().Add(deadline); ; p.Sleep(time.Millisecond) {
@@ -294,7 +294,7 @@ func TestAddNodeReportsWhatIsWrong(t *testing.T) {
 	boot := func(n int, err error) func([]world.Env) ([]world.Actor, error) {
 		return func([]world.Env) ([]world.Actor, error) { return make([]world.Actor, n), err }
 	}
-	require.ErrorContains(t, w.AddNode(world.Node{ID: 1, Boot: boot(0, nil)}), "there is one already")
+	require.ErrorContains(t, w.AddNode(world.Node{ID: 1, Boot: boot(0, nil)}), "node already exists")
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 2, Actors: 2, Boot: boot(1, nil)}), "booted 1 actors instead of 2")
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 2, Boot: boot(0, net.ErrClosed)}), net.ErrClosed.Error())
 	require.ErrorContains(t, w.AddNode(world.Node{ID: 9, Boot: boot(0, nil)}), "listen for node 9")
@@ -310,7 +310,7 @@ func TestFailedBootClosesTheDisk(t *testing.T) {
 	disk, broken := &fakeDisk{}, false
 	require.NoError(t, w.AddNode(world.Node{ID: 1, Disk: disk, Boot: func([]world.Env) ([]world.Actor, error) {
 		if broken {
-			return nil, errors.New("something in the disk's data is wrong")
+			return nil, errors.New("corrupt data on disk")
 		}
 		return nil, nil
 	}}))
@@ -319,7 +319,7 @@ func TestFailedBootClosesTheDisk(t *testing.T) {
 	require.NoError(t, w.Crash(1))
 	require.Equal(t, 1, disk.closes)
 	broken = true
-	require.ErrorContains(t, w.Restart(1), "something in the disk's data is wrong")
+	require.ErrorContains(t, w.Restart(1), "corrupt data on disk")
 	require.False(t, w.Up(1))
 	require.Equal(t, 2, disk.closes)
 	broken = false
@@ -339,13 +339,13 @@ func TestShutdownEndsProcsWhereverTheyAre(t *testing.T) {
 		begun.Add(1)
 		ready <- struct{}{}
 		p.Sleep(time.Hour)
-		t.Error("an hour has passed")
+		t.Error("Sleep returned after Shutdown")
 	})
 	w.Go(1002, "calls", func(p world.Proc) {
 		defer func() { ended <- "called" }()
 		ready <- struct{}{}
 		_, err := p.Call(addr(1), nil, time.Hour)
-		t.Errorf("an actor that never replies did: %v", err)
+		t.Errorf("Call returned after Shutdown: %v", err)
 	})
 	await(t, ready)
 	await(t, ready)

@@ -91,7 +91,7 @@ func (i *Identity) load() error {
 	for n, path := range []string{i.files.Authority, i.files.Cert, i.files.Key} {
 		info, err := os.Stat(path)
 		if err != nil {
-			return fmt.Errorf("certificates: %w", err)
+			return fmt.Errorf("load certificates: %w", err)
 		}
 		stamp[n] = info.ModTime()
 	}
@@ -100,15 +100,15 @@ func (i *Identity) load() error {
 	}
 	cert, err := tls.LoadX509KeyPair(i.files.Cert, i.files.Key)
 	if err != nil {
-		return fmt.Errorf("certificates: %s with %s: %w", i.files.Cert, i.files.Key, err)
+		return fmt.Errorf("load certificates: %s with key %s: %w", i.files.Cert, i.files.Key, err)
 	}
 	authority, err := os.ReadFile(i.files.Authority)
 	if err != nil {
-		return fmt.Errorf("certificates: %w", err)
+		return fmt.Errorf("load certificates: %w", err)
 	}
 	pool := x509.NewCertPool()
 	if !pool.AppendCertsFromPEM(authority) {
-		return fmt.Errorf("certificates: %s has no certificate in PEM form", i.files.Authority)
+		return fmt.Errorf("load certificates: %s contains no PEM certificate", i.files.Authority)
 	}
 	i.cert, i.pool, i.stamp = &cert, pool, stamp
 	return nil
@@ -186,7 +186,7 @@ func (i *Identity) Nodes() (accept *tls.Config, dial func() *tls.Config) {
 func atLeast(want Role) func(tls.ConnectionState) error {
 	return func(state tls.ConnectionState) error {
 		if role := roleIn(state.PeerCertificates[0]); role < want {
-			return fmt.Errorf("%w: the other end has the role %s, want %s", ErrRole, role, want)
+			return fmt.Errorf("%w: peer has role %s, want %s", ErrRole, role, want)
 		}
 		return nil
 	}

@@ -14,9 +14,9 @@ func (w *World) JumpClock(id world.NodeID, by time.Duration) error {
 	n := w.nodeOf[id]
 	switch {
 	case n == nil || !n.added:
-		return fmt.Errorf("moving the clock of node %d: there is no such node", id)
+		return fmt.Errorf("jump clock of node %d: no such node", id)
 	case by < 0:
-		return fmt.Errorf("moving the clock of node %d by %v: it can't go back", id, by)
+		return fmt.Errorf("jump clock of node %d by %v: clocks cannot go back", id, by)
 	}
 	n.clock.offset += by
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindClock, Node: id, Ref: uint64(by)})
@@ -35,9 +35,9 @@ func (w *World) SpeedClock(id world.NodeID, percent uint64) error {
 	n := w.nodeOf[id]
 	switch {
 	case n == nil || !n.added:
-		return fmt.Errorf("the clock of node %d: there is no such node", id)
+		return fmt.Errorf("speed up clock of node %d: no such node", id)
 	case percent > 100:
-		return fmt.Errorf("the clock of node %d: a drift of %d percent, want 0 to 100", id, percent)
+		return fmt.Errorf("speed up clock of node %d: invalid drift of %d percent, want 0 to 100", id, percent)
 	}
 	drift := w.cfg.ClockDrift * share(percent)
 	n.clock = n.clock.at(w.now, int64(drift*million))

@@ -29,6 +29,6 @@ func TestClocksDriftWithinTheirBound(t *testing.T) {
 			}
 		}
 	}
-	require.True(t, slow && fast, "extremes are drawn")
+	require.True(t, slow && fast, "both extremes must occur")
 	require.Zero(t, newNodeClock(7, 1, 0).fast)
 }

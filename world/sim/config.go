@@ -126,7 +126,7 @@ func mustBeProbability(name string, p float64) {
 
 func mustBeRange(name string, low, high time.Duration) {
 	if low < 0 || high < low {
-		panic(fmt.Sprintf("sim: %s from %v to %v is no range of durations", name, low, high))
+		panic(fmt.Sprintf("sim: invalid %s range [%v, %v]", name, low, high))
 	}
 }
 

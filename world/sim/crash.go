@@ -25,9 +25,9 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 	n := w.nodeOf[id]
 	switch {
 	case n == nil || !n.added:
-		return 0, fmt.Errorf("crashing node %d: there is no such node", id)
+		return 0, fmt.Errorf("crash node %d: no such node", id)
 	case !n.up:
-		return 0, fmt.Errorf("crashing node %d: it is down already", id)
+		return 0, fmt.Errorf("crash node %d: already down", id)
 	}
 	return w.crash(n), nil
 }
@@ -57,7 +57,7 @@ func (w *World) crash(n *node) (lost uint64) {
 		torn = n.crashRand.IntN(2) == 0 && kept < made
 		lost = n.disk.Crash(kept, torn)
 		if left := n.position(); left < kept || left > made || lost != made-left {
-			panic(fmt.Sprintf("sim: the disk of node %d had made %d commits and should keep %d; it lost %d and is at %d",
+			panic(fmt.Sprintf("sim: the disk of node %d had %d commits and should keep %d, but it lost %d and is at position %d",
 				n.id, made, kept, lost, left))
 		}
 	}

@@ -132,7 +132,7 @@ func TestLivesAreSeparate(t *testing.T) {
 		require.NoError(t, w.Restart(1))
 	}
 	require.Len(t, nonces, 6)
-	require.Equal(t, nonces[:5], got, "what was on the network arrives, what waited for the disk does not")
+	require.Equal(t, nonces[:5], got, "messages in flight must arrive, and messages waiting for the disk must not")
 	slices.Sort(nonces)
 	slices.Sort(rands)
 	require.Len(t, slices.Compact(nonces), 6)
@@ -174,11 +174,11 @@ func TestFailpointCrashInStep(t *testing.T) {
 	w := newWorld(t, Config{Net: calm()})
 	disk := &memDisk{}
 	armed := true
-	var told []world.Crash
+	var crashes []world.Crash
 	w.OnCrash(func(n world.NodeID, c *world.Crash) {
 		require.Equal(t, world.NodeID(1), n)
 		require.False(t, w.Up(1))
-		told = append(told, *c)
+		crashes = append(crashes, *c)
 		w.After(time.Second, func() { require.NoError(t, w.Restart(1)) })
 	})
 	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -192,9 +192,9 @@ func TestFailpointCrashInStep(t *testing.T) {
 	got := 0
 	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) { got += len(in) })
 	w.Run(at(time.Minute))
-	require.Equal(t, []world.Crash{{Node: 1, Point: "here"}}, told)
+	require.Equal(t, []world.Crash{{Node: 1, Point: "here"}}, crashes)
 	require.True(t, w.Up(1))
-	require.Equal(t, 1, got, "the effects of the step that crashed are gone")
+	require.Equal(t, 1, got, "the effects of the crashed step must be dropped")
 	require.LessOrEqual(t, len(disk.data), 2)
 }
 
@@ -211,17 +211,17 @@ func TestFailpointCrashInBoot(t *testing.T) {
 		}
 		return []world.Actor{stepFunc(mute)}, nil
 	}}
-	told := 0
-	w.OnCrash(func(world.NodeID, *world.Crash) { told++ })
-	require.NoError(t, w.AddNode(node), "a machine that crashed while it booted was switched on all the same")
+	crashes := 0
+	w.OnCrash(func(world.NodeID, *world.Crash) { crashes++ })
+	require.NoError(t, w.AddNode(node), "a crash during boot must not fail AddNode")
 	require.False(t, w.Up(1))
 	require.NoError(t, w.Restart(1))
 	require.True(t, w.Up(1))
 	require.NoError(t, w.Crash(1))
 	require.NoError(t, w.Restart(1))
 	require.False(t, w.Up(1))
-	require.Equal(t, 2, told)
-	require.ErrorContains(t, w.Restart(1), "booting node 1: disk full")
+	require.Equal(t, 2, crashes)
+	require.ErrorContains(t, w.Restart(1), "boot node 1: disk full")
 	require.False(t, w.Up(1))
 	require.NoError(t, w.Restart(1))
 	require.True(t, w.Up(1))
@@ -390,8 +390,8 @@ func TestRemovedNode(t *testing.T) {
 	require.Equal(t, before, got)
 	require.ErrorIs(t, errs[0], world.ErrTimeout)
 	require.ErrorIs(t, errs[1], world.ErrRefused)
-	require.EqualError(t, w.Restart(1), "restarting node 1: it was removed")
-	require.EqualError(t, w.RemoveNode(1), "removing node 1: there is no such machine")
-	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return mute })), "there is one already")
+	require.EqualError(t, w.Restart(1), "restart node 1: node was removed")
+	require.EqualError(t, w.RemoveNode(1), "remove node 1: no such node")
+	require.ErrorContains(t, w.AddNode(oneActor(1, nil, func(world.Env) stepFunc { return mute })), "node already exists")
 	require.NoError(t, w.Close())
 }

@@ -86,7 +86,7 @@ func (w *World) refusesSync(n *node) bool {
 	made, wanted := n.position(), q.running.position
 	left := f.FailSync(q.durable, wanted)
 	if left < q.durable || left > made {
-		panic(fmt.Sprintf("sim: the disk of node %d had %d durable commits of %d, and after a failed fsync it shows %d",
+		panic(fmt.Sprintf("sim: the disk of node %d had %d durable commits of %d, but reports %d after a failed fsync",
 			n.id, q.durable, made, left))
 	}
 	w.end(n, made-left, false)

@@ -41,7 +41,7 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Net: calm()})
 	disk := &memDisk{}
-	var heard []world.Time
+	var received []world.Time
 	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			disk.commit(1)
@@ -50,22 +50,22 @@ func TestPauseHoldsBarriers(t *testing.T) {
 	})
 	add(t, w, 2, nil, func(_ world.Time, in []world.Event, _ *world.Effects) {
 		for range in {
-			heard = append(heard, w.Now())
+			received = append(received, w.Now())
 		}
 	})
 	w.Run(at(100 * time.Microsecond)) // the turn has run, and the fsync is in progress
 	require.NoError(t, w.Pause(1))
 	w.Run(at(time.Second))
-	require.Empty(t, heard)
+	require.Empty(t, received)
 	w.ResumeNode(1)
 	w.Run(at(2 * time.Second))
-	require.Len(t, heard, 1)
+	require.Len(t, received, 1)
 	require.NoError(t, w.Pause(1))
 	require.NoError(t, w.Crash(1))
 	require.False(t, w.Paused(1))
 	require.NoError(t, w.Restart(1))
 	w.Run(at(3 * time.Second))
-	require.Len(t, heard, 2)
+	require.Len(t, received, 2)
 }
 
 // committer is a disk of numbers.
@@ -105,7 +105,7 @@ func TestDiskTrouble(t *testing.T) {
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Slow: 100 * time.Millisecond}))
 	w.Run(at(time.Second))
 	require.InDelta(t, 10, w.HealDisk(1), 1)
-	require.Less(t, len(*times), 1000, "those that wait together are told together")
+	require.Less(t, len(*times), 1000, "barriers that share an fsync complete together")
 
 	require.NoError(t, w.InjectDiskFault(1, world.DiskFault{Stalls: true}))
 	w.Run(at(1100 * time.Millisecond))
@@ -135,7 +135,7 @@ func TestRefusedFsync(t *testing.T) {
 	require.Equal(t, uint64(1), w.HealDisk(1))
 	require.NoError(t, w.Restart(1))
 	w.Run(at(3 * time.Second))
-	require.True(t, w.Up(1), "it fails once")
+	require.True(t, w.Up(1), "the fault must fail only one fsync")
 }
 
 func TestDegradeLinks(t *testing.T) {
@@ -160,7 +160,7 @@ func TestDegradeLinks(t *testing.T) {
 
 	got, done = impaired(world.LinkFault{Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000)
-	require.IsIncreasing(t, got, "what is slow holds up what is behind it")
+	require.IsIncreasing(t, got, "a delayed message must delay later ones")
 	require.InDelta(t, 1000, done.Delayed, 2)
 
 	got, done = impaired(world.LinkFault{Reorder: 50, Delay: 20 * time.Millisecond})
@@ -232,7 +232,7 @@ func TestClockTrouble(t *testing.T) {
 	require.IsIncreasing(t, shown)
 	require.InDelta(t, 65.6, shown[len(shown)-1].Sub(shown[0]).Seconds(), 0.1)
 	require.ErrorContains(t, w.SpeedClock(1, 120), "want 0 to 100")
-	require.ErrorContains(t, w.JumpClock(1, -1), "can't go back")
+	require.ErrorContains(t, w.JumpClock(1, -1), "cannot go back")
 	require.ErrorContains(t, w.JumpClock(9, 1), "no such node")
 }
 
@@ -258,7 +258,7 @@ func TestDiskFailureTakesTheNodeDown(t *testing.T) {
 	require.False(t, w.Up(1))
 	require.True(t, w.Up(2))
 	w.nodeOf[1].spec.Boot = func([]world.Env) ([]world.Actor, error) { panic(failedDisk{}) }
-	require.NoError(t, w.Restart(1), "it is down by itself")
+	require.NoError(t, w.Restart(1), "a disk failure during boot is a crash, not an error")
 	require.False(t, w.Up(1))
 	require.Equal(t, []string{"disk on fire", "disk on fire"}, points)
 }

@@ -68,7 +68,7 @@ func TestForgetfulFsync(t *testing.T) {
 	require.Positive(t, disk.asked)
 	made, durable := w.Commits(1)
 	require.Equal(t, disk.asked, made)
-	require.Equal(t, made, durable, "whoever starts again has to see to that")
+	require.Equal(t, made, durable, "the next incarnation is responsible for making them durable")
 	require.NoError(t, w.Restart(1))
 	w.Run(at(3 * time.Second))
 	require.True(t, w.Up(1))

@@ -64,7 +64,7 @@ func TestLoss(t *testing.T) {
 	t.Parallel()
 	_, got := burst(t, NetConfig{Loss: 0.25}, 4000, time.Millisecond, nil)
 	require.InDelta(t, 3000, len(got), 150)
-	require.IsIncreasing(t, got, "nothing comes twice")
+	require.IsIncreasing(t, got, "no message may be duplicated")
 }
 
 func TestDuplicate(t *testing.T) {
@@ -109,7 +109,7 @@ func TestLoopback(t *testing.T) {
 	require.NoError(t, w.AddNode(oneActor(1, nil, func(env world.Env) stepFunc {
 		return func(_ world.Time, in []world.Event, out *world.Effects) {
 			for _, e := range in {
-				require.Equal(t, env.Nonce, numberOf(e.Payload), "a message from another life")
+				require.Equal(t, env.Nonce, numberOf(e.Payload), "message from an earlier incarnation")
 				got++
 			}
 			out.Send(env.Addr, number(env.Nonce))

@@ -82,15 +82,15 @@ func (w *World) AddNode(spec world.Node) error {
 	w.mustNotStep("AddNode")
 	switch {
 	case spec.ID == 0:
-		return fmt.Errorf("adding node %q: its id is 0, which stands for no node", spec.Name)
+		return fmt.Errorf("add node %q: ID 0 is reserved", spec.Name)
 	case spec.Boot == nil:
-		return fmt.Errorf("adding node %d: it has no Boot", spec.ID)
+		return fmt.Errorf("add node %d: missing Boot", spec.ID)
 	case spec.Actors < 1 || spec.Actors > procActor:
-		return fmt.Errorf("adding node %d: %d actors, want 1 to %d", spec.ID, spec.Actors, procActor)
+		return fmt.Errorf("add node %d: %d actors, want 1 to %d", spec.ID, spec.Actors, procActor)
 	}
 	n := w.node(spec.ID)
 	if n.added {
-		return fmt.Errorf("adding node %d: there is one already", spec.ID)
+		return fmt.Errorf("add node %d: node already exists", spec.ID)
 	}
 	n.added, n.spec, n.disk = true, spec, spec.Disk
 	n.clock = newNodeClock(w.cfg.Seed, n.id, w.cfg.ClockDrift)
@@ -106,11 +106,11 @@ func (w *World) Restart(id world.NodeID) error {
 	n := w.nodeOf[id]
 	switch {
 	case n == nil || !n.added:
-		return fmt.Errorf("restarting node %d: there is no such node", id)
+		return fmt.Errorf("restart node %d: no such node", id)
 	case n.removed():
-		return fmt.Errorf("restarting node %d: it was removed", id)
+		return fmt.Errorf("restart node %d: node was removed", id)
 	case n.up:
-		return fmt.Errorf("restarting node %d: it is up", id)
+		return fmt.Errorf("restart node %d: already up", id)
 	}
 	return w.boot(n)
 }
@@ -121,7 +121,7 @@ func (w *World) RemoveNode(id world.NodeID) error {
 	w.mustNotStep("RemoveNode")
 	n := w.nodeOf[id]
 	if n == nil || !n.added || n.removed() {
-		return fmt.Errorf("removing node %d: there is no such machine", id)
+		return fmt.Errorf("remove node %d: no such node", id)
 	}
 	if n.up {
 		w.crash(n)
@@ -180,14 +180,14 @@ func (w *World) boot(n *node) error {
 		return nil
 	}
 	if err == nil && len(impls) != n.spec.Actors {
-		err = fmt.Errorf("it returned %d actors, want %d", len(impls), n.spec.Actors)
+		err = fmt.Errorf("got %d actors, want %d", len(impls), n.spec.Actors)
 	}
 	if err != nil {
 		if n.disk != nil {
 			// so that another boot attempt starts from the same state
 			err = errors.Join(err, n.disk.Close())
 		}
-		return fmt.Errorf("booting node %d: %w", n.id, err)
+		return fmt.Errorf("boot node %d: %w", n.id, err)
 	}
 	n.up = true
 	n.actors = make([]actor, len(impls))

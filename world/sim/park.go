@@ -9,7 +9,7 @@ import (
 // Current returns the running proc. It panics if called outside a proc.
 func (w *World) Current() world.Proc {
 	if w.current == nil {
-		panic("sim: no proc runs")
+		panic("sim: no proc is running")
 	}
 	return w.current
 }

@@ -17,7 +17,7 @@ func (w *World) Pause(id world.NodeID) error {
 	w.mustNotStep("Pause")
 	n := w.nodeOf[id]
 	if n == nil || !n.up {
-		return fmt.Errorf("pausing node %d: it is not up", id)
+		return fmt.Errorf("pause node %d: not up", id)
 	}
 	if !n.paused {
 		n.paused = true

@@ -105,7 +105,7 @@ func (p *proc) mustRun(what string) {
 		panic(stopped{})
 	}
 	if p.w.current != p {
-		panic(fmt.Sprintf("sim: %s of proc %s called by somebody else", what, p))
+		panic(fmt.Sprintf("sim: %s of proc %s called from outside that proc", what, p))
 	}
 }
 

@@ -171,7 +171,7 @@ func (l *lane) push(p place) {
 	}
 	mask := len(l.ring) - 1
 	if l.len() > 0 && p.at < l.ring[(l.past-1)&mask].at {
-		panic(fmt.Sprintf("sim: an event for %s comes after one for %s", p.at, l.ring[(l.past-1)&mask].at))
+		panic(fmt.Sprintf("sim: event for %s pushed after an event for %s", p.at, l.ring[(l.past-1)&mask].at))
 	}
 	l.ring[l.past&mask] = p
 	l.past++

@@ -136,7 +136,7 @@ func (r *Recorder) Flush() error {
 		r.err = r.w.Flush()
 	}
 	if r.err != nil {
-		return fmt.Errorf("writing the trace: %w", r.err)
+		return fmt.Errorf("write trace: %w", r.err)
 	}
 	return nil
 }

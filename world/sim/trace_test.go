@@ -69,5 +69,5 @@ func TestRecorder(t *testing.T) {
 	for range 1000 {
 		rec.Record(TraceEvent{})
 	}
-	require.ErrorContains(t, rec.Flush(), "writing the trace")
+	require.ErrorContains(t, rec.Flush(), "write trace")
 }
