@@ -2,9 +2,10 @@ package raft
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// add appends m to the messages of one Ready, or merges it into one of them. A leader that learns of a commit and then
-// appends sends two messages where one would do, and each costs an answer. A follower answers both, although the second
-// answer covers the first. The network may lose any message, so the library copes with fewer of them.
+// add appends m to the messages of one Ready, or merges it into one of them. A leader that advances
+// its commit index and then appends sends two messages where one would do, and the follower
+// responds to both although the second response subsumes the first. Raft tolerates message loss, so
+// dropping the redundant message is safe.
 func add(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 	for i := len(messages) - 1; i >= 0; i-- {
 		before := messages[i]
@@ -21,13 +22,13 @@ func add(messages []*raftpb.Message, m *raftpb.Message) []*raftpb.Message {
 				return messages
 			}
 		}
-		// The message must not overtake what lies between.
+		// Do not reorder m ahead of another message to the same peer.
 		break
 	}
 	return append(messages, m)
 }
 
-// covers says whether m makes an earlier message redundant.
+// covers reports whether m makes an earlier message redundant.
 func covers(earlier, m *raftpb.Message) bool {
 	switch m.GetType() {
 	case raftpb.MsgApp:
@@ -39,7 +40,7 @@ func covers(earlier, m *raftpb.Message) bool {
 	return false
 }
 
-// onlyCommits says whether m adds only a commit index to an earlier append.
+// onlyCommits reports whether m adds only a commit index to an earlier append.
 func onlyCommits(earlier, m *raftpb.Message) bool {
 	return m.GetType() == raftpb.MsgApp && len(m.GetEntries()) == 0 && earlier.GetCommit() <= m.GetCommit() &&
 		m.GetIndex() == earlier.GetIndex()+uint64(len(earlier.GetEntries()))

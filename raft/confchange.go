@@ -9,20 +9,20 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Change is one change of membership.
+// Change is the type of a membership change.
 type Change uint8
 
-// The kinds of changes.
+// The types of membership change.
 const (
 	// AddVoter adds a peer, or promotes a learner.
 	AddVoter Change = iota + 1
-	// AddLearner adds a peer that gets the log but does not count, or demotes a voter to one.
+	// AddLearner adds a non-voting peer, or demotes a voter to a learner.
 	AddLearner
-	// Remove takes a peer out.
+	// Remove removes a peer.
 	Remove
 )
 
-// String names the change.
+// String returns the name of the change type.
 func (c Change) String() string {
 	switch c {
 	case AddVoter:
@@ -35,29 +35,31 @@ func (c Change) String() string {
 	return fmt.Sprintf("Change(%d)", uint8(c))
 }
 
-// PeerChange is one change of one peer.
+// PeerChange is a membership change for a single peer.
 type PeerChange struct {
 	Change Change
 	Peer   uint64
 }
 
-// ConfChange is one step of the membership, with the owner's command for it.
+// ConfChange is a membership change, together with the owner's command in Context.
 //
-// A single change is done in one step (Ongaro's thesis, section 4.1). Several at once, or a single one with
-// ExplicitLeave, enter a joint configuration, in which every decision needs a majority of the old voters and one of the
-// new ones (section 4.3). A ConfChange without changes leaves it.
+// A single change is applied in one step (Ongaro's thesis, section 4.1). Multiple changes, or a
+// single change with ExplicitLeave, enter a joint configuration, in which every decision needs a
+// majority of both the old and the new voters (section 4.3). A ConfChange with no changes leaves
+// the joint configuration.
 type ConfChange struct {
 	Changes []PeerChange
-	// ExplicitLeave keeps the group in the joint configuration until a change without changes is proposed. Otherwise
-	// the leader leaves it as soon as the change is applied, by an entry of its own without a Context.
+	// ExplicitLeave keeps the group in the joint configuration until an empty ConfChange is
+	// proposed. Otherwise the leader leaves the joint configuration as soon as the change is
+	// applied, by appending an entry with no Context.
 	ExplicitLeave bool
 	Context       []byte
 }
 
-// Leaves says whether the change leaves a joint configuration.
+// Leaves reports whether the change leaves a joint configuration.
 func (c ConfChange) Leaves() bool { return len(c.Changes) == 0 }
 
-// EntersJoint says whether the change enters a joint configuration.
+// EntersJoint reports whether the change enters a joint configuration.
 func (c ConfChange) EntersJoint() bool {
 	return len(c.Changes) > 1 || (len(c.Changes) == 1 && c.ExplicitLeave)
 }
@@ -80,7 +82,7 @@ func (c ConfChange) encode() *raftpb.ConfChangeV2 {
 	return v2
 }
 
-// IsConfChange says whether an entry changes the membership rather than the data.
+// IsConfChange reports whether an entry changes the membership rather than the data.
 func IsConfChange(e *Entry) bool { return e.GetType() != raftpb.EntryNormal }
 
 // DecodeConfChange returns the change in a committed entry.
@@ -110,9 +112,10 @@ func DecodeConfChange(e *Entry) (ConfChange, error) {
 	return c, nil
 }
 
-// ProposeConfChange appends a membership change. At most one is pending, and none while leadership is being
-// transferred: until then ErrBusy. A joint configuration can only be left, and only that can be left: ErrRefused
-// otherwise.
+// ProposeConfChange proposes a membership change. It returns ErrNotLeader on a follower, and
+// ErrBusy while another change is pending, leadership is being transferred, or no entry of the
+// current term is applied. It returns ErrRefused if the group is in a joint configuration and cc
+// does not leave it, or if cc leaves a joint configuration that the group is not in.
 func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
@@ -126,9 +129,9 @@ func (g *Group) ProposeConfChange(token uint64, cc ConfChange) error {
 	return g.propose(token, &raftpb.Entry{Type: raftpb.EntryConfChangeV2.Enum(), Data: mustMarshal(cc.encode())})
 }
 
-// changePending says whether this leader has a conf change, or one that leaves a joint configuration, that is not
-// applied yet. The library would accept another one, but append an empty entry in its place. No change of an earlier
-// term is pending once an entry of the own term is applied.
+// changePending reports whether this leader has an unapplied conf change, including one that leaves
+// a joint configuration. The library would accept a second change but replace it with an empty
+// entry. Once an entry of the current term is applied, no change from an earlier term is pending.
 func (g *Group) changePending() bool {
 	if slices.ContainsFunc(g.proposed, func(p proposal) bool { return p.change }) {
 		return true
@@ -136,8 +139,8 @@ func (g *Group) changePending() bool {
 	return g.changeAt.Term == g.term && g.changeAt.Index > g.applied.Index
 }
 
-// ApplyConfChange makes a committed change take effect and returns the new membership. The owner calls it while it
-// applies the entry, or not at all if it rejects the change.
+// ApplyConfChange applies a committed change and returns the new membership. The owner calls it
+// while applying the entry, unless it rejects the change.
 func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
 	g.changing = true
 	g.log.conf = g.rn.ApplyConfChange(cc.encode())
@@ -148,10 +151,10 @@ func (g *Group) ApplyConfChange(cc ConfChange) *ConfState {
 	return g.log.conf
 }
 
-// ConfState is the membership as of the applied index. It is not copied.
+// ConfState returns the membership as of the applied index. The caller must not modify it.
 func (g *Group) ConfState() *ConfState { return g.log.conf }
 
-// FormatConf prints a membership with its peers in order.
+// FormatConf formats a membership, with peer IDs sorted.
 func FormatConf(c *ConfState) string {
 	sorted := func(ids []uint64) []uint64 { return slices.Sorted(slices.Values(ids)) }
 	out := fmt.Sprintf("voters %v learners %v", sorted(c.GetVoters()), sorted(c.GetLearners()))
@@ -162,22 +165,24 @@ func FormatConf(c *ConfState) string {
 	return out
 }
 
-// Joint says whether the group is in a joint configuration, as of the applied index.
+// Joint reports whether the group is in a joint configuration, as of the applied index.
 func (g *Group) Joint() bool { return len(g.log.conf.GetVotersOutgoing()) > 0 }
 
-// AutoLeave says whether the group is in a joint configuration that its leader leaves by itself. The library does that
-// as soon as the leader has applied the change, or, if it was elected later, the first entry of its own term. It does
-// not do so during a leader transfer; but no transfer starts while a change is pending, and no change during a
-// transfer.
+// AutoLeave reports whether the group is in a joint configuration that the leader leaves
+// automatically. The library does so as soon as the leader has applied the change or, if the leader
+// was elected later, the first entry of its term. The library skips this during a leader transfer,
+// but transfers and pending changes are mutually exclusive.
 func (g *Group) AutoLeave() bool { return g.log.conf.GetAutoLeave() }
 
-// Transferring says whether this leader is handing leadership over.
+// Transferring reports whether this leader is transferring leadership.
 func (g *Group) Transferring() bool { return g.rn.BasicStatus().LeadTransferee != etcd.None }
 
-// TransferLeader asks the library to hand leadership to peer once that one has caught up; proposals are refused with
-// ErrBusy meanwhile. The library gives up after an election timeout, or when another transfer is asked for; a transfer
-// to the leader itself takes a pending one back. While a conf change is pending there is no transfer. ErrRefused says
-// that peer has no vote, or none after the joint configuration is left, or leads already.
+// TransferLeader starts transferring leadership to peer, which takes over once it has caught up.
+// Proposals fail with ErrBusy in the meantime. The transfer is aborted after an election timeout or
+// when another transfer is requested; a transfer to the leader itself cancels a pending one.
+//
+// It returns ErrNotLeader on a follower and ErrBusy while a conf change may be pending. It returns
+// ErrRefused if peer is not a voter of the incoming configuration or is already the leader.
 func (g *Group) TransferLeader(peer uint64) error {
 	if g.rn.BasicStatus().RaftState != etcd.StateLeader {
 		return ErrNotLeader
@@ -185,7 +190,7 @@ func (g *Group) TransferLeader(peer uint64) error {
 	if !slices.Contains(g.log.conf.GetVoters(), peer) || (peer == g.cfg.Peer && !g.Transferring()) {
 		return ErrRefused
 	}
-	// The pending change may remove the very peer.
+	// The pending change may remove the target peer.
 	if !g.ownTermApplied() || g.changePending() {
 		return ErrBusy
 	}

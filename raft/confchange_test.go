@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/engine"
 )
 
-// TestConfChangeKeepsCommitIndex: the commit index is not worth a write of its own, but goes to the disk with every
-// membership change; see log.keepHard.
+// TestConfChangeKeepsCommitIndex checks that the commit index, which is not written on its own, is
+// persisted with every membership change. See log.keepHard.
 func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	t.Parallel()
 	eng, err := engine.NewSimDisk().Open()

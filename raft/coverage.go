@@ -2,7 +2,7 @@ package raft
 
 import "ordeal/internal/coverage"
 
-// state is one of States.
+// state is an index into States.
 type state uint8
 
 const (
@@ -20,7 +20,7 @@ const (
 	stateLongOldLog
 )
 
-// States are the notable states that one peer of a group can reach.
+// States lists the coverage states that a peer can reach.
 var States = []coverage.State{
 	stateConflict:          {Name: "log-conflict", About: "entries of one leader were replaced by those of another"},
 	stateChangeOverwritten: {Name: "conf-change-overwritten", About: "a membership change in the log was replaced by another entry"},

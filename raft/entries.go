@@ -2,8 +2,8 @@ package raft
 
 import "math"
 
-// Entries returns the log entries (after, to]. It reports false if the log does not hold all of them: they are
-// compacted, or not there yet.
+// Entries returns the log entries in (after, to]. It returns false if any of them has been
+// compacted or not yet appended.
 func (g *Group) Entries(after, to uint64) ([]*Entry, bool) {
 	if after >= to {
 		return nil, true

@@ -2,8 +2,9 @@ package raft
 
 import "go.etcd.io/raft/v3/raftpb"
 
-// entryCache holds the last entries of a log in memory: all that are not durable or not applied yet, and about max bytes of
-// those before them, which followers and the apply path are likely to need next. Older entries are read from the disk.
+// entryCache holds the tail of a log in memory: all entries that are not yet durable or applied,
+// and about max bytes of preceding entries, which followers and the apply path are likely to need
+// next. Older entries are read from disk.
 type entryCache struct {
 	entries []*raftpb.Entry
 	// bytes is the encoded size of entries.
@@ -14,17 +15,17 @@ type entryCache struct {
 	quiet int
 }
 
-// first is the index of the first entry in memory, or of the next one if there is none.
+// first returns the index of the first cached entry, or the next log index if the cache is empty.
 func (t *entryCache) first(l *log) uint64 { return l.lastIndex() + 1 - uint64(len(t.entries)) }
 
-// append adds entries of so many bytes.
+// append adds entries, whose total encoded size is bytes.
 func (t *entryCache) append(entries []*raftpb.Entry, bytes uint64) {
 	t.entries = append(t.entries, entries...)
 	t.bytes += bytes
 	t.quiet = 0
 }
 
-// cut drops the entries from index on. l still has their sizes.
+// cut drops the entries at and after index. l must still hold their sizes.
 func (t *entryCache) cut(l *log, index uint64) {
 	t.stable = min(t.stable, index-1)
 	first := t.first(l)
@@ -38,11 +39,12 @@ func (t *entryCache) cut(l *log, index uint64) {
 	for i := max(index, first); i <= l.lastIndex(); i++ {
 		t.bytes -= uint64(l.sizes[i-l.truncated.Index-1])
 	}
-	// A slice that Entries has returned may still hold the dropped entries, so they must not be overwritten.
+	// A slice that Entries has returned may still hold the dropped entries, so they must not be
+	// overwritten.
 	t.entries = t.entries[:keep:keep]
 }
 
-// drop drops the entries up to index. l still has their sizes.
+// drop drops the entries up to and including index. l must still hold their sizes.
 func (t *entryCache) drop(l *log, index uint64) {
 	first := t.first(l)
 	if index < first {
@@ -51,11 +53,11 @@ func (t *entryCache) drop(l *log, index uint64) {
 	for i := first; i <= index; i++ {
 		t.bytes -= uint64(l.sizes[i-l.truncated.Index-1])
 	}
-	// Copied, so that the old array can be freed once no slice that Entries has returned refers to it.
+	// Copy, so that the old array can be freed once no slice returned by Entries refers to it.
 	t.entries = append([]*raftpb.Entry(nil), t.entries[index-first+1:]...)
 }
 
-// trim releases entries down to the bound once they take twice as much, so that the cost for each entry is small.
+// trim shrinks the cache to max bytes once it exceeds twice that size, which amortizes the cost.
 // applied is the applied index.
 func (t *entryCache) trim(l *log, applied uint64) {
 	if t.bytes > 2*t.max {
@@ -63,7 +65,8 @@ func (t *entryCache) trim(l *log, applied uint64) {
 	}
 }
 
-// release drops the oldest entries that are durable and applied, until no more than keep bytes are left.
+// release drops the oldest entries that are durable and applied, until no more than keep bytes are
+// left.
 func (t *entryCache) release(l *log, applied, keep uint64) {
 	index, bytes := t.first(l)-1, t.bytes
 	for index < min(applied, t.stable) && bytes > keep {

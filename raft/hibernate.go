@@ -4,9 +4,10 @@ import (
 	etcd "go.etcd.io/raft/v3"
 )
 
-// CanHibernate says whether this leader's group has nothing left to do: every peer has answered lately and has the
-// whole log, all of it is committed and applied here, and no transfer, conf change, snapshot or read is under way. Such
-// a group needs no ticks until there is work, as long as the leader's store is monitored by other means.
+// CanHibernate reports whether this leader's group is idle: every peer is recently active and has
+// the whole log, the log is committed and applied locally, and no transfer, conf change, snapshot
+// or read is in progress. An idle group needs no ticks, provided that the leader's store is
+// monitored by other means.
 func (g *Group) CanHibernate() bool {
 	last := g.log.lastIndex()
 	if g.applied.Index != last || !g.ownTermApplied() || g.busy() || len(g.log.conf.GetVotersOutgoing()) > 0 {
@@ -24,14 +25,14 @@ func (g *Group) CanHibernate() bool {
 	return all
 }
 
-// CanHibernateAt says whether this follower may hibernate with a leader of term whose log ends at last: its own log
-// ends there too, and all of it is committed and applied.
+// CanHibernateAt reports whether this follower can hibernate with a leader that has the given term
+// and last index. The follower's log must end at the same index and be fully committed and applied.
 func (g *Group) CanHibernateAt(term, last uint64) bool {
 	return g.role == etcd.StateFollower && g.lead != 0 && g.term == term && !g.busy() &&
 		g.log.lastIndex() == last && g.applied.Index == last && g.log.hard.GetCommit() == last
 }
 
-// busy says whether the group has output for Ready, or has pending proposals or reads.
+// busy reports whether the group has output for Ready, or has pending proposals or reads.
 func (g *Group) busy() bool {
 	return len(g.proposed) > 0 || len(g.reads.rounds) > 0 || g.reads.size() > 0 || g.HasReady()
 }
@@ -42,10 +43,11 @@ func (g *Group) Hibernate() {
 	g.reads = readQueue{seq: g.reads.seq}
 }
 
-// LeaderSilent advances the election timer of a hibernating follower, after its leader's store was silent for an
-// election timeout: from the next tick on the follower votes for others again, and it campaigns after its jitter. It
-// does nothing while the follower's promise for a lease lasts: the store is monitored by messages of its own, which may
-// be lost while Raft heartbeats arrive.
+// LeaderSilent advances the election timer of a hibernating follower whose leader's store has been
+// silent for an election timeout. From the next tick the follower grants votes again, and it
+// campaigns after its jitter. LeaderSilent does nothing while the follower's lease promise holds,
+// because store liveness uses separate messages, which may be lost while Raft heartbeats still
+// arrive.
 func (g *Group) LeaderSilent() {
 	if g.WithholdsVotes() {
 		return

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/engine"
 )
 
-// logModel is a log with everything in memory, and the real one beside it.
+// logModel pairs a real log with an in-memory reference model.
 type logModel struct {
 	t         *rapid.T
 	eng       *engine.Engine
@@ -32,7 +32,7 @@ func (m *logModel) commit(do func(b *engine.Batch)) {
 	m.eng.Commit(b)
 }
 
-// append adds entries, perhaps in place of some that are not applied, and perhaps makes them durable.
+// append adds entries, possibly replacing unapplied ones, and randomly marks them durable.
 func (m *logModel) append(*rapid.T) {
 	low := max(m.applied, m.truncated.Index) + 1
 	first := rapid.Uint64Range(low, m.last()+1).Draw(m.t, "first")
@@ -92,7 +92,7 @@ func (m *logModel) reload(*rapid.T) {
 	m.l = l
 }
 
-// check compares all that a log can be asked.
+// check compares the log with the model on every query.
 func (m *logModel) check(*rapid.T) {
 	last, err := m.l.LastIndex()
 	require.NoError(m.t, err)
@@ -132,7 +132,8 @@ func (m *logModel) check(*rapid.T) {
 	require.True(m.t, keep == m.truncated.Index || m.bytes(keep-1) > size)
 }
 
-// TestLogHoldsItsTail: whatever of it is in memory, a log answers like one that holds everything.
+// TestLogHoldsItsTail checks that a log behaves like a fully in-memory log, regardless of which
+// entries are cached.
 func TestLogHoldsItsTail(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -150,7 +151,7 @@ func TestLogHoldsItsTail(t *testing.T) {
 	})
 }
 
-// TestLogMissingOnDisk: a log that is not there is a broken invariant, and no shorter log.
+// TestLogMissingOnDisk checks that a missing entry causes a panic rather than a short read.
 func TestLogMissingOnDisk(t *testing.T) {
 	t.Parallel()
 	disk := engine.NewSimDisk()

@@ -2,7 +2,8 @@ package raft
 
 import "fmt"
 
-// logger drops all messages of the library except fatal ones, which panic. The owner learns everything else from Ready.
+// logger discards the library's log messages, except that fatal messages panic. The owner gets all
+// other information from Ready.
 type logger struct {
 	region, peer uint64
 }

@@ -8,8 +8,8 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestAnswerToAnEarlierLife: what a follower had asked for before it was restarted may be answered late. The index in
-// it is as of then, and is none for a read that came since.
+// TestAnswerToAnEarlierLife checks that a delayed response to a ReadIndex request from before a
+// restart does not confirm a later read, for which its index is stale.
 func TestAnswerToAnEarlierLife(t *testing.T) {
 	t.Parallel()
 	s := &script{cut: map[uint64]bool{}}

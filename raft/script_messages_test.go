@@ -10,8 +10,9 @@ import (
 	"ordeal/internal/engine"
 )
 
-// fill puts on a peer's disk what its line says, from an earlier life: its term, vote and commit index, and the entries
-// behind InitialIndex by their terms. Entries of one index and term are equal.
+// fill writes the initial state from a peer's input line to its disk: term, vote, commit index, and
+// the entries after InitialIndex, given by their terms. Entries with the same index and term are
+// identical.
 func (s *script) fill(m *member, lines string) {
 	for line := range strings.Lines(lines) {
 		id, args, err := datadriven.ParseLine(line)
@@ -38,7 +39,7 @@ func (s *script) fill(m *member, lines string) {
 	}
 }
 
-// values are what an argument has, none if it is not there.
+// values returns the values of the named argument, or nil if it is absent.
 func values(args []datadriven.CmdArg, name string) []string {
 	for _, a := range args {
 		if a.Key == name {
@@ -48,7 +49,7 @@ func values(args []datadriven.CmdArg, name string) []string {
 	return nil
 }
 
-// value is a number among the arguments, or 0.
+// value returns the named numeric argument, or 0 if it is absent.
 func value(args []datadriven.CmdArg, name string) uint64 {
 	if v := values(args, name); len(v) > 0 {
 		return number(v[0])
@@ -56,7 +57,7 @@ func value(args []datadriven.CmdArg, name string) uint64 {
 	return 0
 }
 
-// place is an argument of the form INDEX/TERM.
+// place parses an argument of the form INDEX/TERM.
 func place(args []datadriven.CmdArg, name string) ID {
 	v := values(args, name)
 	if len(v) == 0 {
@@ -66,7 +67,7 @@ func place(args []datadriven.CmdArg, name string) ID {
 	return ID{Index: number(i), Term: number(t)}
 }
 
-// entries makes entries behind another one, by their terms.
+// entries builds the entries that follow after, from the terms in the named argument.
 func entries(after ID, args []datadriven.CmdArg, name string) []*Entry {
 	var out []*Entry
 	for i, v := range values(args, name) {
@@ -76,8 +77,12 @@ func entries(after ID, args []datadriven.CmdArg, name string) []*Entry {
 	return out
 }
 
-// step gives a peer a message: step N MsgType from=N term=N [after=INDEX/TERM] [entries=(TERM,...)] [commit=N] [reject]
-// [voters=(N,...)], the last for a snapshot as of after. What it answers is printed and goes nowhere.
+// step delivers a message to a peer:
+//
+//	step N MsgType from=N term=N [after=INDEX/TERM] [entries=(TERM,...)] [commit=N] [reject]
+//	[voters=(N,...)]
+//
+// voters applies to a snapshot at position after. Responses are printed but not delivered.
 func (s *script) step(m *member, d *datadriven.TestData) {
 	s.mail = true
 	args := d.CmdArgs[2:]
@@ -102,7 +107,7 @@ func (s *script) step(m *member, d *datadriven.TestData) {
 	s.settle()
 }
 
-// letter prints a message.
+// message formats a message.
 func message(m *Message) string {
 	out := fmt.Sprintf("%d>%d %s term %d", m.GetFrom(), m.GetTo(), m.GetType(), m.GetTerm())
 	switch m.GetType() {
@@ -126,7 +131,7 @@ func message(m *Message) string {
 	return out
 }
 
-// logs prints what each peer has in its log, by index and term, and how far it knows that to be committed.
+// logs prints each peer's hard state and the index and term of its log entries.
 func (s *script) logs() {
 	for _, m := range s.peers {
 		var out strings.Builder

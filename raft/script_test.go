@@ -15,13 +15,12 @@ import (
 	"ordeal/internal/engine"
 )
 
-// TestScripts runs the scripts in testdata: each is a story of one group, readable without the code. The commands are
-// those of script.run.
+// TestScripts runs the datadriven scripts in testdata. See script.run for the commands.
 func TestScripts(t *testing.T) {
 	t.Parallel()
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		if filepath.Ext(path) != ".txt" {
-			return // an input of a fuzz target
+			return // fuzz corpus file
 		}
 		t.Parallel()
 		s := &script{cut: map[uint64]bool{}}
@@ -29,12 +28,12 @@ func TestScripts(t *testing.T) {
 	})
 }
 
-// script is a group of peers with a network between them that delivers in rounds. Disks lose on a crash what was not
-// synced; "stall" keeps a peer's disk from syncing.
+// script is a group of peers connected by a network that delivers messages in rounds. A crash loses
+// unsynced writes, and the "stall" command prevents a peer's disk from syncing.
 type script struct {
 	peers []*member
 	cut   map[uint64]bool
-	// mail says that messages are printed and go nowhere.
+	// mail causes messages to be printed instead of delivered.
 	mail  bool
 	out   strings.Builder
 	token uint64
@@ -61,12 +60,15 @@ type member struct {
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	s.out.Reset()
-	if s.mail = d.HasArg("mail"); s.mail { // any command: what would be sent is printed and goes nowhere
+	if s.mail = d.HasArg("mail"); s.mail {
+		// valid for any command: print messages instead of sending
 		d.CmdArgs = slices.DeleteFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == "mail" })
 	}
 	switch d.Cmd {
-	// group voters=(1,2,3) [empty=(4)] [leases]: of 8 s, promises of 10 ticks; a tick is a second. What peers have on
-	// their disks is below, such as 2 term=7 vote=1 commit=6 log=(6,7).
+	// group voters=(1,2,3) [empty=(4)] [leases]
+	//
+	// Leases last 8s, promises last 10 ticks, and a tick is 1s. Input lines give the peers' initial
+	// disk state, such as "2 term=7 vote=1 commit=6 log=(6,7)".
 	case "group":
 		s.newGroup(d)
 	case "campaign":
@@ -152,7 +154,8 @@ func (s *script) byID(id uint64) *member {
 	return nil
 }
 
-// newGroup starts voters with an empty state machine, and empty peers that know nothing, as if made by a message.
+// newGroup starts voters with an empty state machine, and uninitialized peers as if created by a
+// message.
 func (s *script) newGroup(d *datadriven.TestData) {
 	conf := &ConfState{}
 	s.peers = nil
@@ -214,7 +217,7 @@ func (s *script) propose(m *member, args []datadriven.CmdArg) {
 	s.settle()
 }
 
-// change proposes a membership change; without changes it leaves a joint configuration.
+// change proposes a membership change. With no changes, it leaves the joint configuration.
 func (s *script) change(m *member, args []datadriven.CmdArg) {
 	kinds := map[string]Change{"add": AddVoter, "add-learner": AddLearner, "remove": Remove}
 	cc := ConfChange{Context: []byte("made by a script")}
@@ -232,7 +235,7 @@ func (s *script) change(m *member, args []datadriven.CmdArg) {
 	s.settle()
 }
 
-// describe prints a change for people.
+// describe formats a conf change.
 func describe(cc ConfChange) string {
 	if cc.Leaves() {
 		if cc.Context == nil {
@@ -250,7 +253,7 @@ func describe(cc ConfChange) string {
 	return strings.Join(words, " ")
 }
 
-// settle lets turns run and messages travel until nothing happens any more.
+// settle runs all peers and delivers messages until the group is quiescent.
 func (s *script) settle() {
 	for busy := true; busy; {
 		busy = false
@@ -262,7 +265,7 @@ func (s *script) settle() {
 	}
 }
 
-// turn is what an owner does: step, ready, write, apply, sync, release.
+// turn runs one iteration of an owner's event loop: step, ready, write, apply, sync and send.
 func (s *script) turn(m *member) bool {
 	in := m.inbox
 	m.inbox = nil

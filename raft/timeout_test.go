@@ -9,8 +9,9 @@ import (
 	"ordeal/internal/engine"
 )
 
-// TestElectionTimeouts looks at what the library draws by itself and at what a seeded world draws: a peer that hears
-// nothing starts an election after ElectionTicks to twice as many, spread over all of them, and two are seldom first.
+// TestElectionTimeouts checks both the library's randomized timeouts and seeded jitter. An isolated
+// peer must campaign after between ElectionTicks and 2*ElectionTicks, with timeouts spread over
+// that range and few ties for the earliest timeout.
 func TestElectionTimeouts(t *testing.T) {
 	t.Parallel()
 	const electionTicks, peers, rounds = 10, 5, 200
@@ -50,7 +51,7 @@ func TestElectionTimeouts(t *testing.T) {
 	}
 }
 
-// ticksToCampaign is after how many ticks a peer asks for votes.
+// ticksToCampaign returns the number of ticks until a peer sends its first pre-vote request.
 func ticksToCampaign(
 	t *testing.T, eng *engine.Engine, region, id, term uint64, electionTicks int, jitter func(id, term uint64) int,
 ) int {
