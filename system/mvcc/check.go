@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// IsRead says whether a call changes nothing.
+// IsRead reports whether call is read-only.
 func IsRead(call proto.Message) bool {
 	switch call.(type) {
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.ScanRequest, *kvrpcpb.ScanLockRequest:
@@ -19,7 +19,8 @@ func IsRead(call proto.Message) bool {
 	return false
 }
 
-// Keys are the plain keys that a call names, all of which must be in the region. A range is not among them.
+// Keys returns the unencoded keys of a request, all of which must be in the region. Range bounds
+// are not included.
 func Keys(call proto.Message) [][]byte {
 	switch r := call.(type) {
 	case *kvrpcpb.GetRequest:
@@ -41,16 +42,19 @@ func Keys(call proto.Message) [][]byte {
 }
 
 const (
-	// keysMax is the most keys of a call. TiKV's client fills its batches up to 16 KiB, however small the keys are.
+	// keysMax is the maximum number of keys in a request. TiKV's client fills batches up to 16 KiB,
+	// however small the keys are.
 	keysMax = 16 << 10
-	// callSizeMax is the largest call, in bytes. It fits into a log entry beside its first key.
+	// callSizeMax is the maximum request size in bytes. It leaves space in a log entry for a copy
+	// of the first key.
 	callSizeMax = region.RaftEntrySizeMax - 2*region.MaxKeySize
 )
 
-// mutations are the kinds that can be prewritten.
+// mutations lists the operations that can be prewritten.
 var mutations = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kvrpcpb.Op_Insert, kvrpcpb.Op_CheckNotExists}
 
-// Check says what is wrong with a call, whatever its region.
+// Check validates a request independently of its region. It returns an error if the request type or
+// a mutation is unsupported, or if a size limit is exceeded.
 func Check(call proto.Message) error {
 	keys, size := Keys(call), 0
 	if n := proto.Size(call); len(keys) > keysMax || n > callSizeMax {

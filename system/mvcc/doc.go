@@ -1,24 +1,28 @@
-// Package mvcc has the rules of transactions: snapshot isolation after Google's Percolator, with the calls of TiKV's
-// clients.
+// Package mvcc implements Percolator-style transactions with snapshot isolation, using the request
+// types of TiKV's clients.
 //
-// A client takes a start timestamp from PD and reads as of that. To commit it locks all keys that it writes (prewrite),
-// takes a commit timestamp, commits one of them, the primary, and then the others. The lock of the primary decides: who
-// meets a lock that a dead client has left asks its primary what became of the transaction, and ends the lock alike.
+// A client obtains a start timestamp from PD and reads at that timestamp. To commit, it locks all
+// the keys it writes (prewrite), obtains a commit timestamp, commits the primary key, and then
+// commits the others. The primary determines the outcome: a client that encounters a lock left by a
+// failed client checks the status of the primary and resolves the lock accordingly.
 //
-// # Data
+// # Data layout
 //
-// Keys are encoded, so that one key's records stand together and keys sort as before. With E(k) for the encoded key:
+// Keys use an order-preserving encoding that keeps the records of a key adjacent. With E(k) as the
+// encoded key:
 //
-//	E(k) 0            the key's state (TxnKey): its lock, and its last commit
-//	E(k) 1 ^commit    what was committed at a timestamp: start_ts, 8 bytes, then "p" and the value, "r" for one that has a record
-//	                  of its own, or "d" for a deletion
-//	E(k) 2 ^start     how a transaction ended here: when it was committed, 8 bytes, or 0 if it was rolled back
-//	E(k) 3 ^start     a long value, written with the lock: a commit does not copy it
+//	E(k) 0          key state (TxnKey): the lock and the last commit
+//	E(k) 1 ^commit  committed version: start_ts (8 bytes), then "p" and the value,
+//	            "r" if the value is stored separately, or "d" for a deletion
+//	E(k) 2 ^start   transaction outcome: commit timestamp (8 bytes), 0 if rolled back
+//	E(k) 3 ^start   long value, written at prewrite so that commit need not copy it
 //
-// Timestamps are inverted and big-endian: the newest record comes first. Borders of regions are encoded keys without more.
+// Timestamps are inverted and big-endian, so the newest record sorts first. Region boundaries are
+// encoded keys with no suffix.
 //
 // # Evaluation
 //
-// Execute evaluates a command when its log entry is applied. It depends on nothing but the command and the region's data, so
-// that all replicas come to the same result, and it reads single records only. Read answers reads.
+// Execute evaluates a command when its log entry is applied. The result depends only on the command
+// and the region's data, so all replicas agree. Execute uses only point reads. Read serves
+// read-only requests.
 package mvcc

@@ -11,12 +11,14 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// Reader reads one record of the region, as of the last command. An error says that the data can't be trusted.
+// Reader reads single records of a region, including the writes of all earlier commands. An error
+// means that the data is corrupt.
 type Reader interface {
 	Read(key []byte) (value []byte, ok bool, err error)
 }
 
-// Execute evaluates a command. It returns the answer, and what it puts and deletes. If reading fails there is neither.
+// Execute evaluates a write command and returns its response and the writes to apply. It returns
+// only an error if a read fails, and panics if call is not a write command.
 func Execute(data Reader, call proto.Message) (proto.Message, []*ordealpb.Op, error) {
 	c := &command{data: data}
 	var answer proto.Message
@@ -48,11 +50,11 @@ func Execute(data Reader, call proto.Message) (proto.Message, []*ordealpb.Op, er
 	return answer, c.writes, nil
 }
 
-// command is the evaluation of one command.
+// command holds the state of a command being evaluated.
 type command struct {
 	data   Reader
 	writes []*ordealpb.Op
-	// err is the first error of data. The command goes on as if it had found nothing.
+	// err is the first read error. Evaluation continues as if the record were absent.
 	err error
 }
 
@@ -98,20 +100,21 @@ func (c *command) save(r record) {
 	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
 }
 
-// locks says whether a transaction has the lock.
+// locks reports whether the transaction with the given start timestamp holds the lock.
 func (r record) locks(start uint64) bool { return r.Lock != nil && r.Lock.GetLockVersion() == start }
 
-// locked is the error for those who meet the lock.
+// locked returns the error for a request that is blocked by the lock.
 func (r record) locked() *kvrpcpb.KeyError { return &kvrpcpb.KeyError{Locked: r.lockInfo()} }
 
-// lockInfo is the lock as clients see it.
+// lockInfo returns a copy of the lock for a response.
 func (r record) lockInfo() *kvrpcpb.LockInfo {
 	lock := proto.CloneOf(r.Lock)
 	lock.Key = r.key
 	return lock
 }
 
-// ended says whether a transaction has ended at a key: when it was committed, or 0 for a rollback.
+// ended returns a transaction's commit timestamp at a key, or 0 if it was rolled back. ok is false
+// if no outcome is recorded.
 func (c *command) ended(r record, start uint64) (commit uint64, ok bool) {
 	b, ok := c.read(timeKey(r.encoded, recordEnd, start))
 	if !ok {
@@ -120,7 +123,8 @@ func (c *command) ended(r record, start uint64) (commit uint64, ok bool) {
 	return binary.BigEndian.Uint64(b), true
 }
 
-// end ends a transaction at a key, at which it may have the lock. commit is 0 for a rollback.
+// end records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
+// for a rollback.
 func (c *command) end(r record, start, commit uint64) {
 	if r.locks(start) {
 		if commit != 0 {
@@ -133,7 +137,7 @@ func (c *command) end(r record, start, commit uint64) {
 	c.put(timeKey(r.encoded, recordEnd, start), binary.BigEndian.AppendUint64(nil, commit))
 }
 
-// release makes the value in the lock a version.
+// release turns the value stored in the lock into a committed version.
 func (c *command) release(r record, commit uint64) {
 	v := version{startTS: r.Lock.GetLockVersion()}
 	r.CommitTs, r.StartTs = commit, v.startTS
@@ -146,14 +150,14 @@ func (c *command) release(r record, commit uint64) {
 	case kvrpcpb.Op_Del:
 		r.ValueTs, v.kind = 0, versionDelete
 	default:
-		return // the key was only kept from changing
+		return // a lock without a write creates no version
 	}
 	c.put(timeKey(r.encoded, recordVersion, commit), v.marshal())
 }
 
-// commit commits the transaction's keys, all or none. If all of them are committed already, the
-// response has the timestamp of that commit. It can differ from the request's: a client retries
-// with a later timestamp after CommitTsExpired, and a copy of its first request may still arrive.
+// commit atomically commits the given keys. If all of them are already committed, the response has
+// the timestamp of that commit. It can differ from the request's, because a client retries with a
+// later timestamp after CommitTsExpired and a duplicate of its first request may still arrive.
 func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	start, at := req.GetStartVersion(), req.GetCommitVersion()
 	var earlier uint64
@@ -162,7 +166,7 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 		if !r.locks(start) {
 			if commit, ok := c.ended(r, start); ok && commit != 0 {
 				earlier = commit
-				continue // the client repeats itself, or somebody else has resolved the lock
+				continue // duplicate request, or another client resolved the lock
 			}
 			return c.failCommit(&kvrpcpb.KeyError{
 				Retryable:       fmt.Sprintf("transaction %d has no lock on the key", start),
@@ -182,13 +186,14 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	return &kvrpcpb.CommitResponse{CommitVersion: at}
 }
 
-// failCommit takes back what the command has done to other keys.
+// failCommit discards the command's writes and returns an error response.
 func (c *command) failCommit(why *kvrpcpb.KeyError) *kvrpcpb.CommitResponse {
 	c.writes = nil
 	return &kvrpcpb.CommitResponse{Error: why}
 }
 
-// batchRollback leaves a record even where the transaction has no lock, so that a late prewrite fails.
+// batchRollback rolls back the given keys. It records the rollback even if the transaction holds no
+// lock, so that a delayed prewrite fails.
 func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.BatchRollbackResponse {
 	start := req.GetStartVersion()
 	for _, key := range req.GetKeys() {
@@ -221,7 +226,7 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 	return &kvrpcpb.TxnHeartBeatResponse{LockTtl: r.Lock.GetLockTtl()}
 }
 
-// resolveLock ends the locks of a transaction as the transaction itself has ended.
+// resolveLock commits or rolls back a transaction's locks according to its known outcome.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	for _, key := range req.GetKeys() {
 		if r := c.load(key); r.locks(req.GetStartVersion()) {

@@ -11,20 +11,24 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// Garbage is what a part of a region has that no transaction needs from the safe point on.
+// Garbage describes the records in part of a region that no transaction at or after the safe point
+// needs.
 type Garbage struct {
-	// Ops remove it. It stays garbage, however the region changes meanwhile.
+	// Ops deletes the records. The operations remain safe to apply if the region changes in the
+	// meantime.
 	Ops []*ordealpb.Op
-	// Locks are those of transactions that began up to a given timestamp.
+	// Locks holds the locks of transactions that started at or before locksUntil.
 	Locks []*kvrpcpb.LockInfo
-	// Later says that a later safe point may find more, even if nothing is written meanwhile.
+	// Later is set if a later safe point may yield more garbage, even without further writes.
 	Later bool
 }
 
-// FindGarbage looks through the records of a region, from one on. next is where it has stopped at BytesMax, nil at the end.
+// FindGarbage scans a region's records starting at from. It stops after about r.BytesMax bytes and
+// returns the resume key in next, which is nil at the end of the region.
 //
-// Of each key the newest version up to the safe point stays, unless it is a deletion. The end of a transaction goes when the
-// locks are resolved that the transaction may have left elsewhere: those of all that began up to the safe point must be.
+// The newest version of each key at or before the safe point is kept, unless it is a deletion.
+// Transaction outcome records are deleted too, so all locks of transactions that started at or
+// before the safe point must already be resolved, in every region.
 func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage, next []byte, err error) {
 	s := &sweep{safePoint: safePoint, locksUntil: locksUntil}
 	if err := s.resume(r, from); err != nil {
@@ -48,20 +52,20 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 	return s.Garbage, next, err
 }
 
-// recordCost is what a sweep is charged for each record beside its bytes.
+// recordCost is the per-record overhead, in bytes, charged to a sweep.
 const recordCost = 64
 
-// sweep goes through records in their order.
+// sweep holds the state of an ordered scan for garbage.
 type sweep struct {
 	Garbage
 	safePoint, locksUntil uint64
-	// encoded is the key that the records belong to. found says that its newest version up to the safe point has come, and
-	// deletion is that one if it is a deletion.
+	// encoded is the current key. found is set once its newest version at or before the safe point
+	// has been seen. deletion is that version's record key if it is a deletion.
 	encoded, deletion []byte
 	found             bool
 }
 
-// resume finds out what the sweep would know if it had begun with the first record of the key.
+// resume restores the state that the sweep would have if it had started at the key's first record.
 func (s *sweep) resume(r Region, from []byte) error {
 	if len(from) == 0 || IsBorder(from) {
 		return nil
@@ -127,7 +131,8 @@ func (s *sweep) seeState(k, v []byte) {
 	}
 }
 
-// endVersions removes a deletion after all that it hides. If the sweep stops between the two, the next one removes it.
+// endVersions removes a deletion marker after all the versions that it shadows. If the sweep stops
+// in between, the next sweep removes the marker.
 func (s *sweep) endVersions() {
 	if s.deletion != nil {
 		s.remove(s.deletion)
@@ -139,14 +144,15 @@ func (s *sweep) remove(k []byte) {
 	s.Ops = append(s.Ops, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: bytes.Clone(k)})
 }
 
-// tooOld is the error for a transaction that began before the safe point: versions that it should see may be missing, and so
-// may what stops it from writing.
+// tooOld returns the error for a transaction that started before the safe point. The versions it
+// should read, and the records it would conflict with, may have been collected.
 func tooOld(start, safePoint uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d began before the safe point %d: old versions are kept for a "+
 		"limited time only", start, safePoint)}
 }
 
-// Refuse answers a command that would lock keys for a transaction from before the safe point; it returns nil for others.
+// Refuse returns an error response if call would lock keys for a transaction that started before
+// the safe point, and nil otherwise.
 func Refuse(call proto.Message, safePoint uint64) proto.Message {
 	switch r := call.(type) {
 	case *kvrpcpb.PrewriteRequest:

@@ -8,17 +8,19 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// An encoded key is a sequence of groups. Each has groupSize bytes of the key, filled up with zeros, and a byte that is
-// groupFull less the number of those zeros. The last group has at least one. This is how TiKV encodes keys.
+// Keys use TiKV's memcomparable encoding. An encoded key is a sequence of groups, each with
+// groupSize bytes of the key, padded with zeros, and a marker byte equal to groupFull minus the
+// padding length. The last group has at least one byte of padding.
 const (
 	groupSize = 8
 	groupFull = 0xff
 )
 
-// KeySizeMax is the longest key, in bytes: encoded it is no longer than any key may be.
+// KeySizeMax is the maximum key size in bytes. An encoded key of this size fits in
+// region.MaxKeySize.
 const KeySizeMax = region.MaxKeySize/(groupSize+1)*groupSize - groupSize
 
-// Encode returns the encoded key.
+// Encode returns the order-preserving encoding of key.
 func Encode(key []byte) []byte {
 	b := make([]byte, 0, (len(key)/groupSize+1)*(groupSize+1))
 	for {
@@ -32,7 +34,8 @@ func Encode(key []byte) []byte {
 	}
 }
 
-// EncodeEnd encodes the end of a range, where an empty key is the end of the key space.
+// EncodeEnd encodes the end of a range. It returns nil for an empty key, which denotes the end of
+// the key space.
 func EncodeEnd(key []byte) []byte {
 	if len(key) == 0 {
 		return nil
@@ -40,7 +43,7 @@ func EncodeEnd(key []byte) []byte {
 	return Encode(key)
 }
 
-// border is the length of the encoded key that b begins with, 0 if there is none.
+// border returns the length of the encoded key at the start of b, or 0 if there is none.
 func border(b []byte) int {
 	for i := groupSize; i < len(b); i += groupSize + 1 {
 		if b[i] == groupFull {
@@ -55,13 +58,13 @@ func border(b []byte) int {
 	return 0
 }
 
-// Border returns the encoded key that a record's key begins with.
+// Border returns the encoded-key prefix of a record key.
 func Border(record []byte) []byte { return record[:border(record)] }
 
-// IsBorder says whether a region may begin at b.
+// IsBorder reports whether b is a valid region boundary, that is, an encoded key with no suffix.
 func IsBorder(b []byte) bool { return len(b) > 0 && border(b) == len(b) }
 
-// Decode returns the key that was encoded.
+// Decode reverses Encode. It panics if encoded does not start with an encoded key.
 func Decode(encoded []byte) []byte {
 	n := border(encoded)
 	if n == 0 {
@@ -75,7 +78,7 @@ func Decode(encoded []byte) []byte {
 	return key
 }
 
-// The kinds of records behind an encoded key.
+// Record kinds, stored in the byte after the encoded key.
 const (
 	recordState   = 0
 	recordVersion = 1
@@ -89,7 +92,7 @@ func timeKey(encoded []byte, kind byte, ts uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(encoded[:len(encoded):len(encoded)], kind), ^ts)
 }
 
-// splitRecord returns the parts of a record's key. ts is 0 for a state.
+// splitRecord parses a record key. ts is 0 for a state record.
 func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	if !IsRecord(b) {
 		panic(fmt.Sprintf("mvcc: %x is no key of a record", b))
@@ -101,17 +104,17 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	return encoded, kind, ts
 }
 
-// IsRecord says whether b is the key of a record.
+// IsRecord reports whether b is a valid record key.
 func IsRecord(b []byte) bool {
 	n := border(b)
 	rest := b[n:]
 	return n > 0 && (len(rest) == 1 && rest[0] == recordState || len(rest) == 1+8 && rest[0] != recordState)
 }
 
-// version is what was committed at some time.
+// version is a committed write to a key.
 type version struct {
 	startTS uint64
-	// kind says what it is; only versionPut has the value here.
+	// kind is the version type. Only versionPut stores its value inline.
 	kind  byte
 	value []byte
 }
@@ -122,7 +125,7 @@ const (
 	versionDelete = 'd'
 )
 
-// shortValueMax is the longest value, in bytes, that has no record of its own, as in TiKV.
+// shortValueMax is the size in bytes of the largest value that is stored inline, as in TiKV.
 const shortValueMax = 255
 
 func (v version) marshal() []byte {
@@ -130,7 +133,7 @@ func (v version) marshal() []byte {
 	return append(append(b, v.kind), v.value...)
 }
 
-// readVersion reads a version, whose value lies in b.
+// readVersion decodes a version. The returned value aliases b.
 func readVersion(b []byte) version {
 	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionApart, versionDelete}, rune(b[8])) {
 		panic(fmt.Sprintf("mvcc: %x is no version", b[:min(len(b), 9)]))
@@ -138,7 +141,7 @@ func readVersion(b []byte) version {
 	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
 }
 
-// valueOf returns the value in a version, nil for a deletion.
+// valueOf returns the value of a version, or nil for a deletion.
 func valueOf(data Reader, encoded []byte, v version) ([]byte, error) {
 	switch v.kind {
 	case versionDelete:

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEncodedAsInTiKV has examples from the comment of TiKV's own encoder.
+// TestEncodedAsInTiKV checks the examples in the documentation of TiKV's encoder.
 func TestEncodedAsInTiKV(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{

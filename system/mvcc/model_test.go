@@ -16,7 +16,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// memory is a region's data.
+// memory is an in-memory implementation of Snapshot.
 type memory map[string][]byte
 
 func (m memory) Read(key []byte) ([]byte, bool, error) {
@@ -60,7 +60,7 @@ func (m memory) apply(writes []*ordealpb.Op) {
 	}
 }
 
-// commit writes a key.
+// commit prewrites and commits a single key.
 func commit(t *testing.T, data memory, start, at uint64, key, value string) {
 	t.Helper()
 	require.Empty(t, execute[*kvrpcpb.PrewriteResponse](t, data, &kvrpcpb.PrewriteRequest{
@@ -71,31 +71,32 @@ func commit(t *testing.T, data memory, start, at uint64, key, value string) {
 	}).GetError())
 }
 
-// transaction is a client's, which may die after each step.
+// transaction is the state of a client, which may crash after any step.
 type transaction struct {
 	start, commit uint64
 	keys          []string
-	// since is the timestamp after which nobody else may commit a key. A pessimistic transaction has it from the locks that it
-	// takes first; forUpdate is the last of them.
+	// since holds, for each key, the timestamp after which no other transaction may commit it. For
+	// a pessimistic transaction, this is the timestamp of its lock; forUpdate is the latest such
+	// timestamp.
 	since       map[string]uint64
 	pessimistic bool
 	forUpdate   uint64
-	// locked is how many keys are locked, and done how many are committed.
+	// locked and done are the numbers of prewritten and committed keys.
 	locked, done int
 }
 
-// model runs clients against a region and knows what must come of it.
+// model runs clients against a region and tracks the expected results.
 type model struct {
 	t    *testing.T
 	rng  *rand.Rand
 	data memory
 	last uint64
 	open []*transaction
-	// all are those that ever began: a message of theirs may arrive late, or again.
+	// all holds every transaction started, whose requests may be delayed or duplicated.
 	all []*transaction
-	// committed are the transactions whose primary was committed.
+	// committed holds the transactions whose primary is committed.
 	committed []*transaction
-	// seen is what was read at each timestamp: later commits must not change it.
+	// seen holds the result of the read at each timestamp. Later commits must not change it.
 	seen map[uint64]map[string]string
 	// safePoint is the timestamp before which versions were removed.
 	safePoint uint64
@@ -103,7 +104,7 @@ type model struct {
 
 const modelTTL = 3 // milliseconds
 
-// now returns a new timestamp; time passes now and then.
+// now returns a new timestamp, occasionally advancing the physical time.
 func (m *model) now() uint64 {
 	if m.last++; m.rng.IntN(20) == 0 {
 		m.last += 1 << 18
@@ -118,7 +119,7 @@ func value(start uint64, key string) string {
 	return strings.Repeat(fmt.Sprintf("%s by %d ", key, start), 1+int(start%3)*20)
 }
 
-// want is the value of a key at a timestamp, "" if it does not exist.
+// want returns the expected value of key at ts, or "" if the key does not exist.
 func (m *model) want(key string, ts uint64) string {
 	newest := &transaction{}
 	for _, x := range m.committed {
@@ -163,7 +164,8 @@ func (m *model) lock(x *transaction, key string) bool {
 	return true
 }
 
-// meet handles what keeps a transaction from locking a key: it resolves the lock of another one, and gives up otherwise.
+// meet handles a failure to lock a key. It resolves a conflicting lock, and rolls x back on any
+// other error.
 func (m *model) meet(x *transaction, e *kvrpcpb.KeyError) bool {
 	if e.GetLocked() == nil {
 		m.rollback(x)
@@ -173,7 +175,7 @@ func (m *model) meet(x *transaction, e *kvrpcpb.KeyError) bool {
 	return true
 }
 
-// step is the next call of a transaction's client. It returns whether there will be another one.
+// step makes a transaction's next request and reports whether more will follow.
 func (m *model) step(x *transaction) bool {
 	if len(x.since) < len(x.keys) {
 		return m.lock(x, x.keys[len(x.since)])
@@ -234,7 +236,7 @@ func (m *model) rollback(x *transaction) {
 	require.Nil(m.t, resp.GetError())
 }
 
-// resolve does what a client does that meets a lock. It returns whether the lock is out of the way.
+// resolve handles a lock as a client would, and reports whether the caller can proceed.
 func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 	pessimistic := l.GetLockType() == kvrpcpb.Op_PessimisticLock
 	status := execute[*kvrpcpb.CheckTxnStatusResponse](m.t, m.data, &kvrpcpb.CheckTxnStatusRequest{
@@ -257,7 +259,7 @@ func (m *model) resolve(l *kvrpcpb.LockInfo, caller uint64) (out bool) {
 	return true
 }
 
-// read scans everything at a timestamp and compares what it finds.
+// read scans all keys at ts and compares the result with the model.
 func (m *model) read(ts uint64) {
 	region := Region{Snapshot: m.data, BytesMax: m.rng.IntN(200)}
 	scan := &kvrpcpb.ScanRequest{Version: ts, Limit: uint32(1 + m.rng.IntN(4)), Reverse: m.rng.IntN(2) == 0, Context: &kvrpcpb.Context{}}
@@ -303,7 +305,7 @@ func (m *model) compare(ts uint64, got map[string]string) {
 	}
 }
 
-// collectGarbage resolves all locks up to a safe point, and removes what only earlier reads need, some at a time.
+// collectGarbage resolves all locks up to safePoint and then collects garbage in small batches.
 func (m *model) collectGarbage(safePoint uint64) {
 	m.last += modelTTL << 19 // all locks expire
 	answer, _, err := Read(Region{Snapshot: m.data, BytesMax: 1 << 20}, &kvrpcpb.ScanLockRequest{MaxVersion: safePoint})
@@ -326,7 +328,8 @@ func (m *model) collectGarbage(safePoint uint64) {
 	}
 }
 
-// checkIsolation: of two committed transactions that write a key, one has locked it, or begun, after the other's commit.
+// checkIsolation checks that if two committed transactions write the same key, one of them started
+// or locked the key after the other committed.
 func (m *model) checkIsolation() {
 	for i, x := range m.committed {
 		for _, y := range m.committed[:i] {
@@ -339,7 +342,7 @@ func (m *model) checkIsolation() {
 	}
 }
 
-// TestAgainstModel runs clients that die at any moment, and readers at any timestamp.
+// TestAgainstModel runs clients that crash at random points, and reads at random timestamps.
 func TestAgainstModel(t *testing.T) {
 	t.Parallel()
 	total := 0
@@ -383,7 +386,7 @@ func TestAgainstModel(t *testing.T) {
 	require.Greater(t, total, 500, "few transactions were committed: the test sees little")
 }
 
-// TestAllOrNone: a command for a good key and a bad one changes neither.
+// TestAllOrNone checks that a command that fails on one key changes no keys.
 func TestAllOrNone(t *testing.T) {
 	t.Parallel()
 	keys := [][]byte{[]byte("good"), []byte("bad")}

@@ -7,8 +7,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// pessimisticLock locks keys whose new values are not known yet, all or none. Such a lock stops other writers, but no reads.
-// It needs no record of its end: the transaction has promised nothing about the key.
+// pessimisticLock atomically locks keys whose new values are not yet known. A pessimistic lock
+// blocks writers but not readers. It needs no outcome record, because nothing has been prewritten.
 func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
 	resp, size := &kvrpcpb.PessimisticLockResponse{}, 0
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
@@ -19,7 +19,8 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 			continue
 		}
 		var value []byte
-		// With force the key is locked as of its last commit, if that is newer, and the client hears what it holds by now.
+		// With force, a conflicting key is locked at its last commit timestamp and its current
+		// value is returned.
 		conflict, forUpdate := r.CommitTs > req.GetForUpdateTs(), max(r.CommitTs, req.GetForUpdateTs())
 		if b, ok := c.read(timeKey(r.encoded, recordVersion, r.ValueTs)); ok && (conflict || req.GetReturnValues()) {
 			var err error
@@ -58,14 +59,15 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	if len(resp.GetErrors()) > 0 {
 		c.writes = nil
 		resp = &kvrpcpb.PessimisticLockResponse{Errors: resp.GetErrors()}
-		if force { // clients lock one key at a time so, and want a result beside the error
+		if force { // in this mode clients lock one key at a time and expect a result even on error
 			resp.Results = []*kvrpcpb.PessimisticLockKeyResult{{Type: kvrpcpb.PessimisticLockKeyResultType_LockResultFailed}}
 		}
 	}
 	return resp
 }
 
-// lockedAlready says why a transaction can't get a pessimistic lock.
+// lockedAlready returns the error that prevents a transaction from taking a pessimistic lock, or
+// nil.
 func (c *command) lockedAlready(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	switch _, ended := c.ended(r, start); {

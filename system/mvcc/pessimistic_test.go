@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// TestLostPessimisticLock: a transaction loses the lock of a key, which somebody else changes then. It has locked another key
-// since, later than that change, but must not write the first one.
+// TestLostPessimisticLock checks that a transaction cannot write a key that another transaction
+// changed after its lock was lost, even if it has since locked another key at a later timestamp.
 func TestLostPessimisticLock(t *testing.T) {
 	t.Parallel()
 	data := memory{}
@@ -43,7 +43,8 @@ func TestLostPessimisticLock(t *testing.T) {
 	require.Empty(t, prewrite(5, 20, "b"))
 }
 
-// TestAnswersToFailedLocks: what TiKV's client needs to see beside an error.
+// TestAnswersToFailedLocks checks the response fields that TiKV's client requires when locking
+// fails.
 func TestAnswersToFailedLocks(t *testing.T) {
 	t.Parallel()
 	data := memory{}

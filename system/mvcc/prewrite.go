@@ -7,10 +7,10 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// prewrite locks keys, all or none.
+// prewrite atomically locks the given keys.
 //
-// Clients may ask for a commit in one phase, or one that is certain as soon as all keys are locked. They take it from the
-// answer, which has no min_commit_ts, that they have to commit in two phases.
+// Clients may request one-phase or async commit. The response has no min_commit_ts, which makes
+// them fall back to two-phase commit.
 func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteResponse {
 	resp := &kvrpcpb.PrewriteResponse{}
 	for i, m := range req.GetMutations() {
@@ -22,7 +22,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 		if !r.locks(req.GetStartVersion()) {
 			old = nil
 		} else if old.GetLockType() != kvrpcpb.Op_PessimisticLock {
-			continue // the client repeats itself
+			continue // duplicate request
 		}
 		if why := c.obstacle(r, req, i, action); why != nil {
 			resp.Errors = append(resp.Errors, why)
@@ -49,7 +49,8 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	if len(resp.GetErrors()) > 0 {
 		c.writes = nil
 	}
-	// What a client believed of one key may be wrong only because it has lost the lock of another.
+	// An assertion on one key may fail only because the lock on another was lost, so other errors
+	// take precedence.
 	failed := func(e *kvrpcpb.KeyError) bool { return e.GetAssertionFailed() != nil }
 	if others := slices.DeleteFunc(slices.Clone(resp.GetErrors()), failed); len(others) > 0 {
 		resp.Errors = others
@@ -57,22 +58,25 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 	return resp
 }
 
-// lostLock is the error for a transaction that has lost a pessimistic lock. Clients know it by these words.
+// lostLock returns the error for a transaction that has lost a pessimistic lock. Clients match the
+// prefix of the message.
 func lostLock(start uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d has lost it", start)}
 }
 
-// obstacle says why a transaction can't write the key of a mutation. It may have a pessimistic lock.
+// obstacle returns the error that prevents a transaction from prewriting a mutation, or nil. The
+// transaction may hold a pessimistic lock on the key.
 func (c *command) obstacle(r record, req *kvrpcpb.PrewriteRequest, mutation int,
 	action kvrpcpb.PrewriteRequest_PessimisticAction) *kvrpcpb.KeyError {
 	start, m := req.GetStartVersion(), req.GetMutations()[mutation]
 	for _, want := range req.GetForUpdateTsConstraints() {
 		if int(want.GetIndex()) == mutation && (!r.locks(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
-			return lostLock(start) // somebody may have committed between that lock and this one
+			return lostLock(start) // another transaction may have committed between the two locks
 		}
 	}
 	if !r.locks(start) {
-		// A pessimistic lock that was lost does no harm if nobody has committed since the transaction began.
+		// Losing a pessimistic lock is harmless if the key has had no commit since the transaction
+		// started.
 		mustBeLocked := action == kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK
 		if mustBeLocked && (r.Lock != nil || r.CommitTs > start) {
 			return lostLock(start)
@@ -80,7 +84,7 @@ func (c *command) obstacle(r record, req *kvrpcpb.PrewriteRequest, mutation int,
 		if r.Lock != nil {
 			why := r.locked()
 			if req.GetForUpdateTs() != 0 {
-				why.Locked.LockTtl = 0 // as in TiKV: the client asks the primary at once and does not wait
+				why.Locked.LockTtl = 0 // as in TiKV: the client checks the primary without waiting
 			}
 			return why
 		}
@@ -102,7 +106,7 @@ func (c *command) obstacle(r record, req *kvrpcpb.PrewriteRequest, mutation int,
 	return nil
 }
 
-// conflict is the error for a transaction that comes too late to change a key.
+// conflict returns a write conflict error.
 func (r record) conflict(start uint64, primary []byte, why kvrpcpb.WriteConflict_Reason) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
 		StartTs: start, ConflictTs: r.StartTs, ConflictCommitTs: r.CommitTs, Key: r.key, Primary: primary, Reason: why,
@@ -119,12 +123,12 @@ func (c *command) assertionFailed(r record, start uint64, m *kvrpcpb.Mutation) *
 	return &kvrpcpb.KeyError{AssertionFailed: failed}
 }
 
-// physical is the time in a timestamp, in milliseconds.
+// physical returns the physical part of a timestamp, in milliseconds.
 func physical(ts uint64) uint64 { return ts >> 18 }
 
-// checkTxnStatus says what became of a transaction, by its primary. It rolls the transaction back if its lock has expired,
-// so that whoever waits for a dead client goes on; and it makes a living one commit above the caller, who then need not
-// wait.
+// checkTxnStatus returns a transaction's status from its primary key. If the lock has expired, it
+// rolls the transaction back to unblock waiters. Otherwise it pushes the transaction's minimum
+// commit timestamp past the caller's start timestamp, so that the caller need not wait.
 func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
 	r, start := c.load(req.GetPrimaryKey()), req.GetLockTs()
 	if !r.locks(start) {
@@ -157,7 +161,7 @@ func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.Ch
 	return resp
 }
 
-// checkEnded answers for a transaction without a lock on its primary.
+// checkEnded returns the status of a transaction that holds no lock on its primary.
 func (c *command) checkEnded(r record, req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
 	commit, ok := c.ended(r, req.GetLockTs())
 	switch {

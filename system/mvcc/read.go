@@ -13,35 +13,39 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// latest is the timestamp of reads that want whatever is committed.
+// latest is the timestamp for reading the latest committed version.
 const latest = math.MaxUint64
 
-// Snapshot reads the records of a region, all as of one moment.
+// Snapshot is a consistent point-in-time view of a region's records.
 type Snapshot interface {
 	Reader
-	// Scan visits the records from start on and before end. Key and value are valid during the call only.
+	// Scan calls fn for each record in [start, end) until fn returns false. The key and value are
+	// valid only during the call.
 	Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error
 }
 
-// Region is what reads need to know of a region.
+// Region holds the data and parameters for reading a region.
 type Region struct {
 	Snapshot
-	// Start and End are its borders.
+	// Start and End are the region's encoded boundaries.
 	Start, End []byte
-	// BytesMax is about how many bytes one call may read.
+	// BytesMax is the approximate number of bytes that one call may read.
 	BytesMax int
 	// SafePoint is the timestamp before which versions may be missing.
 	SafePoint uint64
 }
 
-// Next is where a read goes on that has reached its bound.
+// Next is the resume position of a read that reached a limit. More is false if the read is
+// complete.
 type Next struct {
 	More bool
-	// Key is the first key of the next part; in a reverse scan, the next part ends before it.
+	// Key is the first key of the next page. In a reverse scan, it is the exclusive upper bound of
+	// the next page.
 	Key []byte
 }
 
-// Read answers a read, or the first part of it.
+// Read serves a read-only request. If it reaches a limit, it returns a partial response and the
+// resume position. It returns an error if the snapshot fails, and panics if IsRead(call) is false.
 func Read(r Region, call proto.Message) (answer proto.Message, next Next, err error) {
 	switch q := call.(type) {
 	case *kvrpcpb.GetRequest:
@@ -75,16 +79,17 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 	panic(fmt.Sprintf("mvcc: %T is no read", call))
 }
 
-// reading is a read as of a timestamp.
+// reading is a read at a timestamp.
 type reading struct {
 	Region
 	ts      uint64
 	context *kvrpcpb.Context
-	// commitTS: the client wants to know when values were committed.
+	// commitTS is set if the client requested commit timestamps.
 	commitTS bool
 }
 
-// get returns a key with its value, or with the lock that is in the way, or nil if it does not exist.
+// get returns the key with its value or with the lock that blocks the read, or nil if the key does
+// not exist.
 func (at *reading) get(key []byte) (*kvrpcpb.KvPair, error) {
 	r, err := at.load(Encode(key))
 	if err != nil {
@@ -103,7 +108,7 @@ func (r Region) load(encoded []byte) (record, error) {
 	return found, err
 }
 
-// see is get for a key whose state is known.
+// see is like get for a key whose state is already loaded.
 func (at *reading) see(r record) (*kvrpcpb.KvPair, error) {
 	if pair, done, err := at.fromLock(r); done || err != nil {
 		return pair, err
@@ -134,7 +139,7 @@ func (at *reading) see(r record) (*kvrpcpb.KvPair, error) {
 	return at.pair(r, commit, stored)
 }
 
-// pair makes an answer of a version, nil of a deletion.
+// pair converts a stored version to a response pair, or to nil for a deletion.
 func (at *reading) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
 	v := readVersion(stored)
 	value, err := valueOf(at, r.encoded, v)
@@ -148,15 +153,16 @@ func (at *reading) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair
 	return pair, nil
 }
 
-// fromLock says whether the lock of a key decides a read: it is in the way, or the client knows that its transaction has
-// committed.
+// fromLock returns done if the key's lock determines the result: either it blocks the read, or the
+// client has listed its transaction as committed.
 func (at *reading) fromLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
 	l := r.Lock
 	writes := l.GetLockType() == kvrpcpb.Op_Put || l.GetLockType() == kvrpcpb.Op_Del
 	switch start := l.GetLockVersion(); {
 	case l == nil, !writes, start > at.ts, l.GetMinCommitTs() > at.ts,
 		at.context.GetIsolationLevel() == kvrpcpb.IsolationLevel_RC,
-		at.ts == latest && bytes.Equal(l.GetPrimaryLock(), r.key), // the transaction commits after this read
+		// the transaction commits after this read
+		at.ts == latest && bytes.Equal(l.GetPrimaryLock(), r.key),
 		slices.Contains(at.context.GetResolvedLocks(), start):
 		return nil, false, nil
 	case !slices.Contains(at.context.GetCommittedLocks(), start):
@@ -190,7 +196,7 @@ func (at *reading) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, 
 	return pairs, next, nil
 }
 
-// clip returns the part of a range of plain keys that is in the region.
+// clip returns the encoded intersection of the region with a range of unencoded keys.
 func (r Region) clip(start, end []byte) (lo, hi []byte) {
 	lo, hi = r.Start, r.End
 	if s := Encode(start); len(start) > 0 && bytes.Compare(s, lo) > 0 {
@@ -222,11 +228,12 @@ func (at *reading) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next N
 	return pairs, next, err
 }
 
-// seekCost is what a scan is charged for each key, in bytes: it looks for it.
+// seekCost is the per-key seek overhead, in bytes, charged to a scan.
 const seekCost = 256
 
-// eachKey calls fn for the keys of a range until it has accepted limit of them, or until the bound on bytes. A key may have
-// any number of versions: it seeks the next key instead of passing over them.
+// eachKey calls fn for each key in [lo, hi) until fn has accepted limit keys or BytesMax is
+// reached. A key may have any number of versions, so eachKey seeks to the next key rather than
+// iterating over them.
 func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 	fn func(record) (size int, accepted bool, err error)) (next Next, err error) {
 	if limit == 0 {
@@ -267,7 +274,7 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 	}
 }
 
-// scanLock returns the locks of transactions that are not too new.
+// scanLock returns the locks with a start timestamp of at most MaxVersion.
 func scanLock(r Region, q *kvrpcpb.ScanLockRequest) (locks []*kvrpcpb.LockInfo, next Next, err error) {
 	lo, hi := r.clip(q.GetStartKey(), q.GetEndKey())
 	limit := cmp.Or(int(q.GetLimit()), math.MaxInt)

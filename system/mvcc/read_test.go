@@ -23,7 +23,7 @@ func (c counted) Scan(start, end []byte, reverse bool, fn func(key, value []byte
 	})
 }
 
-// TestScansPassOverHistory: a scan does not read all versions of a key, however many there are.
+// TestScansPassOverHistory checks that a scan does not visit every version of a key.
 func TestScansPassOverHistory(t *testing.T) {
 	t.Parallel()
 	data := memory{}
