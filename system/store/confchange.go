@@ -13,21 +13,21 @@ import (
 	"ordeal/raft"
 )
 
-// The configuration of a region's group follows from the roles of its peers, as in TiKV:
+// A region's Raft configuration is derived from the roles of its peers, as in TiKV:
 //
-//	role            votes in the old  in the new configuration
-//	Voter                 yes             yes
-//	Learner               no              no
-//	IncomingVoter         no              yes
-//	DemotingVoter         yes             no, it becomes a learner
+//	role           votes in old  votes in new configuration
+//	Voter          yes           yes
+//	Learner        no            no
+//	IncomingVoter  no            yes
+//	DemotingVoter  yes           no, becomes a learner
 //
-// The last two exist only in a joint configuration. A joint change never removes a voter, but demotes it: the peer
-// stays as a learner until the change is over, and is removed by a later change. conf_ver rises by the number of
-// changes when they take effect, and by the number of peers whose role becomes final when a joint configuration is
-// left.
+// The last two roles exist only in a joint configuration. A joint change demotes a voter rather
+// than removing it: the peer remains as a learner and is removed by a later change. conf_ver
+// increases by the number of changes when they are applied, and by the number of peers whose role
+// becomes final when a joint configuration is left.
 
-// confState is the Raft configuration that a region describes, for its peer self. A peer that is leaving goes on as a
-// voter.
+// confState returns the Raft configuration of region r as seen by its peer self. A peer that is
+// leaving the region remains a voter.
 func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfState {
 	cs := &raft.ConfState{}
 	joint := region.Joint(r)
@@ -55,7 +55,7 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 	return cs
 }
 
-// autoLeave reads from the disk whether the leader leaves a region's joint configuration by itself.
+// autoLeave reads from disk whether a region leaves its joint configuration automatically.
 func (s *membership) autoLeave(id uint64) (bool, error) {
 	v, ok := s.eng.Get(engine.RegionStateKey(id))
 	if !ok {
@@ -68,7 +68,7 @@ func (s *membership) autoLeave(id uint64) (bool, error) {
 	return st.GetAutoLeave(), nil
 }
 
-// raftChange translates a request for the group.
+// raftChange converts a request to a raft.ConfChange.
 func raftChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	cc := raft.ConfChange{ExplicitLeave: c.GetExplicitLeave()}
 	for _, one := range c.GetChanges() {
@@ -78,7 +78,7 @@ func raftChange(c *ordealpb.ChangePeerV2Request) raft.ConfChange {
 	return cc
 }
 
-// changeOf converts by name: the protocol and the library number the kinds differently.
+// changeOf converts a change type. The protocol and the library number the types differently.
 func changeOf(t pdpb.ConfChangeType) raft.Change {
 	switch t {
 	case pdpb.ConfChangeType_RemoveNode:
@@ -89,7 +89,7 @@ func changeOf(t pdpb.ConfChangeType) raft.Change {
 	return raft.AddVoter
 }
 
-// changed returns what r becomes by a change, which must be one that refuseChanges has accepted at r's epoch.
+// changed returns a copy of r with c applied. refuseChanges must have accepted c at r's epoch.
 func changed(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
 	if len(c.GetChanges()) == 0 {
 		return jointLeft(r)
@@ -103,7 +103,7 @@ func changed(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
 	return r
 }
 
-// applyPeerChange carries out one change of r, which it modifies.
+// applyPeerChange applies one change to r in place.
 func applyPeerChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) {
 	if c.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
 		region.RemovePeer(r, c.GetPeer().GetStoreId())
@@ -127,7 +127,7 @@ func applyPeerChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool
 	}
 }
 
-// jointLeft returns what r becomes when its joint configuration is left.
+// jointLeft returns a copy of r after leaving its joint configuration.
 func jointLeft(r *metapb.Region) *metapb.Region {
 	r = region.Clone(r)
 	for _, m := range r.GetPeers() {

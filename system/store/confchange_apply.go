@@ -15,8 +15,9 @@ import (
 	"ordeal/raft"
 )
 
-// applyConfChange carries out a committed membership change, or rejects it if the region has another epoch than the
-// change was made for. Every peer decides alike, by the entry and its region alone.
+// applyConfChange applies a committed membership change, or rejects it if the region's epoch has
+// changed since the proposal. The decision depends only on the entry and the region, so all peers
+// agree.
 func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	cc, c, fits := s.decodeChange(p, e)
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
@@ -34,8 +35,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	r := changed(p.region, c)
 	if !p.member() {
-		// The leader that made this change had applied the earlier one, and a disk that has the later change has the
-		// earlier one too. So this peer's vote is not needed any more.
+		// The leader that proposed this change had applied the earlier removal, and any log with
+		// this change also has the earlier one. This peer's vote is therefore no longer needed.
 		s.destroyWithData(p, r, "its region has changed again since it was removed")
 		return
 	}
@@ -66,7 +67,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 }
 
-// tellChange reports a membership change that is about to take effect; gone says that it removes the peer itself.
+// tellChange records the coverage states of a membership change that is about to be applied. gone
+// is set if the change removes this peer.
 func (s *membership) tellChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, gone bool) {
 	if s.snapshots.sends(p) {
 		s.recordPeerState(p, stateSnapshotWhileChanging)
@@ -87,9 +89,9 @@ func (s *membership) tellChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raf
 	}
 }
 
-// decodeChange reads a membership change and says whether it fits the region. The library writes the change that leaves
-// a joint configuration automatically, without an epoch. It fits any joint configuration: the leader that wrote it had
-// applied that one, and no other can be entered before it is left.
+// decodeChange decodes a membership change and reports whether it matches the region's epoch. The
+// auto-leave change written by the library has no epoch and matches any joint configuration: its
+// leader had applied that configuration, and no other can be entered until it is left.
 func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c *ordealpb.ChangePeerV2Request, fits bool) {
 	cc, err := raft.DecodeConfChange(e)
 	if err == nil && cc.Leaves() && len(cc.Context) == 0 {
@@ -107,29 +109,32 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)
 }
 
-// leave handles the removal of the second of two voters. This peer knows that its removal is committed, but the
-// remaining voter may not know it yet, or forget it in a crash, and then needs this one's vote. So this peer stays in
-// the group as it was, although its region no longer includes it. That is safe, since whatever it takes part in needs
-// the other voter as well. It transfers leadership if it leads, and answers no requests. It is destroyed once the other
-// voter or PD says that it is removed, or the log has a later membership change: all of that is durable elsewhere.
+// leave handles this peer's removal from a region with two voters. The remaining voter may not yet
+// know that the removal is committed, or may lose that knowledge in a crash, and would then need
+// this peer's vote. This peer therefore stays in the Raft group although the region no longer
+// includes it. That is safe because every quorum also includes the other voter. The peer transfers
+// leadership if it is the leader, and serves no requests. It is destroyed once the other voter or
+// PD confirms the removal or the log has a later membership change, each of which proves that the
+// removal is durable elsewhere.
 //
-// In a larger region the remaining peers are a majority of the former voters, and don't need the removed one.
+// In a larger region, the remaining peers are a majority of the former voters and do not need the
+// removed peer.
 func (s *membership) leave(p *peer, r *metapb.Region) {
 	s.setRegion(p, r)
 	s.handOver(p)
 }
 
-// handOver lets a leader that is leaving transfer leadership to a remaining voter.
+// handOver transfers leadership from a removed leader to a remaining voter.
 func (s *membership) handOver(p *peer) {
 	for _, m := range p.region.GetPeers() {
-		if region.Votes(m) && s.transferLeader(p, m) == nil { // if it is refused, the next tick tries again
+		if region.Votes(m) && s.transferLeader(p, m) == nil { // on failure, the next tick retries
 			s.recordPeerState(p, stateLeaverLeads)
 		}
 	}
 }
 
-// destroyWithData removes a peer and its data from this store and leaves a tombstone. r is the region in which the peer
-// is known to be missing.
+// destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
+// version of the region that no longer includes the peer.
 func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
 	s.cfg.Events.PeerRemoved.Tell(event.PeerRemoved{
 		Store: s.id(), Region: p.region.GetId(), ConfVer: r.GetRegionEpoch().GetConfVer(),
@@ -140,12 +145,14 @@ func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
 		s.batch.DeleteRange(lo, hi)
 	}
 	s.destroyPeer(p, r.GetRegionEpoch(), nil)
-	// The overlay does not know of deleted data: later reads of this turn must not see them.
+	// The overlay does not track this deletion, so commit now to hide the data from later reads in
+	// this turn.
 	s.commit()
 	s.at(crashAfterDestroy, p.region.GetId())
 }
 
-// createByMessage creates an uninitialised peer that a message is addressed to, or returns nil.
+// createByMessage creates the uninitialized peer that a message is addressed to. It returns nil if
+// the peer must not be created.
 func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	id, to := m.GetRegionId(), m.GetToPeer()
 	if kind != raft.KindVote && kind != raft.KindHeartbeat {
@@ -154,13 +161,13 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	if to.GetId() <= s.tombstones[id] {
 		return nil
 	}
-	// A newer peer of its region proves that a quarantined one is not needed any more.
+	// A newer peer of the same region proves that the quarantined replica is obsolete.
 	if o := s.quarantines.find(id); o != nil && !s.quarantines.purge(o) {
 		return nil
 	}
 	if s.ranges.overlapping(id, m.GetStartKey(), m.GetEndKey()) != nil {
-		// The sender has probably applied a split that this store has not. Its vote request is kept, or the new region
-		// would wait for another election timeout.
+		// The sender has probably applied a split that this store has not. Buffer its vote request,
+		// or the new region would wait for another election timeout.
 		if kind == raft.KindVote {
 			s.splits.keepVote(m)
 		}

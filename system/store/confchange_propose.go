@@ -14,11 +14,11 @@ import (
 	"ordeal/raft"
 )
 
-// membership changes the peers of regions, and which of them leads.
+// membership handles membership changes and leader transfers.
 type membership struct{ *Store }
 
-// proposeConfChange checks a membership change against the region and appends it. A change that the region can never
-// make is an error for good; one that it can't make at the moment is an error that is worth another try.
+// proposeConfChange validates and proposes a membership change. It returns a permanent error for an
+// invalid change, and a retryable regionError for a change that cannot be made yet.
 func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request, req *request) error {
 	if !p.takesChanges() {
 		return regionError{region.ProposalInMergingMode(p.region.GetId())}
@@ -51,7 +51,7 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	return nil
 }
 
-// refuseChanges says why a change can't be made to r, or nothing.
+// refuseChanges returns the reason that c is invalid for r, or "" if it is valid.
 func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	cc := raftChange(c)
 	switch joint := region.Joint(r); {
@@ -81,7 +81,7 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	after := changed(r, c)
 	switch {
 	case cc.EntersJoint() && !voting:
-		// Then no peer's role would show that the configuration is a joint one.
+		// No peer's role would indicate that the configuration is joint.
 		return "a joint change without a change of voters"
 	case region.Voters(after) == 0:
 		return "the last voter stays"
@@ -91,7 +91,7 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	return ""
 }
 
-// refuseChange says why one change can't be made to r, or nothing.
+// refuseChange returns the reason that a single change is invalid for r, or "" if it is valid.
 func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) string {
 	id := c.GetPeer().GetId()
 	on := region.FindPeer(r, c.GetPeer().GetStoreId())
@@ -118,9 +118,9 @@ func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) s
 	return ""
 }
 
-// delayChanges says why a valid change must wait, or nothing. It must wait if it takes the vote from the leader, which
-// first hands leadership over; if it gives a vote to a learner that lags; and if fewer than a majority of the voters of
-// either configuration are known to keep up.
+// delayChanges returns the reason that a valid change must wait, or "". A change waits if it
+// removes or demotes the leader, which must first transfer leadership; if it promotes a lagging
+// learner; or if either configuration would lack a healthy majority.
 func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) string {
 	after := changed(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
@@ -141,19 +141,20 @@ func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) stri
 		if !s.isHealthyFollower(p, f) || f.Match+s.cfg.PromoteLagMax < p.group.LastIndex() {
 			return fmt.Sprintf("learner %s has not caught up", region.FormatPeer(m))
 		}
-		// A peer that was quarantined says so, but the message may be lost, and a leader that is the only voter would
-		// then give a vote to a peer that is out of service. Hibernating peers answer twice in an election timeout.
+		// A quarantined peer notifies the leader, but that message may be lost, and a sole voter
+		// would then promote a peer that is out of service. Hibernating peers respond twice per
+		// election timeout.
 		if s.ticks-p.lastContact[f.Peer] > uint64(s.cfg.ElectionTicks)/2+1 {
 			return fmt.Sprintf("learner %s has not answered just now", region.FormatPeer(m))
 		}
 	}
 	if region.Voters(p.region) == 1 && !raftChange(c).EntersJoint() {
-		return "" // a new peer of a single voter has never caught up yet
+		return "" // a peer added to a single voter cannot have caught up yet
 	}
 	return s.quorumDanger(p, after, followers)
 }
 
-// quorumDanger says why the region could commit nothing after the change, or nothing.
+// quorumDanger returns the reason that the region would lose its quorum after the change, or "".
 func (s *membership) quorumDanger(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
 	cs := confState(after, p.meta, false)
 	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
@@ -170,16 +171,17 @@ func (s *membership) quorumDanger(p *peer, after *metapb.Region, followers map[u
 	return ""
 }
 
-// isHealthyFollower says whether a follower was heard from in the last election timeout, is not quarantined, and needs no
-// snapshot.
+// isHealthyFollower reports whether a follower responded within the last election timeout, is not
+// quarantined, and needs no snapshot.
 func (s *membership) isHealthyFollower(p *peer, f raft.PeerProgress) bool {
 	last, ok := p.lastContact[f.Peer]
 	return ok && !slices.Contains(p.quarantinedMembers, f.Peer) && s.ticks-last <= uint64(s.cfg.ElectionTicks) &&
 		!f.Snapshotting && f.Match >= p.group.Truncated().Index
 }
 
-// transferBeforeRemoval lets a leader that is about to lose its vote transfer leadership to the most advanced peer that keeps its
-// vote. Who asked for the change finds the new leader and asks again. It returns why the change must wait.
+// transferBeforeRemoval transfers leadership from a leader that is about to lose its vote to the
+// most up-to-date remaining voter. The requester then retries on the new leader. It returns the
+// reason that the change must wait.
 func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string {
 	var to *metapb.Peer
 	best := uint64(0)
@@ -200,28 +202,29 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 	return "the leader would lose its vote and hands over to " + region.FormatPeer(to)
 }
 
-// transfereePause is for how many election timeouts leadership is not transferred again to a peer that failed to take
-// it. Where links are cut, that peer may reach this leader but no majority, and PD would ask for the same transfer
-// again at once.
+// transfereePause is the number of election timeouts before leadership is transferred again to a
+// peer whose last transfer failed. In a partial partition, that peer may reach this leader but not
+// a majority, and PD would immediately request the same transfer again.
 const transfereePause = 10
 
-// transferee is the peer to which leadership was transferred last, at a tick, unless it has led since.
+// transferee records the target and tick of the last leader transfer. It is cleared once the target
+// becomes leader.
 type transferee struct {
 	peer, at uint64
 }
 
-// failedTransferee says whether leadership was transferred to a peer recently, and p was elected again instead.
+// failedTransferee reports whether a recent transfer to peer id ended with p being reelected.
 func (s *membership) failedTransferee(p *peer, id uint64) bool {
 	return p.transferee.peer == id && p.elected > p.transferee.at &&
 		s.ticks-p.elected < uint64(transfereePause*s.cfg.ElectionTicks)
 }
 
-// transferLeader starts to transfer leadership. It is not replicated: the answer says only that the attempt has
-// started.
+// transferLeader starts a leader transfer. The request is not replicated, and success means only
+// that the attempt has started.
 //
-// A leader without a majority does not try: with each attempt the library waits another election timeout before it
-// checks whether the leader must step down. Followers of which a new leader has heard nothing yet count as heard from
-// at its first report to PD.
+// A leader without a quorum refuses, because each attempt postpones the library's CheckQuorum by an
+// election timeout. A follower that has not yet responded to a new leader counts as last seen at
+// the leader's first report to PD.
 func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	m := region.FindPeerByID(p.region, to.GetId())
 	if m == nil {

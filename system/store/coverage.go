@@ -8,7 +8,7 @@ import (
 	"ordeal/raft"
 )
 
-// state is one of states.
+// state is an index into states.
 type state uint8
 
 const (
@@ -78,7 +78,7 @@ const (
 	stateQuarantineEnded
 )
 
-// States returns the states that a store, or one of its groups, may come to with a region.
+// States returns the coverage states that a store or its Raft groups can reach.
 func States() []coverage.State { return slices.Concat(states, raft.States) }
 
 var states = []coverage.State{
@@ -212,11 +212,11 @@ var states = []coverage.State{
 		About: "a quarantined replica's data were cut out"},
 }
 
-// recordState tells the listener that a region of this store has come to a state. other is a second region that takes part
-// (the target of a merge, a child), or 0.
+// recordState publishes that a region reached a coverage state. other is a second region involved,
+// such as a merge target or a split child, or 0.
 func (s *Store) recordState(st state, region, other uint64) {
 	s.cfg.Events.Reached.Tell(event.Reached{Store: s.id(), State: states[st].Name, Region: region, Other: other})
 }
 
-// recordPeerState is reached for a peer's region, without a second one.
+// recordPeerState calls recordState for p's region.
 func (s *Store) recordPeerState(p *peer, st state) { s.recordState(st, p.region.GetId(), 0) }

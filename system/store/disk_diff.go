@@ -13,10 +13,12 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// A store uses the state in its memory, and reads that on its disk only at a restart. Observers compare the two.
+// A store works from its in-memory state and reads the persisted state only on restart. Observers
+// use this file to check that the two agree.
 
-// DiffWithDisk returns a region of which the store's memory differs from its disk, and how; "" if there is none. It is for
-// observers, between two turns. What is in a damaged block is not compared.
+// DiffWithDisk returns the first region whose in-memory state differs from its persisted state and
+// a description of the difference, or 0 and "" if there is none. It must be called between turns.
+// State in corrupt blocks is skipped.
 func (s *Store) DiffWithDisk() (id uint64, how string) {
 	for _, p := range s.sortedPeers {
 		if how = s.unlike(p); how != "" {
@@ -58,7 +60,7 @@ func (s *Store) unlike(p *peer) (how string) {
 	return ""
 }
 
-// regionStateDiff names the first part in which a region's state in memory and that on disk differ.
+// regionStateDiff describes the first difference between a region's in-memory and persisted state.
 func regionStateDiff(is, was *ordealpb.RegionLocalState) string {
 	a, b := is.GetRegion(), was.GetRegion()
 	switch {

@@ -10,41 +10,42 @@ import (
 	"ordeal/world"
 )
 
-// MaxOthers is how many peers may talk to one of ours that are not in its region.
+// MaxOthers is the maximum number of non-member peers that a local peer tracks.
 const MaxOthers = 64
 
-// RegionShare is which part of a store's room for client calls a region may take, one call at least: a region that can't
-// answer leaves the others some.
+// RegionShare limits each region to 1/RegionShare of the store's capacity for pending requests, but
+// at least one request. This keeps an unavailable region from starving the others.
 const RegionShare = 8
 
-// load counts the requests that wait for an answer, at one region or in the whole store.
+// load counts the pending requests of one region or of the whole store.
 type load struct {
 	requests int
 	bytes    uint64
 }
 
-// Bytes that a request is charged with beyond its own: for what is kept with it, and for the answer to a scan or a
-// batch of reads.
+// Bytes charged to a request in addition to its own size: for bookkeeping, and for the response to
+// a scan or batch read.
 const (
 	requestOverhead = 256
 	scanCost        = 256 << 10
 )
 
-// Backoffs are how long a client that is refused for lack of room is told to wait.
+// Backoff hints returned to clients that are rejected because of overload.
 const (
 	regionBackoff = 10 * time.Millisecond
 	storeBackoff  = 20 * time.Millisecond
 )
 
-// tick looks at the disk now and then.
+// tick periodically checks the free disk space.
 func (s *operations) tick() {
 	if s.ticks%uint64(s.cfg.StoreHeartbeatTicks) == 0 {
 		s.diskLow = s.eng.FreeBytes() < s.cfg.ReserveBytes
 	}
 }
 
-// admit counts a request of so many bytes that is to be answered later, if there is room for it at its region and in
-// the store. Writes and reads are counted alike: both hold memory until they are answered.
+// admit charges a request of size bytes to its region and to the store, or returns an error if
+// either is at capacity. Reads and writes count equally, because both hold memory until they
+// complete.
 func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := costOf(req.body, size)
 	if s.diskLow && grows(req.body) {
@@ -65,7 +66,7 @@ func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	return nil
 }
 
-// costOf is how many bytes a request of a size is charged with.
+// costOf returns the number of bytes charged for a request of the given size.
 func costOf(body *ordealpb.Request, size int) uint64 {
 	if readsMany(body) {
 		size += scanCost
@@ -73,7 +74,7 @@ func costOf(body *ordealpb.Request, size int) uint64 {
 	return uint64(size) + requestOverhead
 }
 
-// overload refuses a request beyond the bounds, with a hint when to come again.
+// overload returns a ServerIsBusy error with a backoff hint if the request would exceed a limit.
 func (s *operations) overload(p *peer, cost uint64) *errorpb.Error {
 	switch {
 	case p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare), p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare:
@@ -84,7 +85,7 @@ func (s *operations) overload(p *peer, cost uint64) *errorpb.Error {
 	return nil
 }
 
-// settle gives back the room of a request that is being answered, if it took any.
+// settle releases the capacity charged to a request, if any.
 func (req *request) settle() {
 	if req.waits[0] == nil {
 		return
@@ -109,7 +110,7 @@ func (s *operations) ignore(ev *world.Event) {
 	}
 }
 
-// tellLoad tells what waits.
+// tellLoad publishes the store's queue lengths and their limits.
 func (s *operations) tellLoad() {
 	s.cfg.Events.Load.Tell(event.Load{
 		Store:    s.id(),

@@ -13,14 +13,14 @@ import (
 	"ordeal/world"
 )
 
-// fuzzCluster is a region on three stores with a few pairs, led by s1.
+// fuzzCluster returns a cluster with one three-replica region, led by s1, that holds two keys.
 func fuzzCluster(t *testing.T) *script {
 	s := &script{t: t}
 	s.do("cluster stores=4", "put s1 a 1", "put s1 m 2")
 	return s
 }
 
-// fuzzRequests are requests of all kinds that the leader of fuzzCluster accepts.
+// fuzzRequests returns a variety of valid requests for the leader of fuzzCluster.
 func fuzzRequests() []*ordealpb.Request {
 	ctx := &kvrpcpb.Context{
 		RegionId: 1, RegionEpoch: &metapb.RegionEpoch{ConfVer: 3, Version: 1}, Peer: &metapb.Peer{Id: 2, StoreId: 1},
@@ -57,8 +57,8 @@ func fuzzRequests() []*ordealpb.Request {
 	}
 }
 
-// FuzzRequest: whatever a client sends to the leader of a region, no store panics, no request is answered twice, and
-// the invariants hold while the cluster handles the rest.
+// FuzzRequest checks that no client request makes a store panic, respond twice or violate an
+// invariant.
 func FuzzRequest(f *testing.F) {
 	for _, r := range fuzzRequests() {
 		b, err := proto.Marshal(r)
@@ -80,8 +80,8 @@ func FuzzRequest(f *testing.F) {
 	})
 }
 
-// FuzzPacket: a packet of another store that can be decoded is trusted. Any part of a packet that can't be decoded must
-// be dropped.
+// FuzzPacket checks that a store drops packets that it cannot decode. Well-formed packets from
+// other stores are trusted.
 func FuzzPacket(f *testing.F) {
 	peer := func(id, store uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
 	for _, p := range []*ordealpb.StorePacket{

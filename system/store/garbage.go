@@ -11,33 +11,35 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// Old versions are removed from a region when somebody asks its leader for it, a part of the region at a time. The leader
-// looks for them, and all replicas remove what it has found. The safe point goes through the log as well: from then on no
-// replica serves a transaction that needs what is gone.
+// Garbage collection runs on request, one part of a region at a time. The leader finds the obsolete
+// versions, and all replicas delete them. The safe point is replicated through the log too, so that
+// no replica serves a transaction that needs the deleted versions.
 
-// garbageBytesMax is about how many bytes of a region one request looks at.
+// garbageBytesMax is the approximate number of bytes that one request scans.
 const garbageBytesMax = 1 << 20
 
-// garbageState is what a peer knows of garbage in its region. Turns are those of the store.
+// garbageState is a peer's garbage collection state. Times are store turn numbers.
 type garbageState struct {
 	// safePoint is the timestamp before which versions may be missing.
 	safePoint uint64
-	// written is the last turn that wrote to the region. began is the turn in which a search from its start on has begun, and
-	// found says that it has come across anything that is garbage, or will be. none says that it has ended without.
+	// written is the last turn that wrote to the region. began is the turn in which the current
+	// full scan started. found is set if that scan has seen current or future garbage, and none if
+	// it completed without seeing any.
 	written, began uint64
 	found, none    bool
-	// next is where that search goes on.
+	// next is the resume key of the scan.
 	next []byte
 }
 
-// clean says whether a search would find nothing, whatever the safe point.
+// clean reports whether a scan would find no garbage at any safe point.
 func (g *garbageState) clean() bool { return g.none && g.written < g.began }
 
-// collectGarbage looks for garbage and locks, and proposes to remove the garbage.
+// collectGarbage scans for garbage and locks, and proposes to delete the garbage.
 //
-// The command goes through the log even if it removes nothing: only a leader that nobody has replaced can commit it. So no lock
-// is missed that was acknowledged before the request. Later ones belong to transactions that are not committed yet, and whose
-// ends stay until another search has found the locks.
+// The command is proposed even if it deletes nothing, because only a current leader can commit it.
+// This ensures that no lock acknowledged before the request is missed. Later locks belong to
+// uncommitted transactions, whose outcome records are kept until another scan has found those
+// locks.
 func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGarbageRequest) error {
 	if !s.cfg.Txn {
 		return errors.New("only a cluster for transactions has old versions")
@@ -65,7 +67,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	return nil
 }
 
-// findGarbage looks through a part of the region, unless an earlier search has shown that there is nothing.
+// findGarbage scans part of the region, unless an earlier scan showed that the region is clean.
 func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (found mvcc.Garbage, next []byte, err error) {
 	from, g := maxKey(c.GetStartKey(), p.region.GetStartKey()), &p.garbage
 	if bytes.Equal(from, p.region.GetStartKey()) {
@@ -84,7 +86,7 @@ func (s *operations) findGarbage(p *peer, c *ordealpb.CollectGarbageRequest) (fo
 	return found, next, err
 }
 
-// applyGarbage removes what the leader has found.
+// applyGarbage deletes the garbage that the leader found.
 func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.CollectGarbageCommand, pr *proposal) {
 	if !region.CheckEpoch(epoch, p.region.GetRegionEpoch(), false, true) {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))

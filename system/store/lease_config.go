@@ -6,8 +6,8 @@ import (
 	"ordeal/raft"
 )
 
-// newLeases is what the groups of a store know of its clock, or nil if there are no leases. The numbers are explained
-// at raft.Leases.
+// newLeases returns the lease state shared by a store's groups, or nil if leases are disabled. See
+// raft.Leases for the derivation.
 func newLeases(cfg Config) *raft.Leases {
 	if !cfg.LeaseReads {
 		return nil
@@ -23,16 +23,17 @@ func newLeases(cfg Config) *raft.Leases {
 	return &raft.Leases{Length: length, Promise: uint64(cfg.ElectionTicks)}
 }
 
-// promise is for how long a peer certainly gives no votes after it has answered a heartbeat.
+// promise returns the guaranteed time for which a peer withholds votes after responding to a
+// heartbeat.
 func (c Config) promise() time.Duration { return time.Duration(c.ElectionTicks-1) * c.TickInterval }
 
-// setClock tells the groups the time of the turn.
+// setClock passes the current turn's time to the groups.
 func (s *Store) setClock() {
 	if s.leases == nil {
 		return
 	}
 	s.leases.Now, s.leases.Ticks = s.now, s.ticks
 	if !s.booted {
-		s.leases.NoVotesUntil = s.leases.Promise - 1 // the first tick comes after a whole interval
+		s.leases.NoVotesUntil = s.leases.Promise - 1 // the first tick follows a full interval
 	}
 }

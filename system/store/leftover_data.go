@@ -9,8 +9,9 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// LeftoverData returns data on the store's disk that belong to none of its peers, or "" if there are none. The store must be
-// at rest: chunks of a snapshot count as well. Data in a damaged block are not found.
+// LeftoverData describes data on disk that belongs to none of the store's peers, or returns "" if
+// there is none. The store must be quiescent, because snapshot chunks count as leftovers. Data in
+// corrupt blocks is not detected.
 func (s *Store) LeftoverData() string {
 	for _, look := range []func() string{s.strayData, s.strayRaft, s.strayPieces, s.strayViews} {
 		if what := look(); what != "" {
@@ -20,7 +21,7 @@ func (s *Store) LeftoverData() string {
 	return ""
 }
 
-// strayData looks between the regions.
+// strayData checks for data in the gaps between regions.
 func (s *Store) strayData() (what string) {
 	var from []byte
 	for _, r := range append(s.ranges.overlap(0, nil, nil), nil) {
@@ -35,8 +36,9 @@ func (s *Store) strayData() (what string) {
 	return what
 }
 
-// strayRaft looks for logs without a peer, and for entries outside of a peer's log. An uninitialised peer leaves its
-// hard state behind in a restart: the peer may have voted, and needs to know that if a message creates it again.
+// strayRaft checks for logs without a peer and for entries outside a peer's log. A lone hard state
+// is allowed: an uninitialized peer may have voted before a restart, and needs that vote if a
+// message recreates it.
 func (s *Store) strayRaft() (what string) {
 	_, end := engine.RegionRaftRange(^uint64(0))
 	for next, found := uint64(0), true; found && what == ""; {
@@ -57,7 +59,7 @@ func (s *Store) strayRaft() (what string) {
 	return what
 }
 
-// strayEntry looks on both sides of a peer's log.
+// strayEntry checks for entries before and after a peer's log.
 func (s *Store) strayEntry(p *peer) (what string) {
 	id, first, last := p.region.GetId(), p.group.Truncated().Index+1, p.group.LastIndex()
 	for _, side := range [][2]uint64{{0, first}, {last + 1, math.MaxUint64}} {
@@ -75,8 +77,8 @@ func (s *Store) strayPieces() (what string) {
 	return what
 }
 
-// strayViews counts open views of the data that neither a snapshot nor a hash reads from. An open view keeps the disk
-// from dropping overwritten data.
+// strayViews checks for open views that no snapshot or hash uses. An open view prevents the engine
+// from reclaiming overwritten data.
 func (s *Store) strayViews() string {
 	used := map[*engine.View]bool{}
 	s.hashes.addViews(used)
@@ -87,7 +89,7 @@ func (s *Store) strayViews() string {
 	return ""
 }
 
-// firstKey calls fn with the first key of [lo, hi) that is there.
+// firstKey calls fn with the first key in [lo, hi), if any.
 func (s *Store) firstKey(lo, hi []byte, fn func(k []byte)) {
 	_ = s.eng.ReadRange(lo, hi, func(k, _ []byte) bool {
 		fn(k)

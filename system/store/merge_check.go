@@ -4,19 +4,20 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// mergeChecks is at how many size checks in a row a region must be small before it is merged.
+// mergeChecks is the number of consecutive size checks at which a region must be small before it is
+// merged.
 const mergeChecks = 3
 
 func (c *Config) merges() bool { return c.RegionMergeBytes > 0 || c.RegionMergeKeys > 0 }
 
-// isSmall says whether a region is small enough to be merged: it is within every bound that is set.
+// isSmall reports whether a region is within every configured merge limit.
 func (z *sizeState) isSmall(c *Config) bool {
 	return z.known && (c.RegionMergeBytes == 0 || z.bytes <= c.RegionMergeBytes) &&
 		(c.RegionMergeKeys == 0 || z.keys <= c.RegionMergeKeys)
 }
 
-// check merges a leader's region into a neighbour if it has been small for some checks, does not grow, and was not
-// split recently.
+// check merges a leader's region into a neighbor if the region has been small for mergeChecks
+// checks, is not growing, and was not split recently.
 func (s *merges) check(p *peer) {
 	z := &p.size
 	switch {
@@ -24,7 +25,7 @@ func (s *merges) check(p *peer) {
 		z.small = 0
 		return
 	case z.small > 0 && z.bytes-min(z.bytes, z.smallBytes) > s.cfg.RegionMergeBytes/rescanPart:
-		z.small = 0 // it grows
+		z.small = 0 // the region is growing
 	}
 	if z.small++; z.small == 1 {
 		z.smallBytes = z.bytes
@@ -38,9 +39,10 @@ func (s *merges) check(p *peer) {
 	}
 }
 
-// seek looks for a neighbour that can absorb p's region, and starts the merge. Of two neighbours only the one with
-// the higher id does so; otherwise each would change the epoch that the other one counts on. This store may not lead
-// the neighbour, but it has its data, and measures them, over several attempts if there is much.
+// seek finds a neighbor that can absorb p's region and starts the merge. Of two adjacent regions,
+// only the one with the higher ID initiates a merge; otherwise each would change the epoch that the
+// other expects. This store may not lead the neighbor, but it has the neighbor's data and measures
+// it, over several attempts if necessary.
 func (s *merges) seek(p *peer) {
 	before, behind := s.ranges.neighbours(p.region)
 	var best *peer
@@ -53,24 +55,24 @@ func (s *merges) seek(p *peer) {
 			continue
 		}
 		if t.merging() || t.size.due(&s.cfg) && !s.splits.scanSize(t) {
-			p.size.mergeChecked = false // their size is not known yet
+			p.size.mergeChecked = false // the neighbor's size is not known yet
 			continue
 		}
 		if !s.leavesRoom(p, t) {
 			continue
 		}
-		// If the neighbour is led here, the two leaders need no messages to agree.
+		// Prefer a neighbor with a local leader, which saves messages between the leaders.
 		if best == nil || (t.group.IsLeader() && !best.group.IsLeader()) {
 			best = t
 		}
 	}
 	if best != nil && s.prepareMerge(p, best.region, nil) != nil {
-		p.size.mergeChecked = false // it tries again some checks later, so the region must not hibernate
+		p.size.mergeChecked = false // stay awake to retry a few checks later
 	}
 }
 
-// leavesRoom says whether p's and t's regions are together so far below the bounds of a split that they will not be
-// split again soon.
+// leavesRoom reports whether the combined size of p's and t's regions is at most half the split
+// limits, so that the result will not be split again soon.
 func (s *merges) leavesRoom(p, t *peer) bool {
 	fits := func(n, bound uint64) bool { return bound == 0 || n <= bound/2 }
 	return fits(p.size.bytes+t.size.bytes, s.cfg.RegionSplitBytes) &&

@@ -9,12 +9,12 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// The ranges of regions do not tell whether one was merged into another, which may have been split since. So every
-// region remembers the regions that were merged into it, or into a region that it was merged from or split from. This
-// history is part of the region's replicated state: all peers have the same one at the same index, snapshots carry it,
-// and children inherit it.
+// Key ranges alone do not show whether one region was merged into another, because the result may
+// have been split since. Every region therefore records the regions that were merged into it or
+// into its ancestors. This history is replicated state: all peers have the same history at the same
+// index, snapshots carry it, and split children inherit it.
 
-// findMerged returns what m knows of the end of a region, or nil.
+// findMerged returns the merge record of region id in m, or nil.
 func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {
 	i, found := slices.BinarySearchFunc(m.GetRegions(), id, func(e *ordealpb.MergedRegion, id uint64) int {
 		return cmp.Compare(e.GetId(), id)
@@ -25,8 +25,9 @@ func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {
 	return m.GetRegions()[i]
 }
 
-// appendMergeHistory returns the history of a region that has just absorbed one with the history theirs. If there is too much,
-// the merges of the lowest versions are forgotten first, as they are the least likely to be asked for.
+// appendMergeHistory returns the history of a region that has just absorbed a source with history
+// theirs. Beyond MaxMerged records, it evicts those with the lowest versions, which are the least
+// likely to be queried.
 func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegion) *ordealpb.Merged {
 	all := append(slices.Clone(ours.GetRegions()), theirs.GetRegions()...)
 	all = append(all, last)
@@ -46,13 +47,16 @@ func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegi
 	return m
 }
 
-// mergedVersion is the version of a target that has absorbed a source: higher than both.
+// mergedVersion returns the target's version after a merge, which is higher than both inputs.
 func mergedVersion(source, target uint64) uint64 { return max(source, target) + 1 }
 
-// provenOutcome says what region r with the history m proves of a merge: that of source, with its version since the
-// PrepareMerge, into target, as it was then. docs/decisions/0013-merge.md has the argument: a CommitMerge is applied
-// only at exactly target's epoch; and a region that has a key at a later version descends from the one that had it at
-// an earlier version, and has inherited its history.
+// provenOutcome returns what region r with history m proves about the merge of source into target.
+// version is the source's version after the PrepareMerge, and target is the descriptor at that
+// time.
+//
+// A CommitMerge applies only at exactly target's epoch. A region that contains a key at a later
+// version descends from the region that contained it earlier, and has inherited its history. See
+// docs/decisions/0013-merge.md for the full argument.
 func provenOutcome(
 	r *metapb.Region, m *ordealpb.Merged, source, version uint64, target *metapb.Region,
 ) ordealpb.MergeAnswer_Outcome {
@@ -74,9 +78,10 @@ func provenOutcome(
 	return ordealpb.MergeAnswer_UNKNOWN
 }
 
-// leftOtherwise says whether m proves that the next version of target came from another merge: target absorbed a region
-// other than the source, or was frozen itself. Then it does not matter what m has forgotten. That may be much, since
-// regions that are merged often have high versions, and displace the others.
+// leftOtherwise reports whether m proves that target's next version resulted from a different
+// merge: target absorbed another region, or was itself frozen. In that case evicted records do not
+// matter. There may be many, because frequently merged regions have high versions and displace the
+// others.
 func leftOtherwise(m *ordealpb.Merged, target *metapb.Region) bool {
 	then := target.GetRegionEpoch().GetVersion()
 	return slices.ContainsFunc(m.GetRegions(), func(e *ordealpb.MergedRegion) bool {

@@ -16,14 +16,15 @@ func TestRememberMerges(t *testing.T) {
 	m = appendMergeHistory(m, nil, &ordealpb.MergedRegion{Id: 7, Into: 8, Version: 5})
 	other := appendMergeHistory(nil, nil, &ordealpb.MergedRegion{Id: 3, Into: 9, Version: 4})
 	m = appendMergeHistory(m, other, &ordealpb.MergedRegion{Id: 9, Into: 8, Version: 6})
-	m = appendMergeHistory(m, other, &ordealpb.MergedRegion{Id: 10, Into: 8, Version: 7}) // merges that both know are kept once
+	// shared records are deduplicated
+	m = appendMergeHistory(m, other, &ordealpb.MergedRegion{Id: 10, Into: 8, Version: 7})
 	require.Len(t, m.GetRegions(), 4)
 	require.Equal(t, uint64(9), findMerged(m, 3).GetInto())
 	require.Equal(t, uint64(8), findMerged(m, 9).GetInto())
 	require.Nil(t, findMerged(m, 8))
 	require.Zero(t, m.GetForgotten())
 
-	// The oldest merges are forgotten first, whatever the ids.
+	// The oldest records are evicted first, regardless of ID.
 	for v := range uint64(MaxMerged) {
 		m = appendMergeHistory(m, nil, &ordealpb.MergedRegion{Id: 1000 - v, Into: 8, Version: 8 + v})
 	}

@@ -7,8 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// oldCluster has regions 1, 10 and 14 side by side on three stores. So many others were merged into 14 that it has
-// forgotten some, and its version is far above those of the other two.
+// oldCluster returns a cluster with adjacent regions 1, 10 and 14 on three stores. Enough regions
+// have been merged into 14 that it has evicted some records, and its version is far higher than the
+// others'.
 func oldCluster(t *testing.T) *script {
 	s := &script{t: t}
 	s.do("cluster stores=3 log=8", "split region=1 key=(g,m)", "tick n=3")
@@ -19,8 +20,8 @@ func oldCluster(t *testing.T) *script {
 	return s
 }
 
-// TestOldRegionIsFaster: regions 1 and 14 are both to be merged into 10, and 14 is. From then on 10 remembers the
-// merges of 14. All the same 1 is told that it will not be merged.
+// TestOldRegionIsFaster races merges of regions 1 and 14 into 10, which 14 wins. It checks that the
+// merge of 1 is rolled back although 10 has inherited the incomplete history of 14.
 func TestOldRegionIsFaster(t *testing.T) {
 	t.Parallel()
 	s := oldCluster(t)
@@ -30,8 +31,9 @@ func TestOldRegionIsFaster(t *testing.T) {
 	require.Contains(t, s.do("discard", "tick n=10"), "s2 rolled back the merge of r1 ")
 }
 
-// TestMergeIsForgottenWhileAStoreIsAway: region 1 is merged into 10, and then 14 is, for whose merges 10 forgets that
-// of 1. A store that was away gets a snapshot of 10, which must replace its peer of 1 as well.
+// TestMergeIsForgottenWhileAStoreIsAway merges region 1 and then region 14 into 10, which evicts
+// the record of 1. It checks that a snapshot of 10 still replaces the peer of 1 on a store that was
+// partitioned.
 func TestMergeIsForgottenWhileAStoreIsAway(t *testing.T) {
 	t.Parallel()
 	s := oldCluster(t)
@@ -44,8 +46,8 @@ func TestMergeIsForgottenWhileAStoreIsAway(t *testing.T) {
 	require.Contains(t, out, "s3 destroyed peer 4 of region 1\n")
 }
 
-// TestTargetForgetsBeforeItIsAsked: region 1 is to be merged into 10, which is split before that. When 10 is asked, it
-// has absorbed all of 14, and has forgotten its own older merges.
+// TestTargetForgetsBeforeItIsAsked checks that the merge of region 1 into 10 is rolled back if 10
+// splits first, even though 10 absorbs 14 and evicts its older records before it is queried.
 func TestTargetForgetsBeforeItIsAsked(t *testing.T) {
 	t.Parallel()
 	s := oldCluster(t)

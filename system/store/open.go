@@ -12,9 +12,10 @@ import (
 	"ordeal/world"
 )
 
-// New loads a store from its disk. An empty disk becomes a new store of that id; the disk of
-// another store or cluster is refused. If damage makes the store's logs, hard states or other
-// promises to peers unreadable, the disk is refused: the store must not come back without them.
+// New loads a store from its disk, or initializes an empty disk for cfg.StoreID. It returns an
+// error if cfg is invalid or the disk belongs to another store or cluster. It also returns an error
+// if logs, hard states or other Raft state are corrupt, because the store cannot safely rejoin
+// without them.
 func New(cfg Config, env world.Env, eng *engine.Engine) (s *Store, err error) {
 	defer func() {
 		if bad := corruption(recover()); bad != nil {
@@ -39,7 +40,7 @@ func New(cfg Config, env world.Env, eng *engine.Engine) (s *Store, err error) {
 	return s, nil
 }
 
-// loadPeers opens every peer that is alive, and loads the tombstones.
+// loadPeers opens all live peers and loads the tombstones.
 func (s *Store) loadPeers() error {
 	states, err := s.loadStates()
 	if err != nil {
@@ -54,7 +55,7 @@ func (s *Store) loadPeers() error {
 	return nil
 }
 
-// livingIn returns the regions that have more than a tombstone.
+// livingIn returns the sorted IDs of the regions that are not tombstones.
 func livingIn(states []*ordealpb.RegionLocalState) (ids []uint64) {
 	for _, st := range states {
 		if st.GetState() != ordealpb.PeerState_TOMBSTONE {

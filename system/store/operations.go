@@ -12,28 +12,28 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// The functions of this file depend on nothing but a request and the region that it is for.
+// The functions in this file depend only on a request and its region.
 
-// isRead says whether a request leaves everything as it is and so may be answered by any peer.
+// isRead reports whether a request is read-only, so that any replica may serve it.
 func isRead(body *ordealpb.Request) bool {
 	return body.GetGet() != nil || body.GetBatchGet() != nil || body.GetScan() != nil ||
 		body.GetTxn() != nil && mvcc.IsRead(wire.Inner(body.GetTxn()))
 }
 
-// readsMany says whether a request is a scan or a batch of reads.
+// readsMany reports whether a request is a scan or a batch of reads.
 func readsMany(body *ordealpb.Request) bool {
 	txn := body.GetTxn()
 	return body.GetScan() != nil || body.GetBatchGet() != nil ||
 		txn.GetScan() != nil || txn.GetBatchGet() != nil || txn.GetScanLock() != nil
 }
 
-// grows says whether a request adds data that stay.
+// grows reports whether a request adds persistent data.
 func grows(body *ordealpb.Request) bool {
 	return body.GetPut() != nil || body.GetBatchPut() != nil || (body.GetCas() != nil && !body.GetCas().GetDelete()) ||
 		body.GetTxn().GetPrewrite() != nil
 }
 
-// check says what is wrong with a data request, whatever its region.
+// check validates a data request independently of its region.
 func check(body *ordealpb.Request) error {
 	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
 		return fmt.Errorf("there is no column family %q, only the default one", r.GetCf())
@@ -68,8 +68,8 @@ func check(body *ordealpb.Request) error {
 	return errors.New("a request without a body")
 }
 
-// outside returns a key of a data request that is not in r. Of a scan only the start must be in r; of a reverse scan,
-// the end.
+// outside returns a key of a data request that lies outside r, if any. For a scan, only the
+// position at which it starts must be in r.
 func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Get:
@@ -110,7 +110,7 @@ func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
 	return key, !region.Contains(r, key)
 }
 
-// logged returns the operation that a request puts into the log, or nil for a read.
+// logged returns the log operation for a request, or nil for a read.
 func logged(body *ordealpb.Request) *ordealpb.Op {
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Put:
@@ -160,7 +160,7 @@ func opOutside(r *metapb.Region, op *ordealpb.Op) (key []byte, out bool) {
 	return op.GetKey(), !region.Contains(r, op.GetKey())
 }
 
-// opSize is the bytes of keys and values in an operation.
+// opSize returns the total size of an operation's keys and values in bytes.
 func opSize(op *ordealpb.Op) int {
 	n := len(op.GetKey()) + len(op.GetValue()) + len(op.GetExpect())
 	for _, kv := range op.GetPairs() {
@@ -177,7 +177,7 @@ func maxKey(a, b []byte) []byte {
 	return b
 }
 
-// clipEnd returns the smaller of two ends of ranges, where an empty one is the end of the key space.
+// clipEnd returns the smaller of two range ends. An empty key denotes the end of the key space.
 func clipEnd(a, b []byte) []byte {
 	if len(a) == 0 || (len(b) > 0 && bytes.Compare(b, a) < 0) {
 		return b

@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// outbox collects a turn's messages by destination, in order of first use, into one packet for each store, or several
-// if they don't fit. A message must not be modified after it was added.
+// outbox collects a turn's messages by destination, in order of first use, into one packet for each
+// store, or several if they don't fit. A message must not be modified after it was added.
 type outbox struct {
 	packets []outPacket
 	// spare holds empty packet bodies for reuse.
@@ -24,8 +24,8 @@ type outPacket struct {
 	bytes int
 }
 
-// packetMax is how large a packet may get before the next one is started. After an outage all regions may send much to
-// a store at once, and a world limits the size of a packet.
+// packetMax is the size at which a new packet is started. After an outage, all regions may send a
+// burst to one store, and the transport limits the packet size.
 const packetMax = 4 << 20
 
 // encode returns the encoding of a Raft message. The result is valid until the next take.
@@ -65,7 +65,7 @@ func (o *outbox) packet(to world.Addr, bytes int) *ordealpb.StorePacket {
 	return body
 }
 
-// take empties the outbox and appends what was in it to sends, packet by packet.
+// take empties the outbox and appends its packets to sends.
 func (o *outbox) take(sends []world.Send, clusterID uint64) []world.Send {
 	for _, p := range o.packets {
 		p.body.ClusterId = clusterID

@@ -11,7 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// Once a packet was taken it belongs to the world: later turns reuse the outbox's memory and must not change it.
+// TestOutboxMemory checks that reusing the outbox's buffers does not modify packets that were
+// already taken.
 func TestOutboxMemory(t *testing.T) {
 	t.Parallel()
 	a, b := world.Addr{Node: 1}, world.Addr{Node: 2}
@@ -41,7 +42,7 @@ func TestOutboxMemory(t *testing.T) {
 	require.Empty(t, box.take(nil, 1))
 }
 
-// Other messages follow the Raft messages in the same packet.
+// TestOutboxRest checks that Raft messages and other messages share a packet.
 func TestOutboxRest(t *testing.T) {
 	t.Parallel()
 	to := world.Addr{Node: 1}
@@ -56,7 +57,8 @@ func TestOutboxRest(t *testing.T) {
 	require.Equal(t, uint64(3), p.GetSnapshotAcks()[0].GetId())
 }
 
-// Encodings survive the growth of their buffer, and a reused packet keeps nothing of its last turn.
+// TestOutboxReusesBuffers checks that encodings remain valid when their buffer grows, and that a
+// reused packet retains nothing from its previous use.
 func TestOutboxReusesBuffers(t *testing.T) {
 	t.Parallel()
 	to := world.Addr{Node: 1}
@@ -80,7 +82,7 @@ func TestOutboxReusesBuffers(t *testing.T) {
 	}
 }
 
-// The messages of many regions for one store in a turn may be more than a world carries in one packet.
+// TestOutboxCutsPackets checks that a large burst to one store is split into several packets.
 func TestOutboxCutsPackets(t *testing.T) {
 	t.Parallel()
 	const each, regions = packetMax/2 + 1, 7

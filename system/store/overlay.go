@@ -7,12 +7,12 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// overlay holds the data that the turn's batch will write, so that commands see the effects of earlier commands of the
-// same turn. Each commit empties it.
+// overlay holds the data that the turn's batch will write, so that commands see the effects of
+// earlier commands of the same turn. Each commit empties it.
 type overlay struct {
-	// values are the writes to single keys since their range was last deleted.
+	// values holds the point writes that no later range deletion covers.
 	values map[string]overlayValue
-	// deleted are the ranges that were deleted.
+	// deleted holds the deleted ranges.
 	deleted []keyRange
 }
 
@@ -29,7 +29,7 @@ func (s *applier) reset() {
 	s.overlay.deleted = s.overlay.deleted[:0]
 }
 
-// read returns the value of key, including the writes of this turn, or an error if the data can't be trusted.
+// read returns the value of key, including this turn's writes, or an error if the data is corrupt.
 func (s *applier) read(key []byte) ([]byte, bool, error) {
 	if v, ok := s.overlay.values[string(key)]; ok {
 		return v.value, v.exists, nil
@@ -50,8 +50,8 @@ func (s *applier) del(key []byte) {
 	s.batch.Delete(engine.DataKey(key))
 }
 
-// delRange deletes [start, end); an empty end is the end of the key space. Writes to a key take effect in their order:
-// the overlay drops the earlier ones and keeps the later ones.
+// delRange deletes [start, end), where an empty end denotes the end of the key space. It drops
+// earlier point writes in the range from the overlay; later ones take precedence over the deletion.
 func (s *applier) delRange(start, end []byte) {
 	//tidy:maporder which keys are forgotten does not depend on the order
 	for key := range s.overlay.values {

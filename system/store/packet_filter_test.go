@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// TestDivide: each letter of a packet is sent, kept or lost for itself.
+// TestDivide checks that each message in a packet is passed, held or dropped independently.
 func TestDivide(t *testing.T) {
 	t.Parallel()
 	to := world.Addr{Node: 1}

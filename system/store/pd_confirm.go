@@ -7,21 +7,24 @@ import (
 	"ordeal/internal/proto/pdpb"
 )
 
-// A hibernating leader reports to PD once in HibernateReportTicks, a minute by default. If its reports since a split or a
-// merge were lost, PD has no region for its keys, can't ask for a report, and clients don't find them for that long. So a
-// leader that hibernates with a new version asks PD for its region, and reports again until PD has it.
+// A hibernating leader reports to PD once every HibernateReportTicks, one minute by default. If its
+// reports after a split or merge were lost, PD has no region for its keys and cannot request a
+// report, so clients cannot locate those keys for that long. A leader that hibernates with a new
+// version therefore looks its region up in PD and repeats the report until PD has it.
 
-// confirmationsMax bounds the regions that a store asks for at a time, so that splits find room among MaxPDCalls.
+// confirmationsMax limits concurrent confirmation requests, leaving capacity in MaxPDCalls for
+// splits.
 const confirmationsMax = MaxPDCalls / 4
 
-// confirmLater notes a leader that has begun to hibernate.
+// confirmLater queues a newly hibernating leader for confirmation.
 func (s *pdClient) confirmLater(p *peer) {
 	if !p.confirming && p.versionAtPD < p.region.GetRegionEpoch().GetVersion() {
 		p.confirming, s.unconfirmed = true, append(s.unconfirmed, p)
 	}
 }
 
-// confirmRegions asks PD for the regions that it may lack. A leader that is awake reports by itself.
+// confirmRegions looks up the regions that may be missing in PD. Active leaders are skipped because
+// they send regular heartbeats.
 func (s *pdClient) confirmRegions() {
 	s.unconfirmed = slices.DeleteFunc(s.unconfirmed, func(p *peer) bool {
 		p.confirming = !p.destroyed && p.hibernation.hibernated() && p.group.IsLeader() &&

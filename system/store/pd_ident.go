@@ -13,18 +13,18 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// A store that lost its disk must not come back with an empty one under its old id. Other stores would take it for the
-// store that it was, and its peers would vote and acknowledge entries a second time. An empty disk alone does not tell
-// whether the store is new. So an empty disk draws a random number, which PD keeps with the
-// store's id. A store with another number is refused and needs a new id. A store takes part in nothing until PD has
-// registered it for the first time.
+// A store that has lost its disk must not rejoin with an empty disk under its old ID: its peers
+// would vote again and acknowledge entries that they no longer have. An empty disk alone does not
+// show whether the store is new. Each empty disk therefore gets a random ID, which PD records with
+// the store ID. PD rejects a store with a different disk ID, which then needs a new store ID. A
+// store does not participate in any region until it has registered with PD once.
 
-// loadIdent checks that the disk is this store's, or marks an empty one.
+// loadIdent checks that the disk belongs to this store, or initializes an empty disk.
 func (s *pdClient) loadIdent() error {
 	v, ok := s.eng.Get(engine.StoreIdentKey())
 	id := &ordealpb.StoreIdent{ClusterId: s.cfg.ClusterID, StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn}
 	if !ok {
-		// The registration waits until this write is durable: a crash would take the number back.
+		// Registration waits until this write is durable, because a crash would lose the disk ID.
 		s.keepIdent(id)
 		return nil
 	}
@@ -49,17 +49,18 @@ func (s *pdClient) keepIdent(id *ordealpb.StoreIdent) {
 	s.commit()
 }
 
-// ClusterID is the id of the cluster that the store belongs to, or 0 as long as it belongs to none.
+// ClusterID returns the ID of the store's cluster, or 0 if the store has not joined one yet.
 func (s *Store) ClusterID() uint64 { return s.pd.ident.GetClusterId() }
 
-// isOtherCluster says whether a packet is from another cluster. Ids of regions and peers repeat there, so its messages
-// could make this store destroy a replica.
+// isOtherCluster reports whether a packet is from another cluster. Region and peer IDs are not
+// unique across clusters, so such a packet could make this store destroy a replica.
 func (s *Store) isOtherCluster(pkt *ordealpb.StorePacket) bool {
 	mine, theirs := s.ClusterID(), pkt.GetClusterId()
 	return mine != 0 && theirs != 0 && mine != theirs
 }
 
-// header tells PD which cluster the store belongs to, unless that is part of the configuration and so not in doubt.
+// header returns a request header with the store's cluster ID, or nil if the ID is unknown or fixed
+// by the configuration.
 func (s *pdClient) header() *pdpb.RequestHeader {
 	if s.cfg.ClusterID != 0 || s.ClusterID() == 0 {
 		return nil
@@ -67,10 +68,10 @@ func (s *pdClient) header() *pdpb.RequestHeader {
 	return &pdpb.RequestHeader{ClusterId: s.ClusterID()}
 }
 
-// admitted says whether the store may take part in what regions do.
+// admitted reports whether the store may participate in regions.
 func (s *Store) admitted() bool { return s.pd.ident.GetRegistered() || s.pd.ident.GetDiskId() == 0 }
 
-// onRegistered handles PD's answer to the registration of the store.
+// onRegistered handles PD's response to the store's registration.
 func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 	if bad := resp.GetHeader().GetError(); bad != nil {
 		s.refused = true
@@ -81,7 +82,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 		return
 	}
 	s.registered, s.refused = true, false
-	s.moved = true // PD places nothing on a store before its first heartbeat
+	s.moved = true // PD places no peers on a store before its first heartbeat
 	if !s.admitted() {
 		id := proto.Clone(s.ident).(*ordealpb.StoreIdent)
 		id.Registered = true

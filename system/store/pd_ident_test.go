@@ -15,14 +15,14 @@ import (
 	"ordeal/world"
 )
 
-// newcomer is a new store. The test plays its PD.
+// newcomer is a store with an empty disk. The test acts as its PD.
 type newcomer struct {
 	t       *testing.T
 	disk    *engine.SimDisk
 	s       *Store
 	refused []string
 	lives   uint64
-	// change sets up the store otherwise; it may be nil.
+	// change, if not nil, modifies the store's configuration.
 	change func(*Config)
 }
 
@@ -42,7 +42,8 @@ func (n *newcomer) boot() {
 	require.NoError(n.t, err)
 }
 
-// step returns what the store sends to PD, at once and behind its barriers.
+// step runs one turn and returns the requests that the store sends to PD immediately and after its
+// barriers.
 func (n *newcomer) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
 	var in []world.Event
 	for _, m := range payloads {
@@ -78,12 +79,13 @@ func diskOf(m *metapb.Store) string {
 	return ""
 }
 
-// heartbeat is a leader's heartbeat to a peer that the store should have.
+// heartbeat returns a leader's heartbeat for a peer that the store does not have yet.
 func heartbeat() *ordealpb.StorePacket {
 	return &ordealpb.StorePacket{Raft: []*ordealpb.RaftMessage{{
 		RegionId: 7, FromPeer: &metapb.Peer{Id: 70, StoreId: 1}, ToPeer: &metapb.Peer{Id: 71, StoreId: 3},
 		RegionEpoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1},
-		Message:     []byte{1 << 3, 8, 2 << 3, 71, 3 << 3, 70, 4 << 3, 6}, // MsgHeartbeat to 71, from 70, in term 6
+		// MsgHeartbeat to 71, from 70, in term 6
+		Message: []byte{1 << 3, 8, 2 << 3, 71, 3 << 3, 70, 4 << 3, 6},
 	}}}
 }
 
@@ -106,7 +108,7 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	require.Equal(t, []string{"another disk"}, n.refused)
 	require.Empty(t, n.s.peers)
 
-	// After a restart it asks again, with the same disk, and is accepted.
+	// After a restart, the store retries with the same disk ID and is accepted.
 	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
 	n.boot()
 	now, durable = n.step()
@@ -117,13 +119,14 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 		PutStore: &pdpb.PutStoreResponse{}}}}, heartbeat())
 	require.Len(t, n.s.peers, 1)
 
-	// From then on it needs no answer of PD to take part.
+	// Once registered, the store participates without waiting for PD.
 	require.Zero(t, n.disk.Crash(n.disk.Position(), false))
 	n.boot()
 	require.True(t, n.s.admitted())
 }
 
-// TestTombstoneAsksRarely: a store that was started again after its removal asked PD at every tick, for ever.
+// TestTombstoneAsksRarely checks that a removed store that is restarted retries registration once
+// per heartbeat interval rather than on every tick.
 func TestTombstoneAsksRarely(t *testing.T) {
 	t.Parallel()
 	n := &newcomer{t: t, disk: engine.NewSimDisk()}
@@ -140,7 +143,8 @@ func TestTombstoneAsksRarely(t *testing.T) {
 	require.Len(t, n.s.pd.calls, 1)
 }
 
-// TestRegistrationIsTriedAgain: a store whose question to PD could not be sent asks with its next heartbeat.
+// TestRegistrationIsTriedAgain checks that a registration request that could not be sent is retried
+// with the next heartbeat.
 func TestRegistrationIsTriedAgain(t *testing.T) {
 	t.Parallel()
 	n := &newcomer{t: t, disk: engine.NewSimDisk()}
@@ -158,7 +162,8 @@ func TestRegistrationIsTriedAgain(t *testing.T) {
 	require.Len(t, s.reports, 1)
 }
 
-// TestStoreLearnsItsCluster: a store belongs to the cluster whose PD has registered it first, and says so from then on.
+// TestStoreLearnsItsCluster checks that a store adopts the cluster ID of the first PD that
+// registers it, and sends that ID in later requests.
 func TestStoreLearnsItsCluster(t *testing.T) {
 	t.Parallel()
 	n := &newcomer{t: t, disk: engine.NewSimDisk(), change: func(c *Config) { c.ClusterID = 0 }}

@@ -4,11 +4,11 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// One member of PD leads, and it alone accepts reports and answers questions. A store talks to the member that the
-// others name as the leader. If none answers, since the leader is down or has lost its quorum, it tries one member
-// after the other. The store notices that, as PD answers each of its heartbeats.
+// Only the PD leader accepts reports and serves requests. A store uses the member that the others
+// name as the leader. If that member stops responding to store heartbeats, because it is down or
+// has lost its quorum, the store tries each member in turn.
 
-// findLeader tries the next member if the last heartbeat was not answered.
+// findLeader switches to the next member if the last heartbeat got no response.
 func (s *pdClient) findLeader() {
 	s.moved = false
 	if len(s.finder.Members()) == 1 && s.finder.Changed() == nil {
@@ -20,8 +20,8 @@ func (s *pdClient) findLeader() {
 	}
 }
 
-// onNotLeader: the member that was asked does not lead. If it names another one, the store talks to that one from the
-// next tick on.
+// onNotLeader handles a NotLeader response. If it names another member, the store uses that member
+// from the next tick.
 func (s *pdClient) onNotLeader(id uint64, no *ordealpb.NotPDLeader) {
 	s.giveUp(id)
 	if was := s.finder.Leader(); s.finder.Follow(no.GetLeader()) && s.finder.Leader() != was {

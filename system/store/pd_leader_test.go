@@ -18,7 +18,7 @@ import (
 type manualStore struct {
 	t *testing.T
 	s *Store
-	// to are the members that got messages since the last check; ids are the open questions.
+	// to lists the members contacted since the last check. ids lists the request IDs.
 	to  []world.NodeID
 	ids []uint64
 	now world.Time
@@ -57,7 +57,7 @@ func (l *manualStore) step(in ...world.Event) {
 	}
 }
 
-// ticks lets time pass and returns the members that the store has contacted.
+// ticks advances n ticks and returns the members that the store contacted.
 func (l *manualStore) ticks(n int) []world.NodeID {
 	l.to = nil
 	for range n {
@@ -66,7 +66,7 @@ func (l *manualStore) ticks(n int) []world.NodeID {
 	return l.to
 }
 
-// say delivers a message of a member to the store.
+// say delivers a PD message to the store.
 func (l *manualStore) say(resp *ordealpb.PDResponse) {
 	payload, err := proto.Marshal(&ordealpb.StorePacket{Pd: resp})
 	require.NoError(l.t, err)
@@ -87,7 +87,7 @@ func TestStoresFindTheLeaderOfPD(t *testing.T) {
 	every := l.s.cfg.StoreHeartbeatTicks
 	require.Equal(t, []world.NodeID{100}, l.to, "the store is to be registered")
 
-	// The member names another one. The store contacts that one with the next tick, and asks it again.
+	// The member names another leader. The store retries there on the next tick.
 	l.say(notLeader(l.ids[0], "102/0"))
 	require.Equal(t, []world.NodeID{102}, l.ticks(1), "registration; a store that is not registered has nothing else to say")
 	require.Len(t, l.ids, 2)
@@ -95,20 +95,20 @@ func TestStoresFindTheLeaderOfPD(t *testing.T) {
 	require.True(t, l.s.pd.registered)
 	l.ticks(1)
 
-	// An answer has no effect if it names no leader, a stranger, or the member that the store talks to.
+	// A response has no effect if it names no leader, an unknown member or the current member.
 	for _, leader := range []string{"", "77/0", "102/0"} {
 		l.say(notLeader(0, leader))
 		require.Equal(t, world.NodeID(102), l.s.pd.finder.Leader().Node)
 	}
-	// The store stays with a member that answers its heartbeats. If it does not, the next member gets the next
-	// heartbeat.
+	// The store stays with a member that responds to its heartbeats, and otherwise moves to the
+	// next.
 	for range 3 {
 		l.say(heard())
 		for _, to := range l.ticks(every) {
 			require.Equal(t, world.NodeID(102), to)
 		}
 	}
-	// A command of another member is no answer to a heartbeat.
+	// A command from another member does not count as a heartbeat response.
 	for range every + 1 {
 		l.say(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}}})
 		l.ticks(1)
@@ -131,7 +131,7 @@ func TestStoresLearnNewMembersOfPD(t *testing.T) {
 	require.Equal(t, []world.NodeID{103}, l.ticks(1))
 	l.ticks(1)
 
-	// An older list changes nothing, and a newer one leaves the store with the member that it talks to.
+	// An older member list is ignored, and a newer one does not change the current member.
 	older := &ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 100}}}
 	l.say(&ordealpb.PDResponse{PdMembers: older})
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)

@@ -2,28 +2,29 @@ package store
 
 import "ordeal/internal/proto/metapb"
 
-// quarantinePhase is whether a peer's data are trusted, and what becomes of the peer if they are not:
+// quarantinePhase is a peer's quarantine state. The transitions are:
 //
-//	trusted       -> suspected     a read found damaged data
-//	suspected     -> quarantined   the turn ends
-//	quarantined   -> destroyed     the region goes on without the peer, and its data were cut out
-//	quarantined   -> purgeBlocked  the data could not be cut out; it is tried again
-//	purgeBlocked  -> destroyed     a later attempt succeeded
+//	trusted      -> suspected     a read finds corrupt data
+//	suspected    -> quarantined   the turn ends
+//	quarantined  -> (destroyed)   the peer is removed and its data is excised
+//	quarantined  -> purgeBlocked  excision fails and will be retried
+//	purgeBlocked -> (destroyed)   a retry succeeds
 type quarantinePhase uint8
 
 const (
-	// trusted: the peer is in service.
+	// trusted means that the peer is in service.
 	trusted quarantinePhase = iota
-	// suspected: its data were found damaged in this turn. It sends nothing more and is quarantined before the turn
-	// ends.
+	// suspected means that corruption was found in this turn. The peer sends no more messages and
+	// is quarantined before the turn ends.
 	suspected
-	// quarantined: the peer is out of service, and asks to be removed from its region.
+	// quarantined means that the peer is out of service and is requesting its removal.
 	quarantined
-	// purgeBlocked: the data could not be removed, since they share a damaged block with those of another region.
+	// purgeBlocked means that the data cannot be excised because it shares a corrupt block with
+	// another region.
 	purgeBlocked
 )
 
-// released says whether the peer's region goes on without it.
+// released reports whether the peer has been removed from its region.
 func (q quarantinePhase) released() bool { return q == purgeBlocked }
 
 // quarantinedPeer is a peer that is out of service.
@@ -31,12 +32,12 @@ type quarantinedPeer struct {
 	phase  quarantinePhase
 	region *metapb.Region
 	peer   *metapb.Peer
-	// members are the peers of its region as far as is known: those of region, or PD's later answer. The leader may
-	// have joined later than the quarantined peer's log tells.
+	// members is the latest known membership, from region or from PD. The current leader may have
+	// joined after the end of the quarantined peer's log.
 	members []*metapb.Peer
-	// whole is region with the range of data that the peer should have absorbed and lacks.
+	// whole is region extended by any merged range that the peer failed to absorb.
 	whole *metapb.Region
-	// seeker looks for the region that has absorbed its own, as a peer in service does.
+	// seeker is a placeholder peer that searches for a region that may have absorbed this one.
 	seeker *peer
 	// tried is the tick of the last attempt to remove the data.
 	tried uint64

@@ -21,28 +21,29 @@ var (
 	firstSeed     = flag.Int("story", 1, "the seed of the first one")
 )
 
-// randomScript is a script that is drawn from a seed: regions split, merge and move while disks stand still, power is lost and
-// messages arrive late. It costs a hundredth of a run of the whole cluster, so it reaches states that need four things
-// at a time.
+// randomScript is a script generated from a seed. Regions split, merge and move while disks stall,
+// stores lose power and messages are delayed. It costs about 1% of a full cluster simulation, so it
+// can reach states that need four concurrent conditions.
 type randomScript struct {
 	*script
 	rng  *rand.Rand
 	told []string
 	puts int
-	// last is about the last value that was written to a key.
+	// last holds the approximate last value written to each key.
 	last map[string]string
-	// stores is how many stores there ever were, least how many voters a region keeps at least.
+	// stores is the number of stores ever created. least is the minimum number of voters per
+	// region.
 	stores, least int
-	// rots says that replicas are damaged in this story. They are all on one store, ill, until it has found and removed
-	// them. A damaged block may go unnoticed until the end.
+	// rots is set if this script corrupts replicas. Corruption is confined to one store, ill, until
+	// that store has found and removed it. A corrupt block may go undetected until the end.
 	rots          bool
 	ill           *machine
 	found, rotten bool
 }
 
-// TestRandomScripts: no store panics, no invariant breaks, no read is stale and no acknowledged write is lost. Once all
-// faults have ended every region is complete, accepts writes, and is on no other store than PD knows. A failure prints
-// the story as a script.
+// TestRandomScripts checks that no store panics, no invariant is violated, no read is stale and no
+// acknowledged write is lost. After all faults are healed, every region must be complete, accept
+// writes and reside exactly on the stores that PD lists. On failure it prints the generated script.
 func TestRandomScripts(t *testing.T) {
 	t.Parallel()
 	for seed := *firstSeed; seed < *firstSeed+*randomScripts; seed++ {
@@ -80,8 +81,8 @@ func (z *randomScript) close() {
 	}
 }
 
-// tell carries out a command, and returns what it printed. If a region has no leader, as may happen when regions come
-// and go, nothing is asked.
+// tell runs a command and returns its output. It skips commands for a region that has no leader,
+// which can happen during splits and merges.
 func (z *randomScript) tell(format string, args ...any) string {
 	cmd := fmt.Sprintf(format, args...)
 	words := strings.Fields(cmd)
@@ -99,13 +100,13 @@ func (z *randomScript) tell(format string, args ...any) string {
 	return z.told[len(z.told)-1]
 }
 
-// one is true once in n times, at random.
+// one returns true with probability 1/n.
 func (z *randomScript) one(n int) bool { return z.rng.IntN(n) == 0 }
 
 func (z *randomScript) begin() {
 	z.least = 1 + z.rng.IntN(2)
 	if z.rots = z.one(3); z.rots {
-		z.least = 3 // without the quarantined peer there must be a majority
+		z.least = 3 // a majority must remain without the quarantined peer
 	}
 	options := ""
 	for _, o := range []string{"hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
@@ -114,7 +115,7 @@ func (z *randomScript) begin() {
 		}
 	}
 	if !z.rots && z.one(3) {
-		options += " split-keys=6 merge-keys=2 rest=10" // it could split at the changed key
+		options += " split-keys=6 merge-keys=2 rest=10" // a corrupted key could become a split key
 	}
 	z.stores = 3 + z.rng.IntN(3)
 	z.tell("cluster stores=%d log=%d%s", z.stores, 6+z.rng.IntN(20), options)
@@ -131,7 +132,7 @@ func (z *randomScript) begin() {
 	z.tell("tick n=3")
 }
 
-// turn is the next random step.
+// turn performs one random step.
 func (z *randomScript) turn() {
 	led := z.led()
 	if len(led) == 0 {
@@ -169,7 +170,7 @@ func (z *randomScript) turn() {
 	}
 }
 
-// led are the regions that have a leader, by id.
+// led returns the regions that have a leader, sorted by ID.
 func (z *randomScript) led() (rs []*metapb.Region) {
 	best := map[uint64]event.Peer{}
 	for _, m := range z.machines {
@@ -189,7 +190,7 @@ func (z *randomScript) led() (rs []*metapb.Region) {
 
 func (z *randomScript) store() *machine { return z.machines[z.rng.IntN(len(z.machines))] }
 
-// keys are those of r that clients use. Regions begin at keys as well, and none before the second one.
+// keys returns the client keys in r. Regions also start at these keys, but never before the second.
 func (z *randomScript) keys(r *metapb.Region) (keys []string) {
 	for k := 'a'; k <= 'z'; k++ {
 		if region.Contains(r, []byte(string(k))) {
@@ -199,7 +200,7 @@ func (z *randomScript) keys(r *metapb.Region) (keys []string) {
 	return keys
 }
 
-// split cuts r at one key or several.
+// split splits r at one or more keys.
 func (z *randomScript) split(r *metapb.Region) {
 	keys := z.keys(r)[1:]
 	z.rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
@@ -209,7 +210,7 @@ func (z *randomScript) split(r *metapb.Region) {
 	}
 }
 
-// ask sends one random operation to r, or two at once.
+// ask sends one random operation to r, or two in the same turn.
 func (z *randomScript) ask(m *machine, r *metapb.Region) {
 	if m.down {
 		return
@@ -222,7 +223,7 @@ func (z *randomScript) ask(m *machine, r *metapb.Region) {
 	z.tell("%s s%d %s", verb, m.id, rest)
 }
 
-// operation is a random operation on r. It writes new values.
+// operation returns a random operation on r. Written values are unique.
 func (z *randomScript) operation(r *metapb.Region) string {
 	keys := z.keys(r)
 	one, other := keys[z.rng.IntN(len(keys))], keys[z.rng.IntN(len(keys))]
@@ -256,10 +257,10 @@ func (z *randomScript) operation(r *metapb.Region) string {
 	return "put " + one + " " + v
 }
 
-// dash is a key as scripts write it.
+// dash formats a key for a script, using "-" for the empty key.
 func dash(key []byte) string { return cmp.Or(string(key), "-") }
 
-// put writes something to r.
+// put writes a random key in r.
 func (z *randomScript) put(m *machine, r *metapb.Region) {
 	if keys := z.keys(r); !m.down {
 		z.puts++
@@ -267,13 +268,14 @@ func (z *randomScript) put(m *machine, r *metapb.Region) {
 	}
 }
 
-// depose cuts off the leader of r. It sends it a request when the others may have elected another leader: after an
-// election timeout, or at once if leadership was being transferred.
+// depose isolates the leader of r and sends it a read once another leader may have been elected:
+// after an election timeout, or immediately during a leader transfer.
 func (z *randomScript) depose(r *metapb.Region) {
 	old, _ := z.leads(r.GetId(), "")
 	next, keys := z.store(), z.keys(r)
 	key := keys[z.rng.IntN(len(keys))]
-	if z.one(3) { // one peer campaigns before the others, which have just promised not to vote, and may forget that
+	if z.one(3) {
+		// one peer campaigns early, while the others hold promises that a restart may erase
 		z.tell("cut s%d s%d", old.id, next.id)
 		z.tell("tick n=%d", 7+z.rng.IntN(6))
 	}
@@ -306,8 +308,9 @@ func (z *randomScript) depose(r *metapb.Region) {
 	}
 }
 
-// meanwhile changes r, often while its leader's disk stands still. Clients go on without knowing of the change, and so
-// does the leader until it has applied it. The leader may lose power when its disk has only a part of it.
+// meanwhile runs change on r, often while the leader's disk is stalled. Clients keep sending
+// requests for the old epoch, which the leader accepts until it applies the change. The leader may
+// lose power with the change only partly synced.
 func (z *randomScript) meanwhile(r *metapb.Region, change func()) {
 	m, _ := z.leads(r.GetId(), "")
 	if z.one(2) {
@@ -329,7 +332,8 @@ func (z *randomScript) meanwhile(r *metapb.Region, change func()) {
 	z.tell("sync s%d", m.id)
 }
 
-// merge merges r into a neighbour, often while a store's disk stands still, which then may lose power.
+// merge merges r into a neighbor, often while a store's disk is stalled. That store may then lose
+// power.
 func (z *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
 	m := z.store()
 	for _, into := range led {
@@ -385,7 +389,7 @@ func (z *randomScript) move(r *metapb.Region) {
 	}
 }
 
-// swap replaces a voter of r by a learner, through a joint configuration.
+// swap demotes a voter of r and promotes a learner in one joint change.
 func (z *randomScript) swap(r *metapb.Region, from *machine) {
 	for _, p := range r.GetPeers() {
 		if !region.Votes(p) {
@@ -395,19 +399,20 @@ func (z *randomScript) swap(r *metapb.Region, from *machine) {
 	}
 }
 
-// replace replaces a voter of r by a new peer without data, in one step.
+// replace replaces a voter of r with a new, empty peer in one change.
 func (z *randomScript) replace(r *metapb.Region, from *machine) {
 	if to := z.store(); region.FindPeer(r, uint64(to.id)) == nil {
 		z.tell("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id, []string{"", " explicit"}[z.rng.IntN(2)])
 	}
 }
 
-// spoil changes a value in a store's replica of r, and has the replicas compared before anybody can read it.
+// spoil corrupts a value in one replica of r and runs a consistency check before any client can
+// read it.
 func (z *randomScript) spoil(r *metapb.Region) {
 	z.tell("discard")
 	z.tell("heal")
 	z.tell("sync")
-	z.tell("tick n=20") // a majority must have all of it, or nobody knows which replica is wrong
+	z.tell("tick n=20") // a majority must be up to date to identify the bad replica
 	_, v := z.leads(r.GetId(), "")
 	down := z.anyDown()
 	if z.ill != nil && z.found && !z.rotten && !down && len(z.ill.node.Quarantined()) == 0 {
@@ -415,21 +420,21 @@ func (z *randomScript) spoil(r *metapb.Region) {
 	}
 	m := cmp.Or(z.ill, z.store())
 	if down || v == nil || v.Merging || region.FindPeer(v.Region, uint64(m.id)) == nil || region.Voters(v.Region) < 3 {
-		return // replicas can't be compared while a region is frozen
+		return // a frozen region cannot be checked
 	}
 	r, z.ill = v.Region, m
-	z.tell("spoil s%d %s0 %s", m.id, r.GetStartKey(), spoiled) // all borders are letters
+	z.tell("spoil s%d %s0 %s", m.id, r.GetStartKey(), spoiled) // all region boundaries are letters
 	z.tell("check region=%d", r.GetId())
 	z.tell("tick n=3")
 	z.found = len(m.node.Quarantined()) > 0
 }
 
-// anyDown says whether a store has no power.
+// anyDown reports whether any store is down.
 func (z *randomScript) anyDown() bool {
 	return slices.ContainsFunc(z.machines, func(m *machine) bool { return m.down })
 }
 
-// spare says whether all regions can do without m's replicas, for good.
+// spare reports whether every region can tolerate the permanent loss of m.
 func (z *randomScript) spare(m *machine) bool {
 	if z.anyDown() {
 		return false
@@ -454,7 +459,7 @@ func (z *randomScript) spare(m *machine) bool {
 	return true
 }
 
-// rot damages a block of users' data on a store's disk.
+// rot corrupts a block of user data on a store's disk.
 func (z *randomScript) rot(m *machine) {
 	if z.rotten || z.ill != nil && z.ill != m || !z.spare(m) {
 		return
@@ -465,7 +470,7 @@ func (z *randomScript) rot(m *machine) {
 	z.tell("restart s%d", m.id)
 }
 
-// wipe removes a store with its disk for good, and adds another one.
+// wipe permanently removes a store and its disk, and adds a new store.
 func (z *randomScript) wipe(m *machine) {
 	if len(z.machines) == 3 && z.one(2) || !z.spare(m) {
 		return
@@ -473,7 +478,7 @@ func (z *randomScript) wipe(m *machine) {
 	z.tell("wipe s%d", m.id)
 	z.stores++
 	z.tell("add-store s%d", z.stores)
-	z.tell("tick n=15") // the others notice the silence
+	z.tell("tick n=15") // let the other stores detect the failure
 }
 
 // forget removes a peer of r that was on a removed store, if there is one, as PD would.
@@ -487,7 +492,7 @@ func (z *randomScript) forget(r *metapb.Region) bool {
 	return false
 }
 
-// trouble begins or ends faults of links and disks.
+// trouble injects or heals a network, disk or clock fault.
 func (z *randomScript) trouble() {
 	m := z.store()
 	switch z.rng.IntN(7) {
@@ -510,7 +515,7 @@ func (z *randomScript) trouble() {
 	}
 }
 
-// letter has messages of a kind arrive late, twice, or never.
+// message delays, duplicates or drops messages of a random type.
 func (z *randomScript) message() {
 	if z.one(2) {
 		z.tell("deliver-late%s", []string{"", " keep", " reverse"}[z.rng.IntN(3)])
@@ -522,12 +527,12 @@ func (z *randomScript) message() {
 	}
 	how, kind := []string{"hold", "copy", "drop", "drop-next"}[z.rng.IntN(4)], kinds[z.rng.IntN(len(kinds))]
 	if how != "copy" && strings.HasPrefix(kind, "MsgVote") {
-		how = "drop-next" // a peer whose votes get lost or wait for good starts elections that it can't win
+		how = "drop-next" // a peer whose votes are always lost would keep starting elections
 	}
 	z.tell("%s %s to=s%d", how, kind, z.store().id)
 }
 
-// power takes the power from a store, if all have it, or gives it back.
+// power restarts m if it is down, or crashes it if all stores are up.
 func (z *randomScript) power(m *machine) {
 	down := 0
 	for _, o := range z.machines {
@@ -543,7 +548,7 @@ func (z *randomScript) power(m *machine) {
 	}
 }
 
-// end ends all faults, and waits until the cluster is idle.
+// end heals all faults and waits until the cluster is quiescent.
 func (z *randomScript) end() {
 	z.tell("discard")
 	z.tell("heal")
@@ -558,11 +563,12 @@ func (z *randomScript) end() {
 		if z.tell("tick n=100"); z.t.Failed() {
 			return
 		}
-		if why = z.unrest(); why == "" && (round > 0 || !z.rots) { // damaged blocks are searched for once, at least
+		if why = z.unrest(); why == "" && (round > 0 || !z.rots) {
+			// check for corrupt blocks at least once
 			return
 		}
 		for _, r := range z.led() {
-			switch { // PD would see to all that
+			switch { // act as PD would
 			case region.Joint(r):
 				z.tell("change region=%d", r.GetId())
 			case !z.forget(r) && z.rots:
@@ -573,7 +579,7 @@ func (z *randomScript) end() {
 	z.t.Error("the stores do not come to rest: " + why + "\n" + z.do("regions"))
 }
 
-// look writes to every region, reads all of it on all of its stores, and judges the clients' history.
+// look writes to every region, scans every replica, and checks the client history.
 func (z *randomScript) look() {
 	for _, r := range z.led() {
 		m, _ := z.leads(r.GetId(), "")
@@ -589,7 +595,7 @@ func (z *randomScript) look() {
 	z.clients.judge(z.t, z.inv)
 }
 
-// unrest says what is not as it should be, or nothing.
+// unrest returns the reason that the cluster is not quiescent, or "".
 func (z *randomScript) unrest() string {
 	want := map[string]uint64{}
 	for key, first := "", true; first || key != ""; first = false {

@@ -9,8 +9,8 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// ranges says which region has which keys on this store. It keeps two regions from having the same key
-// here: a split, a snapshot or a merge takes the range in this table first. Uninitialised regions are not in it.
+// ranges indexes the store's initialized regions by key range. It ensures that no two local regions
+// overlap: a split, snapshot or merge must first claim its range here.
 type ranges struct {
 	byStart  *btree.BTreeG[*metapb.Region]
 	byRegion map[uint64]*metapb.Region
@@ -25,7 +25,7 @@ func newRanges() *ranges {
 	}
 }
 
-// set replaces the ranges of regions, all at once. It panics if two regions overlap afterwards.
+// set atomically inserts or replaces the given regions. It panics if any regions would overlap.
 func (t *ranges) set(rs ...*metapb.Region) {
 	for _, r := range rs {
 		t.drop(r.GetId())
@@ -39,7 +39,7 @@ func (t *ranges) set(rs ...*metapb.Region) {
 	}
 }
 
-// overlap returns all regions other than id whose ranges overlap [start, end), in the order of keys.
+// overlap returns all regions other than id that overlap [start, end), in key order.
 func (t *ranges) overlap(id uint64, start, end []byte) []*metapb.Region {
 	var out []*metapb.Region
 	see := func(r *metapb.Region) bool {
@@ -60,12 +60,12 @@ func (t *ranges) overlap(id uint64, start, end []byte) []*metapb.Region {
 	return out
 }
 
-// len is the number of regions.
+// len returns the number of regions.
 func (t *ranges) len() int {
 	return len(t.byRegion)
 }
 
-// neighbours returns the regions directly before and behind r on this store, nil where there is none.
+// neighbors returns the local regions adjacent to r on each side. Either may be nil.
 func (t *ranges) neighbours(r *metapb.Region) (before, behind *metapb.Region) {
 	t.byStart.Descend(r, func(o *metapb.Region) bool {
 		if o.GetId() == r.GetId() {
@@ -84,8 +84,8 @@ func (t *ranges) neighbours(r *metapb.Region) (before, behind *metapb.Region) {
 	return before, behind
 }
 
-// around returns the regions that have the next keys on this store before start and from end on, nil where there is
-// none. Every region that overlaps [start, end) must lie within it.
+// around returns the nearest local regions before start and at or after end. Either may be nil.
+// Every region that overlaps [start, end) must lie within it.
 func (t *ranges) around(start, end []byte) (before, behind *metapb.Region) {
 	t.byStart.Descend(&metapb.Region{StartKey: start}, func(r *metapb.Region) bool {
 		if string(r.GetStartKey()) < string(start) {
@@ -102,7 +102,7 @@ func (t *ranges) around(start, end []byte) (before, behind *metapb.Region) {
 	return before, behind
 }
 
-// drop forgets a region.
+// drop removes a region.
 func (t *ranges) drop(id uint64) {
 	if r, ok := t.byRegion[id]; ok {
 		t.byStart.Delete(r)
@@ -117,7 +117,8 @@ func (t *ranges) overlapping(id uint64, start, end []byte) (found *metapb.Region
 			found = r
 			return false
 		}
-		// Ranges in the table do not overlap each other, so the walk can end at the first one past the range.
+		// Ranges in the table are disjoint, so the iteration can stop at the first one past the
+		// end.
 		return len(end) == 0 || string(r.GetStartKey()) < string(end)
 	}
 	pivot := &metapb.Region{StartKey: start}

@@ -32,7 +32,7 @@ func TestRanges(t *testing.T) {
 	require.Nil(t, behind)
 
 	table.drop(2)
-	table.set(r(3, "c", "")) // a region may take what nobody has
+	table.set(r(3, "c", "")) // a region can extend into an unowned range
 	before, _ = table.neighbours(r(3, "c", ""))
 	require.Equal(t, uint64(1), before.GetId())
 	table.drop(1)

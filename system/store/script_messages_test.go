@@ -15,16 +15,16 @@ import (
 // inflightMessage is one message in flight between two stores, alone in its packet.
 type inflightMessage struct {
 	from, to world.NodeID
-	// kind is the name of its content: MsgHeartbeat and the like, Tombstone, Chunk, ChunkAck, Hibernate, Consent, Wake,
-	// Alive.
+	// kind is the message type: a Raft type such as MsgHeartbeat, or Tombstone, Chunk, ChunkAck,
+	// Hibernate, Consent, Wake or Alive.
 	kind   string
 	region uint64
-	// seq is the number of a chunk, or of the one that is expected.
+	// seq is the sequence number of a chunk, or the next one expected by an ack.
 	seq uint32
 	pkt *ordealpb.StorePacket
 }
 
-// lettersOf splits a packet into its messages.
+// messagesOf splits a packet into its messages.
 func messagesOf(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMessage {
 	var ls []inflightMessage
 	for _, m := range pkt.GetRaft() {
@@ -53,7 +53,7 @@ func messagesOf(from, to world.NodeID, pkt *ordealpb.StorePacket) []inflightMess
 	return ls
 }
 
-// String describes the letter in a script's output.
+// String formats the message for a script's output.
 func (l inflightMessage) String() string {
 	what := l.kind
 	if what == "Chunk" {
@@ -62,13 +62,13 @@ func (l inflightMessage) String() string {
 	return fmt.Sprintf("%s of region %d, s%d to s%d", what, l.region, l.from, l.to)
 }
 
-// trap says what to do with messages of one kind.
+// trap is a filter that intercepts messages of one type.
 type trap struct {
 	what     string // hold, copy or drop
 	kind     string
 	region   uint64
 	from, to world.NodeID
-	// seq is the number of the chunk that is meant; -1 is any.
+	// seq is the chunk to match, or -1 for any.
 	seq  int
 	once bool
 }
@@ -78,10 +78,14 @@ func (t trap) fits(l inflightMessage) bool {
 		(t.to == 0 || t.to == l.to) && (t.seq < 0 || t.seq == int(l.seq))
 }
 
-// letters: "hold KIND [region=] [from=] [to=] [seq=]" keeps such messages back, "copy" keeps a copy of the next one,
-// "drop-next" drops the next one and "drop" all of them. "deliver-late" ends all that and delivers the kept messages,
-// "discard" drops them. "deliver-late keep" keeps them to be delivered once more, "deliver-late reverse" begins with
-// the last, "deliver-late only=KIND" delivers no others.
+// letters implements the message filter commands:
+//
+//   - "hold KIND [region=] [from=] [to=] [seq=]" holds matching messages. With the same arguments,
+//     "copy" holds a copy of the next match, "drop-next" drops the next match, and "drop" drops
+//     all.
+//   - "deliver-late" removes all filters and delivers the held messages. "keep" retains them for
+//     another delivery, "reverse" reverses their order, and "only=KIND" selects one type.
+//   - "discard" removes all filters and drops the held messages.
 func (s *script) letters(d *datadriven.TestData) {
 	switch d.Cmd {
 	case "deliver-late", "discard":
@@ -122,7 +126,7 @@ func (s *script) letters(d *datadriven.TestData) {
 	s.traps = append(s.traps, t)
 }
 
-// spring applies the first trap that fits a message, and returns whether the message is delivered.
+// spring applies the first matching trap and reports whether the message is delivered.
 func (s *script) spring(l inflightMessage) bool {
 	for i, t := range s.traps {
 		if !t.fits(l) {
@@ -132,7 +136,7 @@ func (s *script) spring(l inflightMessage) bool {
 			s.traps = append(s.traps[:i:i], s.traps[i+1:]...)
 		}
 		if t.what == "hold" && s.holds(l) {
-			return false // it is sent again if it is not acknowledged
+			return false // a retransmission of a held chunk
 		}
 		if t.what != "drop" {
 			s.held = append(s.held, l)
@@ -143,7 +147,7 @@ func (s *script) spring(l inflightMessage) bool {
 	return true
 }
 
-// holds says whether a chunk equal to l is kept back already.
+// holds reports whether a chunk equal to l is already held.
 func (s *script) holds(l inflightMessage) bool {
 	for _, h := range s.held {
 		if l.kind == "Chunk" && h.from == l.from && h.to == l.to && proto.Equal(h.pkt, l.pkt) {
@@ -153,7 +157,7 @@ func (s *script) holds(l inflightMessage) bool {
 	return false
 }
 
-// kindName is the name of what a message carries, such as MsgHeartbeat, or Tombstone.
+// kindName returns the type name of a message, such as MsgHeartbeat or Tombstone.
 func kindName(m *ordealpb.RaftMessage) string {
 	switch h := m.GetExtra().GetHibernate(); {
 	case m.GetIsTombstone():

@@ -7,8 +7,8 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// look prints the state of a store: its regions, its data, the chunks of snapshots on its disk, the snapshots that it
-// sends.
+// look prints one aspect of a store's state: regions, data, logs, sizes, spooled chunks or outgoing
+// snapshots.
 func (s *script) look(m *machine, what string) {
 	switch what {
 	case "data":
@@ -29,7 +29,7 @@ func (s *script) look(m *machine, what string) {
 	}
 }
 
-// data prints all the data on a store's disk, whatever region it belongs to.
+// data prints all data on a store's disk, regardless of region.
 func (s *script) data(m *machine) {
 	var pairs []string
 	lo, hi := engine.DataRange(nil, nil)
@@ -40,7 +40,7 @@ func (s *script) data(m *machine) {
 	s.say("s%d: %s", m.id, strings.Join(pairs, " "))
 }
 
-// region is the store's description of a region, or nil.
+// region returns the store's descriptor of a region, or nil.
 func (m *machine) region(id uint64) *metapb.Region {
 	for _, v := range m.node.Peers() {
 		if v.Region.GetId() == id {
@@ -65,7 +65,7 @@ func (s *script) log(m *machine) {
 	}
 }
 
-// sizes prints the sizes that a store assumes for its regions.
+// sizes prints a store's estimated region sizes.
 func (s *script) sizes(m *machine) {
 	for _, p := range m.node.sortedPeers {
 		what := "about"

@@ -20,16 +20,16 @@ import (
 	"ordeal/world"
 )
 
-// call is a client's request that is not answered.
+// call is an outstanding client request.
 type call struct {
 	id    world.CallID
 	to    world.NodeID
 	label string
-	// ops are the request's operations in the history of the clients.
+	// ops holds the request's operations in the client history.
 	ops []*checker.Op
 }
 
-// send sends a request to a store. The answer is printed when it arrives.
+// send sends a request to a store. The response is printed when it arrives.
 func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	c := call{id: s.nextCall, to: m.id, label: fmt.Sprintf("s%d %s", m.id, label)}
 	if s.clients != nil {
@@ -44,7 +44,7 @@ func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	s.nextCall++
 }
 
-// answered prints a store's answer to a client.
+// answered prints a store's response to a client.
 func (s *script) answered(r world.Reply) {
 	for i, c := range s.calls {
 		if c.id != r.Call {
@@ -62,7 +62,7 @@ func (s *script) answered(r world.Reply) {
 	s.t.Errorf("a second answer, or one to nobody: call %d", r.Call)
 }
 
-// waiting prints the requests of this command that are not answered.
+// waiting prints the current command's outstanding requests.
 func (s *script) waiting(since world.CallID) {
 	for _, c := range s.calls {
 		if c.id >= since {
@@ -71,7 +71,7 @@ func (s *script) waiting(since world.CallID) {
 	}
 }
 
-// hangUp ends the calls to a store that went down.
+// hangUp fails the outstanding requests to a store that crashed.
 func (s *script) hangUp(m *machine) {
 	kept := s.calls[:0:0]
 	for _, c := range s.calls {
@@ -151,7 +151,7 @@ func describe(resp *ordealpb.Response) string {
 	return "an answer without a body"
 }
 
-// wrong is the error if the request itself is invalid.
+// wrong returns the error message for an invalid request, or "".
 func wrong(resp *ordealpb.Response) string {
 	why := resp.GetError()
 	for _, r := range []interface{ GetError() string }{
@@ -162,9 +162,10 @@ func wrong(resp *ordealpb.Response) string {
 	return why
 }
 
-// data operation: put K V, mput K V K V..., get K, mget K..., delete K, delete-range FROM TO, cas K OLD NEW, cad K OLD,
-// scan FROM TO, rscan FROM TO; OLD may be none, - is the empty key. Options: region=ID asks for that region, v=VERSION
-// with that epoch, whatever the store knows; from=anybody lets a follower answer.
+// operate sends a data operation: put K V, mput K V K V..., get K, mget K..., delete K,
+// delete-range FROM TO, cas K OLD NEW, cad K OLD, scan FROM TO or rscan FROM TO. OLD may be none,
+// and - is the empty key. The options region=ID and v=VERSION override the request's region and
+// version, and from=anybody requests a replica read.
 func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 	var w []string
 	var id, version uint64
@@ -201,7 +202,7 @@ func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 		req.Body = &ordealpb.Request_Delete{Delete: &kvrpcpb.RawDeleteRequest{Context: ctx, Key: key}}
 	case "scan":
 		req.Body = &ordealpb.Request_Scan{Scan: &kvrpcpb.RawScanRequest{Context: ctx, StartKey: key, EndKey: []byte(w[2]), Limit: 100}}
-	case "rscan": // rscan FROM TO, downwards: FROM is exclusive
+	case "rscan": // rscan FROM TO: descending, FROM is exclusive
 		scan := &kvrpcpb.RawScanRequest{Context: ctx, StartKey: key, EndKey: []byte(w[2]), Limit: 100, Reverse: true}
 		req.Body = &ordealpb.Request_Scan{Scan: scan}
 	case "mget":
@@ -235,7 +236,7 @@ func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 	s.send(m, label, req)
 }
 
-// context is the context of a request whose client knows what store m knows.
+// context returns a request context based on store m's view of the region.
 func (s *script) context(m *machine, id uint64, key []byte) *kvrpcpb.Context {
 	for _, v := range m.node.Peers() {
 		if v.Region.GetId() == id || (id == 0 && v.Initialised && region.Contains(v.Region, key)) {
@@ -248,7 +249,7 @@ func (s *script) context(m *machine, id uint64, key []byte) *kvrpcpb.Context {
 	return &kvrpcpb.Context{RegionId: id, Peer: &metapb.Peer{StoreId: uint64(m.id)}, RegionEpoch: &metapb.RegionEpoch{}}
 }
 
-// admin sends an admin call to the store that on names, or to the region's leader.
+// admin sends an admin request to the store given by on=, or to the region's leader.
 func (s *script) admin(d *datadriven.TestData) {
 	var id uint64
 	d.ScanArgs(s.t, "region", &id)
@@ -307,8 +308,8 @@ func (s *script) admin(d *datadriven.TestData) {
 	s.send(m, label, &ordealpb.Request{Body: &ordealpb.Request_Admin{Admin: a}})
 }
 
-// change reads any of add=sN, add-learner=sN (which also demotes) and remove=sN. peer=ID names another peer than the
-// next one, or than the present one. With explicit the joint configuration stays; without any change it is left.
+// change parses any of add=sN, add-learner=sN (which also demotes) and remove=sN. peer=ID overrides
+// the peer ID. explicit keeps the region in the joint configuration, and an empty change leaves it.
 func (s *script) change(d *datadriven.TestData, r *metapb.Region) (*ordealpb.ChangePeerV2Request, string) {
 	kinds := map[string]pdpb.ConfChangeType{
 		"add": pdpb.ConfChangeType_AddNode, "add-learner": pdpb.ConfChangeType_AddLearnerNode,
@@ -340,7 +341,7 @@ func (s *script) change(d *datadriven.TestData, r *metapb.Region) (*ordealpb.Cha
 	return c, strings.Join(what, " ")
 }
 
-// view is what a store knows of a region.
+// view returns a store's view of a region.
 func (s *script) view(m *machine, id uint64) *event.Peer {
 	for _, v := range m.node.Peers() {
 		if v.Region.GetId() == id {
@@ -351,7 +352,7 @@ func (s *script) view(m *machine, id uint64) *event.Peer {
 	return nil
 }
 
-// leader finds who leads a region, by the highest term among the stores that are up.
+// leader returns the region's leader with the highest term among the running stores.
 func (s *script) leader(d *datadriven.TestData, id uint64) (*machine, *event.Peer) {
 	on := ""
 	d.MaybeScanArgs(s.t, "on", &on)
@@ -362,7 +363,8 @@ func (s *script) leader(d *datadriven.TestData, id uint64) (*machine, *event.Pee
 	return where, best
 }
 
-// leads returns the leader of a region, or the named store, with its peer of the region; both are nil if there is none.
+// leads returns the store and peer of a region's leader, or of the store named by on. Both are nil
+// if there is none.
 func (s *script) leads(id uint64, on string) (where *machine, best *event.Peer) {
 	for _, m := range s.machines {
 		if m.down || (on != "" && s.node(on) != m.id) {

@@ -15,20 +15,22 @@ import (
 	"ordeal/world"
 )
 
-// history has the operations of clients and what they saw, on a clock that goes on with each request and each answer.
-// Each operation is recorded for a client of its own, and the effect of a batch on a key as an operation of its own.
+// history records client operations and their results, on a logical clock that advances with each
+// request and response. Each operation gets its own client ID, and a batch is recorded as one
+// operation per key.
 type history struct {
 	now world.Time
 	ops []*checker.Op
 }
 
-// historyStep is the time of a request or an answer: the precision of invariants.Observer.
+// historyStep is the clock increment per request or response. It matches the precision of
+// invariants.Observer.
 const historyStep = world.Time(time.Millisecond)
 
-// time is when something happens that stores do.
+// time returns the current logical time.
 func (h *history) time() world.Time { return h.now }
 
-// asked records a request whose client knows the region as r.
+// asked records a request. r is the client's view of the region.
 func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
 	h.now += historyStep
 	var ops []*checker.Op
@@ -44,7 +46,7 @@ func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
 		for _, k := range b.BatchGet.GetKeys() {
 			add(checker.Op{Kind: checker.Get, Key: string(k)})
 		}
-	case *ordealpb.Request_Scan: // only the part in the region is answered
+	case *ordealpb.Request_Scan: // a scan covers only the part of its range in the region
 		start, end := b.Scan.GetStartKey(), b.Scan.GetEndKey()
 		if b.Scan.GetReverse() {
 			start, end = maxKey(end, r.GetStartKey()), start
@@ -75,7 +77,7 @@ func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
 	return ops
 }
 
-// answered records the answer to what ops did.
+// answered records the response to ops.
 func (h *history) answered(ops []*checker.Op, resp *ordealpb.Response) {
 	h.now += historyStep
 	outcome := checker.Ok
@@ -113,7 +115,7 @@ func (h *history) answered(ops []*checker.Op, resp *ordealpb.Response) {
 	}
 }
 
-// pairs returns the pairs of a scan in ascending order, without those that the script has put on the disk.
+// pairs returns the pairs of a scan in ascending order, omitting those injected by the script.
 func pairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
 	for _, kv := range kvs {
 		if string(kv.GetValue()) == spoiled {
@@ -127,7 +129,7 @@ func pairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
 	return ps
 }
 
-// refusal is the region error of an answer, or nil.
+// refusal returns the region error of a response, or nil.
 func refusal(resp *ordealpb.Response) *errorpb.Error {
 	for _, r := range []interface{ GetRegionError() *errorpb.Error }{
 		resp.GetGet(), resp.GetBatchGet(), resp.GetScan(), resp.GetPut(), resp.GetBatchPut(), resp.GetCas(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetAdmin(),
@@ -139,7 +141,7 @@ func refusal(resp *ordealpb.Response) *errorpb.Error {
 	return nil
 }
 
-// judge fails a test in which a read was stale, or an acknowledged write was lost.
+// judge fails the test if a read was stale or an acknowledged write was lost.
 func (h *history) judge(t *testing.T, inv *invariants.Observer) {
 	all := &checker.History{}
 	for i, op := range h.ops {

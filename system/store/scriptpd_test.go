@@ -13,20 +13,21 @@ import (
 	"ordeal/world"
 )
 
-// fakePD is the script's PD. It believes the newest heartbeats, gives ids that only rise, and plans
-// nothing by itself.
+// fakePD is a minimal PD for scripts. It stores the newest heartbeats and allocates increasing IDs,
+// but does no scheduling.
 type fakePD struct {
 	next         uint64
 	bootstrapped bool
 	regions      map[uint64]*metapb.Region
-	// sizes are the sizes that leaders report.
+	// sizes holds the region sizes reported by leaders.
 	sizes map[uint64]uint64
-	// refused are the stores that will ask for the first region. loud has the script print all that.
+	// refused holds the stores whose bootstrap was rejected, which will look up the first region.
+	// loud enables printing of those rejections.
 	refused map[world.NodeID]bool
 	loud    bool
-	// forced are the ids that are given next.
+	// forced holds the IDs to allocate next.
 	forced []uint64
-	// mute is the kind of answer that gets lost, once unless all is set.
+	// mute is the type of response to drop: once, or always if all is set.
 	mute string
 	all  bool
 }
@@ -41,7 +42,7 @@ func (f *fakePD) id() uint64 {
 	return f.next - 1
 }
 
-// believe stores a region description that is newer than the present one.
+// believe stores a region descriptor unless a newer one is already known.
 func (f *fakePD) believe(r *metapb.Region) {
 	if old := f.regions[r.GetId()]; old != nil && !region.StaleEpoch(old.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
@@ -59,7 +60,7 @@ func (f *fakePD) believe(r *metapb.Region) {
 	f.regions[r.GetId()] = region.Clone(r)
 }
 
-// holder is the region that has a key, or nil.
+// holder returns the region that contains key, or nil.
 func (f *fakePD) holder(key []byte) *metapb.Region {
 	for id := range f.next {
 		if r := f.regions[id]; r != nil && region.Contains(r, key) {
@@ -69,7 +70,7 @@ func (f *fakePD) holder(key []byte) *metapb.Region {
 	return nil
 }
 
-// askedPD answers a store.
+// askedPD handles a store's request to PD.
 func (s *script) askedPD(from world.NodeID, payload []byte) {
 	req := &ordealpb.PDRequest{}
 	s.must(proto.Unmarshal(payload, req))
@@ -137,7 +138,7 @@ func (s *script) askedPD(from world.NodeID, payload []byte) {
 	s.deliver(pdNode, from, &ordealpb.StorePacket{Pd: resp})
 }
 
-// pdCommand: pd [lose=KIND] [lose-all=KIND] [lose-none] [ids=(..)] [knows] [sizes]
+// pdCommand implements "pd [lose=KIND] [lose-all=KIND] [lose-none] [ids=(..)] [knows] [sizes]".
 func (s *script) pdCommand(d *datadriven.TestData) {
 	for _, a := range d.CmdArgs {
 		switch a.Key {
@@ -169,7 +170,7 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 	}
 }
 
-// order has PD send a membership change to a leader, as in an answer to a heartbeat.
+// order sends a membership change from PD to a leader, as a heartbeat response.
 func (s *script) order(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeerV2Request) {
 	resp := &pdpb.RegionHeartbeatResponse{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch()}
 	var all []*pdpb.ChangePeer
@@ -184,7 +185,7 @@ func (s *script) order(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeer
 	s.tell(to, resp)
 }
 
-// tell has PD say something to a leader.
+// tell sends a region heartbeat response from PD to a store.
 func (s *script) tell(to world.NodeID, resp *pdpb.RegionHeartbeatResponse) {
 	s.deliver(pdNode, to, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
 		Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: resp},

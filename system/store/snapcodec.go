@@ -8,13 +8,14 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// appendPair appends a pair in the form in which chunks carry it: key and value, each behind its length as a varint.
+// appendPair appends a pair in chunk format: the key and the value, each prefixed with its varint
+// length.
 func appendPair(b, key, value []byte) []byte {
 	b = append(binary.AppendUvarint(b, uint64(len(key))), key...)
 	return append(binary.AppendUvarint(b, uint64(len(value))), value...)
 }
 
-// eachPair calls fn with the pairs of a chunk's data. False says that the data are no pairs; fn has seen those before.
+// eachPair calls fn for each pair in a chunk's data. It returns false at the first malformed pair.
 func eachPair(data []byte, fn func(key, value []byte)) bool {
 	for len(data) > 0 {
 		var pair [2][]byte
@@ -30,16 +31,16 @@ func eachPair(data []byte, fn func(key, value []byte)) bool {
 	return true
 }
 
-// chunkChecksum is the checksum of one chunk.
+// chunkChecksum returns the checksum of a chunk's header and data.
 func chunkChecksum(c *ordealpb.SnapshotChunk) uint64 {
 	var d xxhash.Digest
 	d.Reset()
-	_, _ = d.Write(c.GetHeader()) // a digest takes everything
+	_, _ = d.Write(c.GetHeader()) // never fails
 	_, _ = d.Write(c.GetData())
 	return d.Sum64()
 }
 
-// streamSum is the checksum of a stream of chunks, by their checksums in order.
+// streamSum computes a stream's checksum from the checksums of its chunks, in order.
 type streamSum struct{ digest *xxhash.Digest }
 
 func newStreamSum() streamSum { return streamSum{xxhash.New()} }

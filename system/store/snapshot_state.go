@@ -6,32 +6,34 @@ import (
 	"ordeal/raft"
 )
 
-// peerSnapshots is what a peer knows of snapshots of its region.
+// peerSnapshots is the snapshot state of a peer.
 type peerSnapshots struct {
-	// source is what this turn's snapshots of the peer are made of, or nil.
+	// source is the source of the snapshots built in this turn, or nil.
 	source *source
-	// taken is the id of the last snapshot that replaced the peer's data.
+	// taken is the ID of the last snapshot applied.
 	taken uint64
 }
 
-// source is what a snapshot is made of. Streams to several followers can share one.
+// source is the state from which a snapshot is read. Streams to several followers can share a
+// source.
 type source struct {
 	at   raft.ID
 	data *ordealpb.SnapshotData
 	view *engine.View
-	// streams counts those that read from it.
+	// streams is the number of streams that read from this source.
 	streams int
 }
 
-// incomingPhase is how far a snapshot is that is being received. The phases follow one another.
+// incomingPhase is the state of an incoming snapshot. The phases occur in order.
 type incomingPhase uint8
 
 const (
-	// snapshotReceiving: some chunks are here, on the disk.
+	// snapshotReceiving means that some chunks have been spooled to disk.
 	snapshotReceiving incomingPhase = iota
-	// snapshotReceived: all chunks are here and right, and the group may take the snapshot.
+	// snapshotReceived means that all chunks are verified and the group may apply the snapshot.
 	snapshotReceived
-	// snapshotApplied: the snapshot has become the peer's data, and the chunks are gone.
+	// snapshotApplied means that the snapshot has replaced the peer's data and its chunks are
+	// deleted.
 	snapshotApplied
 )
 
@@ -41,18 +43,18 @@ type incoming struct {
 	region uint64
 	header *ordealpb.RaftMessage
 	data   *ordealpb.SnapshotData
-	// term is the leader's term, and at the entry as of which the snapshot was made.
+	// term is the leader's term, and at is the snapshot's log position.
 	term uint64
 	at   raft.ID
-	// next is the number of the chunk that is expected.
+	// next is the next expected sequence number.
 	next  uint32
 	sum   streamSum
 	bytes int
-	// heard is the tick at which the last chunk came.
+	// heard is the tick at which the last chunk arrived.
 	heard uint64
 }
 
-// advance brings the snapshot to the next phase.
+// advance moves the snapshot to the next phase.
 func (in *incoming) advance(to incomingPhase) {
 	if to != in.phase+1 {
 		panic("store: a snapshot skips a phase")

@@ -8,8 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Regions just within their bound that are overwritten all the time are scanned all the time. They must not use up the
-// budget that a region needs which outgrows its bound.
+// TestLooksTakeTurns checks that size scans are fair. Regions just below the split limit that are
+// constantly overwritten are constantly rescanned, and must not starve a region that exceeds the
+// limit.
 func TestLooksTakeTurns(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}

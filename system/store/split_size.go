@@ -9,39 +9,40 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// sizeState is what a peer knows of the size of its region. Every write adds to it, even if it replaces a value; a scan
-// of the data makes it exact again. Scans are expensive, so there is one only if the writes since the last one may make
-// a difference; see due.
+// sizeState is a peer's estimate of its region's size. Every write adds to the estimate, even an
+// overwrite, and a scan makes it exact again. Scans are expensive, so one runs only if the writes
+// since the last scan could change a decision; see due.
 type sizeState struct {
-	// bytes of keys and values, and keys: as of the last scan, plus everything that was written since.
+	// bytes (of keys and values) and keys are the results of the last scan plus all later writes.
 	bytes, keys uint64
-	// known says that the region was scanned since its range has changed, and scannedBytes and scannedKeys what was
-	// found; deleted counts the deletions since.
+	// known is set if the region has been scanned since its range last changed. scannedBytes and
+	// scannedKeys are the results, and deleted counts the deletions since then.
 	known        bool
 	scannedBytes uint64
-	// partial says that the store was restarted since the last scan: bytes and keys are only what was written after
-	// that.
+	// partial is set if the store has restarted since the last scan, so that bytes and keys cover
+	// only later writes.
 	partial     bool
 	scannedKeys uint64
 	deleted     uint64
 	// scan is a scan in progress.
 	scan *sizeScan
-	// cuts are the keys to split at, if the last scan found too much.
+	// cuts holds the split keys if the last scan found the region too large.
 	cuts [][]byte
-	// splitRequested says that PD wants the region split in two, whatever its size.
+	// splitRequested is set if PD has requested a split in half, regardless of size.
 	splitRequested bool
-	// asked is the tick at which PD was last asked for ids. Only one split is in progress at a time.
+	// asked is the tick of the last request for split IDs. Only one split runs at a time.
 	asked uint64
-	// small counts the checks in a row at which the region was small, and smallBytes is its size at the first of them.
-	// The region is not merged before the tick mergeAfter. See merge_check.go.
+	// small counts the consecutive checks at which the region was small, and smallBytes is its size
+	// at the first. The region is not merged before tick mergeAfter. See merge_check.go.
 	small      int
 	smallBytes uint64
 	mergeAfter uint64
-	// mergeChecked says that a small region has looked for a neighbour to merge with since it was last written to.
+	// mergeChecked is set if a small region has searched for a merge target since its last write.
 	mergeChecked bool
 }
 
-// grow adds what an operation wrote. Only a scan tells how much a deleted range held.
+// grow adds an operation to the estimate. A range deletion invalidates the estimate until the next
+// scan.
 func (z *sizeState) grow(op *ordealpb.Op) {
 	z.mergeChecked = false
 	switch op.GetKind() {
@@ -58,12 +59,13 @@ func (z *sizeState) grow(op *ordealpb.Op) {
 	z.bytes += uint64(opSize(op) - len(op.GetExpect()))
 }
 
-// share estimates the size of one of so many parts of the region, until it is scanned.
+// share returns the estimated size of each part when the region is split evenly.
 func (z *sizeState) share(parts uint64) sizeState {
 	return sizeState{bytes: z.bytes / parts, keys: z.keys / parts, partial: z.partial}
 }
 
-// reportedBytes is what PD is told: the estimated size, at least 1 byte, or 0 if a scan has to come first.
+// reportedBytes returns the size to report to PD: the estimate, at least 1 byte, or 0 if a scan is
+// needed first.
 func (z *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
 	if z.partial && c.measures() {
 		return 0, 0
@@ -71,14 +73,13 @@ func (z *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
 	return max(z.bytes, 1), z.keys
 }
 
-// rescanBytes is how many bytes must be written to a region before it is scanned again for its size, however small it
-// is.
+// rescanBytes is the minimum number of bytes written before a region's size is rescanned.
 const rescanBytes = 4096
 
-// rescanPart: a region beyond a bound is scanned again when another 1/rescanPart of that bound was written.
+// A region over a limit is rescanned after another 1/rescanPart of that limit has been written.
 const rescanPart = 8
 
-// due says whether the data must be scanned to decide about a split or a merge.
+// due reports whether a scan is needed to decide on a split or a merge.
 func (z *sizeState) due(c *Config) bool {
 	if z.splitRequested {
 		return true
@@ -91,7 +92,7 @@ func (z *sizeState) due(c *Config) bool {
 	}
 	bytes, keys := z.bytes-z.scannedBytes, z.keys-z.scannedKeys
 	if c.MeasureSizes && (bytes > max(z.scannedBytes, rescanBytes) || z.deleted > 0 && z.deleted >= z.scannedKeys/4) {
-		return true // half of the estimate may be gone
+		return true // the estimate may be off by half
 	}
 	if over(z.bytes, c.RegionSplitBytes) && bytes >= c.RegionSplitBytes/rescanPart && bytes > 0 {
 		return true
@@ -102,35 +103,35 @@ func (z *sizeState) due(c *Config) bool {
 	if !c.merges() {
 		return false
 	}
-	// Deletions and overwritten values may leave so little that the region should be merged.
+	// Deletions and overwrites may have left the region small enough to merge.
 	return z.deleted > 0 && z.deleted >= z.scannedKeys/4 ||
 		z.scannedBytes <= 2*c.RegionMergeBytes && c.RegionMergeBytes > 0 && bytes > c.RegionMergeBytes
 }
 
-// unsettled says whether the size calls for more work even if nothing more is written.
+// unsettled reports whether size-related work is pending even without further writes.
 func (z *sizeState) unsettled(c *Config) bool {
 	return z.scan != nil || len(z.cuts) > 0 || z.due(c) || (c.merges() && z.isSmall(c) && !z.mergeChecked)
 }
 
-// over says whether n has reached a bound, if there is one.
+// over reports whether n has reached bound. A bound of 0 means no limit.
 func over(n, bound uint64) bool { return bound > 0 && n >= bound }
 
 func (c *Config) splits() bool { return c.RegionSplitBytes > 0 || c.RegionSplitKeys > 0 }
 
-// measures says whether leaders measure the sizes of their regions.
+// measures reports whether leaders measure the sizes of their regions.
 func (c *Config) measures() bool { return c.splits() || c.merges() || c.MeasureSizes }
 
-// sizeScan is a scan of all data of a region, over several turns if there is much. What is written meanwhile is added
-// to the result, even if the scan has seen it too.
+// sizeScan is a scan of a region's data, which may span several turns. Concurrent writes are added
+// to the result, even if the scan also counted them.
 type sizeScan struct {
 	version uint64
 	// before is the peer's state when the scan began.
 	before      sizeState
 	next        []byte
 	bytes, keys uint64
-	// splitCandidates are keys at which the region could be split, with the size of what lies to the left of them.
+	// splitCandidates holds possible split keys, each with the size of the data before it.
 	splitCandidates []mark
-	// grainBytes and grainKeys are the least distance between two marks.
+	// grainBytes and grainKeys are the minimum distance between two marks.
 	grainBytes, grainKeys uint64
 	last                  mark
 }
@@ -141,19 +142,19 @@ type mark struct {
 }
 
 const (
-	// marksPerPart is about how many marks a region has that is large enough to be split.
+	// marksPerPart is the approximate number of marks in a region at the split limit.
 	marksPerPart = 32
-	// marksMax bounds the marks of one scan. Beyond it every other mark is dropped.
+	// marksMax limits the marks of one scan. At the limit, every other mark is dropped.
 	marksMax = 1024
-	// scanOverhead is charged to the budget of a scan for each pair, beside its bytes.
+	// scanOverhead is the per-pair overhead, in bytes, charged to the scan budget.
 	scanOverhead = 64
 )
 
-// tick lets this tick scan its share.
+// tick resets the scan budget.
 func (s *splits) tick() { s.budget = s.cfg.SplitCheckBytesPerTick }
 
-// scanSize begins or continues a scan of the data of p's region, within the tick's budget. It returns whether the size
-// is known.
+// scanSize starts or continues a scan of p's region within the tick's budget. It reports whether
+// the scan is complete.
 func (s *splits) scanSize(p *peer) bool {
 	version := p.region.GetRegionEpoch().GetVersion()
 	l := p.size.scan
@@ -207,7 +208,7 @@ func grain(bound uint64) uint64 {
 	return bound/marksPerPart + 1
 }
 
-// see adds a pair. Pairs of one key stay together.
+// see adds a pair to the scan. Records of the same key are never separated by a mark.
 func (l *sizeScan) see(key []byte, size int) {
 	if l.keys > 0 && bytes.Equal(key, l.last.key) {
 		l.bytes += uint64(size)
@@ -233,8 +234,8 @@ func (l *sizeScan) see(key []byte, size int) {
 	l.keys++
 }
 
-// cuts returns the keys at which a region should be split: none if it is within both bounds. Otherwise the parts have
-// about half of the bound that it exceeds more.
+// cuts returns the split keys for a region, or nil if it is within both limits. Each part is about
+// half of the limit that is exceeded most.
 func (l *sizeScan) cuts(boundBytes, boundKeys uint64) [][]byte {
 	if l.keys < 2 {
 		return nil
@@ -245,7 +246,7 @@ func (l *sizeScan) cuts(boundBytes, boundKeys uint64) [][]byte {
 		by = func(m mark) uint64 { return m.keys }
 		total, parts = l.keys, n
 	}
-	// A split before the last key is always possible: its value may be larger than all others.
+	// The last key is always a candidate, because its value may be larger than all others combined.
 	marks := append(l.splitCandidates[:len(l.splitCandidates):len(l.splitCandidates)], l.last)
 	var keys [][]byte
 	at := 0
@@ -261,7 +262,8 @@ func (l *sizeScan) cuts(boundBytes, boundKeys uint64) [][]byte {
 	return keys
 }
 
-// partsOf is into how many parts n is to be split for a bound, 1 if there is none or n is below it.
+// partsOf returns the number of parts into which to split size n, or 1 if n is below bound or bound
+// is 0.
 func partsOf(n, bound uint64) uint64 {
 	if !over(n, bound) {
 		return 1
@@ -271,8 +273,8 @@ func partsOf(n, bound uint64) uint64 {
 
 func apart(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 
-// checkSize keeps a leader's knowledge of its region's size up to date, and starts the split or the merge that follows
-// from it. A scan in progress continues with every tick.
+// checkSize updates a leader's size estimate and starts a split or merge if needed. A scan in
+// progress continues on every tick.
 func (s *splits) checkSize(p *peer, due bool) {
 	z := &p.size
 	if z.scan != nil || (due && z.due(&s.cfg)) {
@@ -288,20 +290,21 @@ func (s *splits) checkSize(p *peer, due bool) {
 	s.merges.check(p)
 }
 
-// splitByOrder splits a region as PD wants it: at keys, or in the middle of its data, which have to be scanned first.
+// splitByOrder handles PD's command to split a region at keys or, if there are none, in half after
+// a scan.
 func (s *splits) splitByOrder(p *peer, keys [][]byte) {
 	if len(keys) == 0 {
-		// PD repeats its command until it sees the split. The keys may be known already.
+		// PD repeats the command until it sees the split, so the keys may already be known.
 		p.size.splitRequested = len(p.size.cuts) == 0
 		return
 	}
 	if s.cfg.checkSplitKeys(keys) == nil {
-		// A refusal needs no answer: PD sees in the next heartbeat that the region has not changed.
+		// Errors need no response: the next heartbeat shows PD that the region has not changed.
 		_ = s.askSplit(p, keys, s.cfg.RightDerive, nil)
 	}
 }
 
-// splitBySize asks for the split that the last scan called for, again if it did not happen.
+// splitBySize starts or retries the split at the keys found by the last scan.
 func (s *splits) splitBySize(p *peer) {
 	if p.size.asked != 0 && s.ticks < p.size.asked+pdCallTicks {
 		return
@@ -309,5 +312,5 @@ func (s *splits) splitBySize(p *peer) {
 	if err := s.askSplit(p, p.size.cuts, s.cfg.RightDerive, nil); err.GetKeyNotInRegion() != nil {
 		p.size = sizeState{mergeAfter: p.size.mergeAfter}
 	}
-	// After any other refusal the next check tries again.
+	// After any other error, the next check retries.
 }

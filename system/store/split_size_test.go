@@ -11,7 +11,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// lookAt scans pairs of these sizes with keys k000, k001, ...
+// lookAt scans pairs of the given sizes, with sequential keys.
 func lookAt(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
 	l := &sizeScan{grainBytes: grain(boundBytes), grainKeys: grain(boundKeys)}
 	for i, n := range sizes {
@@ -62,8 +62,8 @@ func TestWhereALookCuts(t *testing.T) {
 	}
 }
 
-// TestCutsLeaveNoPartEmpty: whatever the sizes, the keys of a split ascend, none is the first key, and a region beyond
-// its bound with two keys is split.
+// TestCutsLeaveNoPartEmpty checks that, for any sizes, split keys are ascending and exclude the
+// first key, and that an oversized region with at least two keys is split.
 func TestCutsLeaveNoPartEmpty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -104,7 +104,8 @@ func number5(t *testing.T, key string) int {
 	return n
 }
 
-// PD repeats its command to split a region in two with every report: the result of the first scan must not be lost.
+// TestOrderToSplitIsRepeated checks that PD's repeated command to split a region in half does not
+// discard the result of the first scan.
 func TestOrderToSplitIsRepeated(t *testing.T) {
 	t.Parallel()
 	s, p := &Store{}, &peer{}

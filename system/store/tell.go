@@ -14,12 +14,13 @@ import (
 	"ordeal/world"
 )
 
-// Events that take work to prepare are told here, and only if there are listeners.
+// This file publishes the events that are expensive to build, and builds them only if they have
+// subscribers.
 
-// id is the store's id, as events have it.
+// id returns the store ID in the type that events use.
 func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
 
-// tellPersisting tells what a group puts on the disk.
+// tellPersisting publishes the entries and hard state that a group is writing.
 func (s *Store) tellPersisting(p *peer, rd *raft.Ready) {
 	id, all := p.region.GetId(), s.cfg.Events
 	if all.Appended.Heard() {
@@ -40,7 +41,8 @@ func (s *Store) tellPersisting(p *peer, rd *raft.Ready) {
 	now := event.HardState{Store: s.id(), Region: id, Term: hard.Term, Vote: hard.Vote, Commit: hard.Commit}
 	all.HardState.Tell(now)
 	if all.HardStateDurable.Heard() && rd.Persisted != nil {
-		// Term and vote may have been written earlier; what leaves behind the barrier rests on them all the same.
+		// The term and vote may have been written earlier, but the messages after this barrier
+		// still depend on them.
 		if !rd.HardStateWritten {
 			now.Commit = 0
 		}
@@ -52,7 +54,7 @@ func (s *Store) tellPersisting(p *peer, rd *raft.Ready) {
 	}
 }
 
-// tellReads tells which reads the group has confirmed, and for whom.
+// tellReads publishes the reads that the group confirmed and the read indexes that it served.
 func (s *Store) tellReads(p *peer, rd *raft.Ready) {
 	id := p.region.GetId()
 	served := func(term, index uint64) {
@@ -71,7 +73,8 @@ func (s *Store) tellReads(p *peer, rd *raft.Ready) {
 	}
 }
 
-// tellConfChanges tells of the membership changes that were put into the log, and more of those that a leader has made.
+// tellConfChanges publishes the membership changes appended to the log, with more detail on the
+// leader.
 func (s *Store) tellConfChanges(p *peer, rd *raft.Ready) {
 	for _, e := range rd.Appended {
 		if !raft.IsConfChange(e) {
@@ -92,7 +95,7 @@ func (s *Store) tellConfChanges(p *peer, rd *raft.Ready) {
 	}
 }
 
-// tellApplied tells of an entry that is about to take effect.
+// tellApplied publishes an entry that is about to be applied.
 func (s *Store) tellApplied(p *peer, e *raft.Entry, cmd *ordealpb.Command) {
 	if s.cfg.Events.Applied.Heard() {
 		s.cfg.Events.Applied.Tell(event.Applied{
@@ -106,7 +109,7 @@ func (s *Store) tellApplied(p *peer, e *raft.Entry, cmd *ordealpb.Command) {
 	if raft.IsConfChange(e) {
 		cmd = &ordealpb.Command{}
 		if cc, err := raft.DecodeConfChange(e); err != nil || proto.Unmarshal(cc.Context, cmd) != nil {
-			return // whoever applies it reports the error
+			return // the apply path reports the error
 		}
 	}
 	if epoch := cmd.GetEpoch(); epoch != nil {
@@ -116,7 +119,7 @@ func (s *Store) tellApplied(p *peer, e *raft.Entry, cmd *ordealpb.Command) {
 	}
 }
 
-// tellEffect tells what an operation has written or deleted.
+// tellEffect publishes the writes and deletions of an operation.
 func (s *Store) tellEffect(p *peer, op *ordealpb.Op) {
 	wrote := func(key, value []byte) {
 		s.cfg.Events.Wrote.Tell(event.Wrote{
@@ -144,7 +147,8 @@ func (s *Store) tellEffect(p *peer, op *ordealpb.Op) {
 	}
 }
 
-// tellStateHash tells the hash of a peer's data at its applied index, which must be committed.
+// tellStateHash publishes the hash of a peer's data at its applied index. The batch must have been
+// committed.
 func (s *Store) tellStateHash(p *peer) {
 	if s.cfg.Events.StateHash.Heard() {
 		hash, pairs, err := s.HashRegion(p.region)
@@ -158,7 +162,7 @@ func (s *Store) tellStateHash(p *peer) {
 	}
 }
 
-// tellRegionState tells a peer's state beside its data.
+// tellRegionState publishes a peer's replicated state other than its data.
 func (s *Store) tellRegionState(p *peer, changed bool) {
 	if !p.initialised() {
 		return

@@ -16,7 +16,7 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// apiName is the setting for the kind of calls.
+// apiName returns the value of the -api flag for the transactional or raw API.
 func apiName(txn bool) string {
 	if txn {
 		return region.APITxn
@@ -24,8 +24,9 @@ func apiName(txn bool) string {
 	return region.APIRaw
 }
 
-// checkAPI refuses calls of the kind that the cluster does not take. Side by side they would read each other's data, and
-// splits of raw keys would leave borders that transactional clients can't decode.
+// checkAPI rejects requests for the API that the cluster does not use. The two APIs cannot coexist:
+// they would read each other's data, and splits at raw keys would create boundaries that
+// transactional clients cannot decode.
 func (c *Config) checkAPI(body *ordealpb.Request) error {
 	if txn := body.GetTxn() != nil; txn != c.Txn {
 		return fmt.Errorf("this cluster was started with -api=%s, and the call needs one with -api=%s", apiName(c.Txn), apiName(txn))
@@ -33,7 +34,8 @@ func (c *Config) checkAPI(body *ordealpb.Request) error {
 	return nil
 }
 
-// txnOutside returns a key of a transactional call, encoded, that is not in r. Reads take of their range what is in r.
+// txnOutside returns an encoded key of a transactional request that lies outside r, if any. Range
+// reads are clipped to r instead.
 func txnOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
 	for _, k := range mvcc.Keys(call) {
 		if key := mvcc.Encode(k); !region.Contains(r, key) {
@@ -50,7 +52,7 @@ func txnOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
 	return nil, false
 }
 
-// loggedTxn returns the operation that a transactional call puts into the log, or nil for a read.
+// loggedTxn returns the log operation for a transactional request, or nil for a read.
 func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	inner := wire.Inner(call)
 	if mvcc.IsRead(inner) {
@@ -65,7 +67,7 @@ func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	return op
 }
 
-// applyTxn evaluates a transactional command and carries out what it writes.
+// applyTxn evaluates a transactional command and applies its writes.
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 	call := &tikvpb.BatchCommandsRequest_Request{}
 	if err := proto.Unmarshal(op.GetValue(), call); err != nil {
@@ -99,21 +101,21 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 	return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)}, nil
 }
 
-// endMayBeGone says whether a commit may have been refused only because it is a repetition: the transaction was committed,
-// and the record of that removed as garbage.
+// endMayBeGone reports whether a commit may have failed only because it is a duplicate whose
+// outcome record has been garbage collected.
 func endMayBeGone(call, answer proto.Message, safePoint uint64) bool {
 	c, ok := call.(*kvrpcpb.CommitRequest)
 	return ok && c.GetStartVersion() < safePoint && answer.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
 }
 
-// committed is what a command sees: all commands before it, also those of this turn.
+// committed is an mvcc.Reader that sees all earlier commands, including those of this turn.
 type committed struct{ *applier }
 
 func (c committed) Read(key []byte) ([]byte, bool, error) {
 	return c.read(key)
 }
 
-// readTxn answers a transactional read.
+// readTxn serves a transactional read.
 func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request) (*ordealpb.Response, error) {
 	answer, next, err := mvcc.Read(mvcc.Region{
 		Snapshot: snapshot{s.eng}, Start: p.region.GetStartKey(), End: p.region.GetEndKey(), BytesMax: s.cfg.ScanBytesMax,
@@ -125,7 +127,7 @@ func (s *operations) readTxn(p *peer, call *tikvpb.BatchCommandsRequest_Request)
 	}, err
 }
 
-// snapshot is the data on the disk, by the keys of their region.
+// snapshot adapts the engine to mvcc.Snapshot, translating between user keys and engine keys.
 type snapshot struct{ *engine.Engine }
 
 func (e snapshot) Read(key []byte) ([]byte, bool, error) { return e.Engine.Read(engine.DataKey(key)) }
@@ -139,7 +141,7 @@ func (e snapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byt
 	return walk(lo, hi, func(k, v []byte) bool { return fn(engine.UserKey(k), v) })
 }
 
-// sizeKey is the key at which a region can be split for a record: those of one key stay together.
+// sizeKey returns the split key for a record, so that the records of one key stay in one region.
 func (c *Config) sizeKey(record []byte) []byte {
 	if c.Txn {
 		return mvcc.Border(record)

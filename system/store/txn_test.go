@@ -18,7 +18,7 @@ func txnRequest(call proto.Message) *ordealpb.Request {
 	return &ordealpb.Request{Body: &ordealpb.Request_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)}}
 }
 
-// TestSplitOfATransactionalRegionBySize: it is split between keys, never between the records of one.
+// TestSplitOfATransactionalRegionBySize checks that a split never separates the records of one key.
 func TestSplitOfATransactionalRegionBySize(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
@@ -45,7 +45,7 @@ func TestSplitOfATransactionalRegionBySize(t *testing.T) {
 	}
 }
 
-// collect sends a request to collect garbage to the first store, and returns what is printed of the answer.
+// collect sends a garbage collection request to the first store and returns the printed response.
 func (s *script) collect(safePoint uint64) string {
 	m := s.machine(1)
 	s.out.Reset()
@@ -59,7 +59,8 @@ func (s *script) collect(safePoint uint64) string {
 	return s.out.String()
 }
 
-// TestLocksAreSearchedByTheLeaderOnly: one that may have been replaced knows of no later locks.
+// TestLocksAreSearchedByTheLeaderOnly checks that a partitioned leader, which may be missing newer
+// locks, does not respond to a garbage collection request.
 func TestLocksAreSearchedByTheLeaderOnly(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
@@ -69,8 +70,8 @@ func TestLocksAreSearchedByTheLeaderOnly(t *testing.T) {
 	require.Empty(t, s.collect(10))
 }
 
-// TestRepeatedCommitAfterItsRecordIsGone: nobody knows how the transaction has ended, so the client must not be told that it
-// was rolled back.
+// TestRepeatedCommitAfterItsRecordIsGone checks that a duplicate commit whose outcome record was
+// garbage collected returns an undetermined result rather than a rollback.
 func TestRepeatedCommitAfterItsRecordIsGone(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}

@@ -7,10 +7,12 @@ import (
 	"ordeal/raft"
 )
 
-// What a store has promised and not yet synced is what a power loss can take. These functions only tell of it, so that
-// faults can strike then, and runs count how often one did.
+// A power loss can erase state that a store has written but not yet synced. The functions in this
+// file only report such windows, so that faults can target them and runs can count how often they
+// did.
 
-// reportUnsyncedAcks reports that answers of p's group wait for the disk. Answers to log entries are told once a tick.
+// reportUnsyncedAcks records that responses of p's group are waiting for a sync. Append responses
+// are recorded once per tick.
 func (s *turn) reportUnsyncedAcks(p *peer, answers []*raft.Message) {
 	for _, m := range answers {
 		switch {
@@ -23,13 +25,15 @@ func (s *turn) reportUnsyncedAcks(p *peer, answers []*raft.Message) {
 	}
 }
 
-// isDurable says whether a barrier has been reached.
+// isDurable reports whether a barrier has completed.
 func (s *turn) isDurable(barrier uint64) bool { return barrier <= s.synced }
 
-// nextBarrier is a lower bound for the token of the next barrier, above those of all that are set.
+// nextBarrier returns a lower bound for the next barrier's token. It exceeds the tokens of all
+// existing barriers.
 func (s *turn) nextBarrier() uint64 { return s.nextToken + 1 }
 
-// BeforePowerLoss reports what a power loss meets that is about to come. Only simulations know that.
+// BeforePowerLoss records the coverage states that an imminent power loss will hit. Only
+// simulations call it.
 func (s *Store) BeforePowerLoss() {
 	for _, p := range s.sortedPeers {
 		if p.removalUntold > s.turn.synced {
@@ -41,7 +45,8 @@ func (s *Store) BeforePowerLoss() {
 	}
 }
 
-// hasUnsyncedMerge says whether p leads, and others have committed a step of a merge that its own disk does not have.
+// hasUnsyncedMerge reports whether p is a leader with a committed merge command that is not yet
+// durable locally.
 func (p *peer) hasUnsyncedMerge() bool {
 	if !p.group.IsLeader() {
 		return false
