@@ -35,31 +35,31 @@ func TestMessagesThatSayTheSameAreOne(t *testing.T) {
 		"a commit before entries": {
 			[]*Message{app(2, 10, 9, 0), app(2, 10, 9, 2)}, []*Message{app(2, 10, 9, 2)},
 		},
-		"a commit behind entries": {
+		"a commit after entries": {
 			[]*Message{app(2, 10, 8, 2), app(2, 12, 9, 0)}, []*Message{app(2, 10, 9, 2)},
 		},
-		"entries behind entries stay": {
+		"consecutive appends are not merged": {
 			[]*Message{app(2, 10, 8, 2), app(2, 12, 9, 1)}, []*Message{app(2, 10, 8, 2), app(2, 12, 9, 1)},
 		},
-		"a commit behind other entries stays": {
+		"a commit after unrelated entries is not merged": {
 			[]*Message{app(2, 10, 8, 2), app(2, 13, 9, 0)}, []*Message{app(2, 10, 8, 2), app(2, 13, 9, 0)},
 		},
 		"to different peers": {
 			[]*Message{app(2, 10, 9, 0), app(3, 10, 9, 2), app(2, 10, 9, 1)}, []*Message{app(2, 10, 9, 1), app(3, 10, 9, 2)},
 		},
-		"of different terms": {
+		"different terms": {
 			[]*Message{app(2, 10, 9, 0), later}, []*Message{app(2, 10, 9, 0), later},
 		},
-		"nothing overtakes": {
+		"messages are not reordered": {
 			[]*Message{app(2, 10, 9, 0), heartbeat, app(2, 10, 9, 2)}, []*Message{app(2, 10, 9, 0), heartbeat, app(2, 10, 9, 2)},
 		},
 		"answers": {
 			[]*Message{appResp(1, 10, false), appResp(1, 12, false)}, []*Message{appResp(1, 12, false)},
 		},
-		"answers going back stay": {
+		"decreasing responses are not merged": {
 			[]*Message{appResp(1, 12, false), appResp(1, 10, false)}, []*Message{appResp(1, 12, false), appResp(1, 10, false)},
 		},
-		"refusals stay": {
+		"rejections are not merged": {
 			[]*Message{appResp(1, 10, true), appResp(1, 12, false), appResp(1, 13, true)},
 			[]*Message{appResp(1, 10, true), appResp(1, 12, false), appResp(1, 13, true)},
 		},

@@ -89,7 +89,7 @@ func IsConfChange(e *Entry) bool { return e.GetType() != raftpb.EntryNormal }
 func DecodeConfChange(e *Entry) (ConfChange, error) {
 	v2 := &raftpb.ConfChangeV2{}
 	if err := proto.Unmarshal(e.GetData(), v2); err != nil {
-		return ConfChange{}, fmt.Errorf("conf change at %d: %w", e.GetIndex(), err)
+		return ConfChange{}, fmt.Errorf("decode conf change at index %d: %w", e.GetIndex(), err)
 	}
 	c := ConfChange{
 		ExplicitLeave: v2.GetTransition() == raftpb.ConfChangeTransitionJointExplicit,
@@ -105,7 +105,7 @@ func DecodeConfChange(e *Entry) (ConfChange, error) {
 		case raftpb.ConfChangeRemoveNode:
 			to.Change = Remove
 		default:
-			return ConfChange{}, fmt.Errorf("conf change at %d: type %v", e.GetIndex(), one.GetType())
+			return ConfChange{}, fmt.Errorf("decode conf change at index %d: unsupported type %v", e.GetIndex(), one.GetType())
 		}
 		c.Changes = append(c.Changes, to)
 	}

@@ -24,15 +24,15 @@ const (
 var States = []coverage.State{
 	stateConflict:          {Name: "log-conflict", About: "entries of one leader were replaced by those of another"},
 	stateChangeOverwritten: {Name: "conf-change-overwritten", About: "a membership change in the log was replaced by another entry"},
-	stateDeposed:           {Name: "leader-deposed", About: "a peer stopped leading"},
-	stateDeposedWithTail:   {Name: "deposed-with-tail", About: "a leader with uncommitted entries stopped leading"},
+	stateDeposed:           {Name: "leader-deposed", About: "a leader stepped down"},
+	stateDeposedWithTail:   {Name: "deposed-with-tail", About: "a leader with uncommitted entries stepped down"},
 	stateReadBeforeOwnTerm: {Name: "read-before-own-term", About: "a read waited for its new leader's first entry"},
 	stateReadAskedAgain:    {Name: "read-asked-again", About: "a follower repeated a ReadIndex request"},
 	stateReadExpired:       {Name: "read-expired", About: "a read expired without confirmation"},
 	stateVoteWithheld:      {Name: "vote-withheld", About: "a vote was withheld because of a leader's lease"},
 	stateLeaseHeldBack:     {Name: "lease-held-back", About: "a valid lease was not used during a membership change"},
 	stateLeaseForbidden:    {Name: "lease-forbidden", About: "a valid lease was given up for a leader transfer"},
-	stateLongOldLog:        {Name: "long-old-log", About: "a candidate had a longer log than a voter, and one of an earlier term"},
+	stateLongOldLog:        {Name: "long-old-log", About: "a candidate's log was longer than a voter's but ended in an earlier term"},
 	stateSnapshotOverdue:   {Name: "snapshot-overdue", About: "a follower did not confirm a snapshot in time and was probed again"},
 }
 

@@ -167,6 +167,6 @@ func TestLogMissingOnDisk(t *testing.T) {
 	l.tail.trim(l, 2)
 	b.Delete(engine.RaftLogKey(7, 2))
 	eng.Commit(b)
-	require.PanicsWithValue(t, "raft: region 7: entries [1, 3) of the log (0, 2] are not on the disk: got 1, <nil>",
+	require.PanicsWithValue(t, "raft: region 7: entries [1, 3) of log (0, 2] missing on disk: got 1, <nil>",
 		func() { _, _ = l.Entries(1, 3, 1000) })
 }

@@ -47,7 +47,7 @@ func TestAnswerToAnEarlierLife(t *testing.T) {
 		do(line)
 	}
 	late := ask(72)
-	require.Equal(t, early[16:], late[16:], "both lives count from one")
+	require.Equal(t, early[16:], late[16:], "both incarnations start at sequence number 1")
 	require.Empty(t, answer(7, early))
 	require.Equal(t, []ConfirmedRead{{Token: 72, Index: 9}}, answer(9, late))
 }

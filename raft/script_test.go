@@ -138,7 +138,7 @@ func (s *script) say(format string, args ...any) { fmt.Fprintf(&s.out, format+"\
 func number(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
 	if err != nil {
-		panic("script: no number: " + s)
+		panic("script: invalid number: " + s)
 	}
 	return n
 }
@@ -239,7 +239,7 @@ func (s *script) change(m *member, args []datadriven.CmdArg) {
 func describe(cc ConfChange) string {
 	if cc.Leaves() {
 		if cc.Context == nil {
-			return "leave, by itself"
+			return "auto-leave"
 		}
 		return "leave"
 	}
@@ -295,7 +295,7 @@ func (s *script) turn(m *member) bool {
 func (s *script) ready(m *member, rd *Ready) {
 	if m.leading != m.g.IsLeader() {
 		m.leading = m.g.IsLeader()
-		s.say("%d leads: %v, term %d", m.id, m.leading, m.g.Term())
+		s.say("%d is leader: %v, term %d", m.id, m.leading, m.g.Term())
 		for _, tok := range m.g.DropReads(false) {
 			s.say("%d dropped read %d", m.id, tok)
 		}
@@ -304,7 +304,7 @@ func (s *script) ready(m *member, rd *Ready) {
 		m.data = strings.Fields(string(rd.Snapshot.GetData()))
 		m.applied = ID{Index: rd.Snapshot.GetMetadata().GetIndex(), Term: rd.Snapshot.GetMetadata().GetTerm()}
 		m.trunc, m.conf = m.applied, rd.Snapshot.GetMetadata().GetConfState()
-		s.say("%d took a snapshot at %d", m.id, m.applied.Index)
+		s.say("%d applied snapshot at %d", m.id, m.applied.Index)
 	}
 	s.send(m, rd.Send)
 	if rd.Persisted != nil {
@@ -326,7 +326,7 @@ func (s *script) ready(m *member, rd *Ready) {
 	}
 	m.g.Applied(rd)
 	for _, p := range rd.Proposed {
-		s.say("%d put proposal %d at %d, term %d", m.id, p.Token, p.At.Index, p.At.Term)
+		s.say("%d appended proposal %d at %d, term %d", m.id, p.Token, p.At.Index, p.At.Term)
 	}
 	for _, tok := range rd.Lost {
 		s.say("%d lost proposal %d", m.id, tok)
@@ -335,7 +335,7 @@ func (s *script) ready(m *member, rd *Ready) {
 		s.say("%d confirmed read %d at %d", m.id, r.Token, r.Index)
 	}
 	for _, tok := range rd.ExpiredReads {
-		s.say("%d gave up read %d", m.id, tok)
+		s.say("%d expired read %d", m.id, tok)
 	}
 }
 

@@ -43,11 +43,11 @@ func TestElectionTimeouts(t *testing.T) {
 			}
 		}
 		for n := range electionTicks {
-			require.Greater(t, seen[electionTicks+n], peers*rounds/electionTicks/2, "%s: too few start after %d ticks", name, n)
+			require.Greater(t, seen[electionTicks+n], peers*rounds/electionTicks/2, "%s: too few elections with jitter %d", name, n)
 			delete(seen, electionTicks+n)
 		}
 		require.Empty(t, seen, "%s: elections start too early or too late", name)
-		require.Less(t, ties, rounds*2/5, "%s: two are first too often", name)
+		require.Less(t, ties, rounds*2/5, "%s: too many ties for the earliest timeout", name)
 	}
 }
 

@@ -58,14 +58,14 @@ var mutations = []kvrpcpb.Op{kvrpcpb.Op_Put, kvrpcpb.Op_Del, kvrpcpb.Op_Lock, kv
 func Check(call proto.Message) error {
 	keys, size := Keys(call), 0
 	if n := proto.Size(call); len(keys) > keysMax || n > callSizeMax {
-		return fmt.Errorf("the call has %d keys and %d B, want at most %d keys and %d B", len(keys), n, keysMax, callSizeMax)
+		return fmt.Errorf("request too large: %d keys and %d B (limit: %d keys and %d B)", len(keys), n, keysMax, callSizeMax)
 	}
 	if r, ok := call.(interface{ GetPrimaryLock() []byte }); ok && len(r.GetPrimaryLock()) > KeySizeMax {
-		return fmt.Errorf("the primary key has %d B, want at most %d B", len(r.GetPrimaryLock()), KeySizeMax)
+		return fmt.Errorf("primary key too large: %d B (limit: %d B)", len(r.GetPrimaryLock()), KeySizeMax)
 	}
 	for _, key := range keys {
 		if len(key) == 0 || len(key) > KeySizeMax {
-			return fmt.Errorf("the key has %d B, want 1 to %d B", len(key), KeySizeMax)
+			return fmt.Errorf("invalid key size %d B (want 1 to %d B)", len(key), KeySizeMax)
 		}
 		size += len(key)
 	}
@@ -74,11 +74,11 @@ func Check(call proto.Message) error {
 		return nil
 	case *kvrpcpb.PrewriteRequest:
 		if n := len(r.GetPessimisticActions()); r.GetForUpdateTs() != 0 && n != len(keys) {
-			return fmt.Errorf("%d pessimistic_actions for %d mutations: want one for each", n, len(keys))
+			return fmt.Errorf("prewrite: %d pessimistic_actions for %d mutations (want one per mutation)", n, len(keys))
 		}
 		for _, m := range r.GetMutations() {
 			if !slices.Contains(mutations, m.GetOp()) {
-				return fmt.Errorf("mutations of kind %d are not supported", m.GetOp())
+				return fmt.Errorf("prewrite: unsupported mutation type %d", m.GetOp())
 			}
 			if err := region.CheckValue(m.GetValue()); err != nil {
 				return err
@@ -88,17 +88,17 @@ func Check(call proto.Message) error {
 	case *kvrpcpb.PessimisticLockRequest:
 		for _, m := range r.GetMutations() {
 			if m.GetOp() != kvrpcpb.Op_PessimisticLock {
-				return fmt.Errorf("locks of kind %d are not supported", m.GetOp())
+				return fmt.Errorf("pessimistic lock: unsupported lock type %d", m.GetOp())
 			}
 		}
 	case *kvrpcpb.GetRequest, *kvrpcpb.BatchGetRequest, *kvrpcpb.PessimisticRollbackRequest,
 		*kvrpcpb.CommitRequest, *kvrpcpb.BatchRollbackRequest, *kvrpcpb.CheckTxnStatusRequest, *kvrpcpb.TxnHeartBeatRequest,
 		*kvrpcpb.ResolveLockRequest:
 	default:
-		return fmt.Errorf("%T is no transactional call", call)
+		return fmt.Errorf("%T is not a transactional request", call)
 	}
 	if len(keys) == 0 || size > region.BatchBytesMax {
-		return fmt.Errorf("the call has %d keys and %d B of keys and values, want a key at least and at most %d B",
+		return fmt.Errorf("invalid request size: %d keys and %d B of keys and values (want at least one key and at most %d B)",
 			len(keys), size, region.BatchBytesMax)
 	}
 	return nil

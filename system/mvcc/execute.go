@@ -42,7 +42,7 @@ func Execute(data Reader, call proto.Message) (proto.Message, []*ordealpb.Op, er
 	case *kvrpcpb.DeleteRangeRequest:
 		answer = c.deleteRange(r)
 	default:
-		panic(fmt.Sprintf("mvcc: %T is no command", call))
+		panic(fmt.Sprintf("mvcc: %T is not a write command", call))
 	}
 	if c.err != nil {
 		return nil, nil, c.err
@@ -87,7 +87,7 @@ func (c *command) load(key []byte) record {
 func readState(b []byte) *ordealpb.TxnKey {
 	t := &ordealpb.TxnKey{}
 	if err := proto.Unmarshal(b, t); err != nil {
-		panic(fmt.Sprintf("mvcc: read the state of a key: %v", err))
+		panic(fmt.Sprintf("mvcc: decode key state: %v", err))
 	}
 	return t
 }

@@ -147,8 +147,8 @@ func (s *sweep) remove(k []byte) {
 // tooOld returns the error for a transaction that started before the safe point. The versions it
 // should read, and the records it would conflict with, may have been collected.
 func tooOld(start, safePoint uint64) *kvrpcpb.KeyError {
-	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d began before the safe point %d: old versions are kept for a "+
-		"limited time only", start, safePoint)}
+	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d started before GC safe point %d: "+
+		"retry with a new transaction", start, safePoint)}
 }
 
 // Refuse returns an error response if call would lock keys for a transaction that started before

@@ -68,7 +68,7 @@ func IsBorder(b []byte) bool { return len(b) > 0 && border(b) == len(b) }
 func Decode(encoded []byte) []byte {
 	n := border(encoded)
 	if n == 0 {
-		panic(fmt.Sprintf("mvcc: %x is no encoded key", encoded))
+		panic(fmt.Sprintf("mvcc: invalid encoded key %x", encoded))
 	}
 	key := make([]byte, 0, n)
 	for i := 0; i < n; i += groupSize + 1 {
@@ -95,7 +95,7 @@ func timeKey(encoded []byte, kind byte, ts uint64) []byte {
 // splitRecord parses a record key. ts is 0 for a state record.
 func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	if !IsRecord(b) {
-		panic(fmt.Sprintf("mvcc: %x is no key of a record", b))
+		panic(fmt.Sprintf("mvcc: invalid record key %x", b))
 	}
 	n := border(b)
 	if encoded, kind = b[:n], b[n]; kind != recordState {
@@ -136,7 +136,7 @@ func (v version) marshal() []byte {
 // readVersion decodes a version. The returned value aliases b.
 func readVersion(b []byte) version {
 	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionApart, versionDelete}, rune(b[8])) {
-		panic(fmt.Sprintf("mvcc: %x is no version", b[:min(len(b), 9)]))
+		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), 9)]))
 	}
 	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
 }
@@ -155,7 +155,7 @@ func valueOf(data Reader, encoded []byte, v version) ([]byte, error) {
 func longValue(data Reader, encoded []byte, start uint64) ([]byte, error) {
 	value, ok, err := data.Read(timeKey(encoded, recordValue, start))
 	if err == nil && !ok {
-		panic(fmt.Sprintf("mvcc: the value that transaction %d has written to %x is gone", start, encoded))
+		panic(fmt.Sprintf("mvcc: missing value of transaction %d for key %x", start, encoded))
 	}
 	return value, err
 }

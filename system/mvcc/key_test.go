@@ -29,7 +29,7 @@ func FuzzEncode(f *testing.F) {
 	f.Add([]byte("1234567\xff"), []byte("1234567\xff\xff"))
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		require.True(t, bytes.Equal(a, Decode(Encode(a))))
-		require.Equal(t, bytes.Compare(a, b), bytes.Compare(Encode(a), Encode(b)), "encoded keys sort as keys do")
+		require.Equal(t, bytes.Compare(a, b), bytes.Compare(Encode(a), Encode(b)), "encoding must preserve order")
 		require.True(t, IsBorder(Encode(a)))
 		require.Equal(t, Encode(a), Border(timeKey(Encode(a), recordEnd, 7)))
 		if IsBorder(b) {

@@ -199,7 +199,7 @@ func (m *model) step(x *transaction) bool {
 		x.commit = 0
 		return true
 	case e != nil:
-		require.Zero(m.t, x.done, "a secondary of a committed transaction was refused: %v", e)
+		require.Zero(m.t, x.done, "commit of a secondary failed after the primary committed: %v", e)
 		require.NotNil(m.t, e.GetTxnLockNotFound())
 		return false
 	}
@@ -291,7 +291,7 @@ func (m *model) read(ts uint64) {
 		}
 		scan.StartKey = next.Key
 	}
-	m.t.Fatal("a read does not get past the locks")
+	m.t.Fatal("read is permanently blocked by locks")
 }
 
 func (m *model) compare(ts uint64, got map[string]string) {
@@ -380,10 +380,10 @@ func TestAgainstModel(t *testing.T) {
 		}
 		m.checkIsolation()
 		m.collectGarbage(m.now())
-		require.LessOrEqual(t, len(m.data), 3*5, "a key that exists needs its state, a version and a long value: %v", m.data)
+		require.LessOrEqual(t, len(m.data), 3*5, "want at most a state, a version and a long value per key: %v", m.data)
 		total += len(m.committed)
 	}
-	require.Greater(t, total, 500, "few transactions were committed: the test sees little")
+	require.Greater(t, total, 500, "too few transactions committed for a meaningful test")
 }
 
 // TestAllOrNone checks that a command that fails on one key changes no keys.

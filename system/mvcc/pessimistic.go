@@ -30,7 +30,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 		}
 		if size += len(value); size > region.BatchBytesMax {
 			resp.Errors = []*kvrpcpb.KeyError{{
-				Abort: fmt.Sprintf("the values of the keys have more than %d B: lock fewer keys at once", region.BatchBytesMax),
+				Abort: fmt.Sprintf("pessimistic lock: values exceed %d B; lock fewer keys at once", region.BatchBytesMax),
 			}}
 			break
 		}
@@ -72,7 +72,7 @@ func (c *command) lockedAlready(r record, req *kvrpcpb.PessimisticLockRequest, m
 	start := req.GetStartVersion()
 	switch _, ended := c.ended(r, start); {
 	case ended || r.locks(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
-		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("transaction %d takes no locks any more", start)}
+		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
 	case r.Lock != nil && !r.locks(start):
 		return r.locked()
 	case r.CommitTs > req.GetForUpdateTs():

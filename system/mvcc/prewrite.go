@@ -61,7 +61,7 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 // lostLock returns the error for a transaction that has lost a pessimistic lock. Clients match the
 // prefix of the message.
 func lostLock(start uint64) *kvrpcpb.KeyError {
-	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d has lost it", start)}
+	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start)}
 }
 
 // obstacle returns the error that prevents a transaction from prewriting a mutation, or nil. The

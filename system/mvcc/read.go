@@ -76,7 +76,7 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 		locks, next, err := scanLock(r, q)
 		return &kvrpcpb.ScanLockResponse{Locks: locks}, next, err
 	}
-	panic(fmt.Sprintf("mvcc: %T is no read", call))
+	panic(fmt.Sprintf("mvcc: %T is not a read request", call))
 }
 
 // reading is a read at a timestamp.
@@ -119,7 +119,7 @@ func (at *reading) see(r record) (*kvrpcpb.KvPair, error) {
 		}
 		b, ok, err := at.Read(timeKey(r.encoded, recordVersion, r.ValueTs))
 		if err == nil && !ok {
-			panic(fmt.Sprintf("mvcc: key %x has no version %d, which is its newest", r.key, r.ValueTs))
+			panic(fmt.Sprintf("mvcc: key %x: missing latest version %d", r.key, r.ValueTs))
 		}
 		if err != nil {
 			return nil, err

@@ -63,7 +63,7 @@ func (s *membership) autoLeave(id uint64) (bool, error) {
 	}
 	st := &ordealpb.RegionLocalState{}
 	if err := proto.Unmarshal(v, st); err != nil {
-		return false, fmt.Errorf("store %d region %d: region state on disk: %w", s.cfg.StoreID, id, err)
+		return false, fmt.Errorf("store %d region %d: decode region state: %w", s.cfg.StoreID, id, err)
 	}
 	return st.GetAutoLeave(), nil
 }

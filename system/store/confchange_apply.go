@@ -37,7 +37,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	if !p.member() {
 		// The leader that proposed this change had applied the earlier removal, and any log with
 		// this change also has the earlier one. This peer's vote is therefore no longer needed.
-		s.destroyWithData(p, r, "its region has changed again since it was removed")
+		s.destroyWithData(p, r, "membership changed again after the peer was removed")
 		return
 	}
 	m := region.FindPeerByID(r, p.meta.GetId())
@@ -49,11 +49,11 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	s.tellChange(p, c, cc, e, m == nil)
 	now := p.group.ApplyConfChange(cc)
 	if m == nil {
-		s.destroyWithData(p, r, "it was removed from its region")
+		s.destroyWithData(p, r, "peer was removed from its region")
 		return
 	}
 	if is, want := raft.FormatConf(now), raft.FormatConf(confState(r, m, now.GetAutoLeave())); is != want {
-		panic(fmt.Sprintf("store %d %s: its group has %s, want %s", s.cfg.StoreID, region.Format(r), is, want))
+		panic(fmt.Sprintf("store %d %s: raft configuration is %s, want %s", s.cfg.StoreID, region.Format(r), is, want))
 	}
 	p.meta = m
 	s.setRegion(p, r)
@@ -103,7 +103,7 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 	}
 	c = cmd.GetAdmin().GetChangePeerV2()
 	if err != nil || c == nil {
-		panic(fmt.Sprintf("store %d %s: conf change at %d can't be read: %v",
+		panic(fmt.Sprintf("store %d %s: decode conf change at index %d: %v",
 			s.cfg.StoreID, region.Format(p.region), e.GetIndex(), err))
 	}
 	return cc, c, region.CheckEpoch(cmd.GetEpoch(), p.region.GetRegionEpoch(), true, false)

@@ -30,7 +30,7 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 		return regionError{region.ServerIsBusy(why)}
 	}
 	if s.at(errorConfChange, p.region.GetId()) {
-		return regionError{region.ServerIsBusy("a failpoint refuses changes of members")}
+		return regionError{region.ServerIsBusy("conf change failed at failpoint")}
 	}
 
 	cmd := &ordealpb.Command{
@@ -56,11 +56,11 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	cc := raftChange(c)
 	switch joint := region.Joint(r); {
 	case cc.Leaves() && !joint:
-		return "there is no joint configuration to leave"
+		return "no joint configuration to leave"
 	case cc.Leaves():
 		return ""
 	case joint:
-		return "the joint configuration must be left first"
+		return "must leave the joint configuration first"
 	case len(cc.Changes) > region.PeersMax:
 		return "too many changes at once"
 	}
@@ -69,7 +69,7 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 		for _, other := range c.GetChanges()[:i] {
 			a, b := one.GetPeer(), other.GetPeer()
 			if a.GetStoreId() == b.GetStoreId() || a.GetId() == b.GetId() {
-				return "two changes of one peer or on one store"
+				return "multiple changes for the same peer or store"
 			}
 		}
 		if why := refuseChange(r, one, cc.EntersJoint()); why != "" {
@@ -82,11 +82,11 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	switch {
 	case cc.EntersJoint() && !voting:
 		// No peer's role would indicate that the configuration is joint.
-		return "a joint change without a change of voters"
+		return "joint change must change a voter"
 	case region.Voters(after) == 0:
-		return "the last voter stays"
+		return "cannot remove the last voter"
 	case len(after.GetPeers()) > region.PeersMax:
-		return "no more peers are allowed"
+		return "too many peers"
 	}
 	return ""
 }
@@ -100,20 +100,20 @@ func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) s
 		case on == nil || on.GetId() != id:
 			return "no such peer to remove"
 		case joint && region.Votes(on):
-			return "a joint change demotes a voter and does not remove it"
+			return "joint change cannot remove a voter (demote it first)"
 		}
 		return ""
 	}
 	wantsVote := c.GetChangeType() == pdpb.ConfChangeType_AddNode
 	switch {
 	case id == 0 || c.GetPeer().GetStoreId() == 0:
-		return "a new peer needs an id and a store"
+		return "new peer must have an ID and a store ID"
 	case on != nil && on.GetId() != id:
-		return "the store has another peer"
+		return "store already has a different peer"
 	case on != nil && region.Votes(on) == wantsVote:
-		return "the peer is there already"
+		return "peer already exists"
 	case on == nil && region.FindPeerByID(r, id) != nil:
-		return "the peer is there already, on another store"
+		return "peer already exists on another store"
 	}
 	return ""
 }
@@ -145,7 +145,7 @@ func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) stri
 		// would then promote a peer that is out of service. Hibernating peers respond twice per
 		// election timeout.
 		if s.ticks-p.lastContact[f.Peer] > uint64(s.cfg.ElectionTicks)/2+1 {
-			return fmt.Sprintf("learner %s has not answered just now", region.FormatPeer(m))
+			return fmt.Sprintf("learner %s has not responded recently", region.FormatPeer(m))
 		}
 	}
 	if region.Voters(p.region) == 1 && !raftChange(c).EntersJoint() {
@@ -165,7 +165,7 @@ func (s *membership) quorumDanger(p *peer, after *metapb.Region, followers map[u
 			}
 		}
 		if len(half) > 0 && well <= len(half)/2 {
-			return fmt.Sprintf("only %d of %d voters would keep up after the change", well, len(half))
+			return fmt.Sprintf("only %d of %d voters would be healthy after the change", well, len(half))
 		}
 	}
 	return ""
@@ -194,12 +194,12 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 		}
 	}
 	if to == nil {
-		return "the leader would lose its vote, and nobody can take over"
+		return "cannot remove or demote the leader: no eligible transferee"
 	}
 	if err := s.transferLeader(p, to); err != nil {
-		return "the leader would lose its vote, and can't hand over: " + err.Error()
+		return "cannot remove or demote the leader: transfer failed: " + err.Error()
 	}
-	return "the leader would lose its vote and hands over to " + region.FormatPeer(to)
+	return "cannot remove or demote the leader: transferring leadership to " + region.FormatPeer(to)
 }
 
 // transfereePause is the number of election timeouts before leadership is transferred again to a
@@ -231,14 +231,14 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 		return errors.New("transfer leader: no such peer in " + region.Format(p.region))
 	}
 	if s.quorumSilence(p) > uint64(s.cfg.ElectionTicks) {
-		return regionError{region.ServerIsBusy("no majority of the region answers its leader")}
+		return regionError{region.ServerIsBusy("leader has lost contact with a quorum")}
 	}
 	if s.failedTransferee(p, m.GetId()) {
-		return regionError{region.ServerIsBusy("that peer could not be elected a moment ago")}
+		return regionError{region.ServerIsBusy("a recent transfer to this peer failed")}
 	}
 	switch err := p.group.TransferLeader(m.GetId()); {
 	case errors.Is(err, raft.ErrRefused):
-		return fmt.Errorf("transfer leader: %s leads already or has no vote in %s",
+		return fmt.Errorf("transfer leader: %s is already the leader or is not a voter in %s",
 			region.FormatPeer(m), region.Format(p.region))
 	case err != nil:
 		return regionError{s.ops.groupError(p, err)}

@@ -43,14 +43,14 @@ func (s *Store) unlike(p *peer) (how string) {
 	if !bytes.Equal(state, wire.Marshal(is)) {
 		was := &ordealpb.RegionLocalState{}
 		if err := proto.Unmarshal(state, was); err != nil {
-			return fmt.Sprintf("the region state on disk can't be read: %v", err)
+			return fmt.Sprintf("decode region state: %v", err)
 		}
 		return regionStateDiff(is, was)
 	}
 	if !bytes.Equal(applied, wire.Marshal(at)) {
 		was := &ordealpb.ApplyState{}
 		if err := proto.Unmarshal(applied, was); err != nil {
-			return fmt.Sprintf("the apply state on disk can't be read: %v", err)
+			return fmt.Sprintf("decode apply state: %v", err)
 		}
 		if at.GetAppliedIndex() == was.GetAppliedIndex() && at.GetTruncatedIndex() != was.GetTruncatedIndex() {
 			return event.Disagree("truncated index", at.GetTruncatedIndex(), was.GetTruncatedIndex())

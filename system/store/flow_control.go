@@ -50,7 +50,7 @@ func (s *operations) admit(p *peer, req *request, size int) *errorpb.Error {
 	cost := costOf(req.body, size)
 	if s.diskLow && grows(req.body) {
 		s.recordPeerState(p, stateDiskLow)
-		return region.BusyFor("its disk is nearly full", regionBackoff)
+		return region.BusyFor("disk is nearly full", regionBackoff)
 	}
 	err := s.overload(p, cost)
 	if err != nil {
@@ -78,9 +78,9 @@ func costOf(body *ordealpb.Request, size int) uint64 {
 func (s *operations) overload(p *peer, cost uint64) *errorpb.Error {
 	switch {
 	case p.load.requests >= max(1, s.cfg.WaitingMax/RegionShare), p.load.requests > 0 && p.load.bytes+cost > s.cfg.WaitingBytesMax/RegionShare:
-		return region.BusyFor("too many requests are waiting for the region", regionBackoff)
+		return region.BusyFor("too many pending requests for the region", regionBackoff)
 	case s.load.requests >= s.cfg.WaitingMax || s.load.bytes+cost > s.cfg.WaitingBytesMax:
-		return region.BusyFor("too many requests are waiting in the store", storeBackoff)
+		return region.BusyFor("too many pending requests in the store", storeBackoff)
 	}
 	return nil
 }
@@ -103,7 +103,7 @@ func (s *operations) ignore(ev *world.Event) {
 	switch ev.Kind {
 	case world.EventRequest:
 		if req, ok := s.decode(ev); ok {
-			s.replyError(&req, nil, region.BusyFor("the disk is behind", storeBackoff))
+			s.replyError(&req, nil, region.BusyFor("disk is stalled", storeBackoff))
 		}
 	case world.EventTimer:
 		s.out.After(s.cfg.TickInterval, tokenTick)

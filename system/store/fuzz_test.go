@@ -95,7 +95,7 @@ func FuzzPacket(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, payload []byte) {
 		if proto.Unmarshal(payload, &ordealpb.StorePacket{}) == nil {
-			t.Skip("stores believe each other")
+			t.Skip("well-formed packets are trusted")
 		}
 		s := fuzzCluster(t)
 		m := s.machine(1)

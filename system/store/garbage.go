@@ -42,18 +42,18 @@ func (g *garbageState) clean() bool { return g.none && g.written < g.began }
 // locks.
 func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGarbageRequest) error {
 	if !s.cfg.Txn {
-		return errors.New("only a cluster for transactions has old versions")
+		return errors.New("collect garbage: cluster is not transactional")
 	}
 	if start := c.GetStartKey(); len(start) > 0 && !mvcc.IsBorder(start) && !mvcc.IsRecord(start) {
-		return errors.New("start_key: want the border of a region, or next_key of the last answer")
+		return errors.New("collect garbage: start_key must be a region boundary or the previous response's next_key")
 	}
 	if p.applied.Term != p.group.Term() {
-		return regionError{region.ServerIsBusy("the new leader has yet to apply what earlier ones have committed")}
+		return regionError{region.ServerIsBusy("new leader has not yet applied an entry of its term")}
 	}
 	found, next, err := s.findGarbage(p, c)
 	if err != nil {
 		s.quarantines.readFailed(p, err)
-		return regionError{region.ServerIsBusy("the data can't be read")}
+		return regionError{region.ServerIsBusy("failed to read region data")}
 	}
 	cmd := &ordealpb.Command{Epoch: p.region.GetRegionEpoch(), Admin: &ordealpb.AdminCommand{
 		Body: &ordealpb.AdminCommand_CollectGarbage{

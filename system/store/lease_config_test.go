@@ -19,8 +19,8 @@ func TestLeasesFitPromises(t *testing.T) {
 	require.LessOrEqual(t, newLeases(cfg).Length*11/10, cfg.LeasePromise)
 
 	cfg.QuorumReads = true
-	require.Zero(t, newLeases(cfg).Length, "its leaders have no leases")
-	require.EqualValues(t, 10, newLeases(cfg).Promise, "those of other stores rest on its promises")
+	require.Zero(t, newLeases(cfg).Length, "leaders must not hold leases")
+	require.EqualValues(t, 10, newLeases(cfg).Promise, "the store must still honor other stores' leases")
 
 	cfg.StoreID, cfg.PD, cfg.LeasePromise = 1, []world.Addr{{Node: 100}}, time.Second
 	require.ErrorContains(t, cfg.validate(), "LeasePromise")

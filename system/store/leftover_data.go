@@ -27,7 +27,7 @@ func (s *Store) strayData() (what string) {
 	for _, r := range append(s.ranges.overlap(0, nil, nil), nil) {
 		if r == nil || len(r.GetStartKey()) > 0 {
 			lo, hi := engine.DataRange(from, r.GetStartKey())
-			s.firstKey(lo, hi, func(k []byte) { what = "data of key " + region.FormatKey(engine.UserKey(k)) })
+			s.firstKey(lo, hi, func(k []byte) { what = "data for key " + region.FormatKey(engine.UserKey(k)) })
 		}
 		if from = r.GetEndKey(); what != "" || r != nil && len(from) == 0 {
 			break
@@ -52,7 +52,7 @@ func (s *Store) strayRaft() (what string) {
 			case p != nil:
 				what = s.strayEntry(p)
 			case !bytes.Equal(k, engine.HardStateKey(id)):
-				what = fmt.Sprintf("a log of region %d", id)
+				what = fmt.Sprintf("a log for region %d", id)
 			}
 		})
 	}
@@ -65,7 +65,7 @@ func (s *Store) strayEntry(p *peer) (what string) {
 	for _, side := range [][2]uint64{{0, first}, {last + 1, math.MaxUint64}} {
 		lo, hi := engine.RaftLogRange(id, side[0], side[1])
 		s.firstKey(lo, hi, func(k []byte) {
-			what = fmt.Sprintf("an entry of region %d (%x), whose log goes from %d to %d", id, k, first, last)
+			what = fmt.Sprintf("an entry of region %d (%x) outside its log [%d, %d]", id, k, first, last)
 		})
 	}
 	return what
@@ -73,7 +73,7 @@ func (s *Store) strayEntry(p *peer) (what string) {
 
 func (s *Store) strayPieces() (what string) {
 	lo, hi := engine.AllSpools()
-	s.firstKey(lo, hi, func(k []byte) { what = fmt.Sprintf("a piece of a snapshot (%x)", k) })
+	s.firstKey(lo, hi, func(k []byte) { what = fmt.Sprintf("a snapshot chunk (%x)", k) })
 	return what
 }
 
@@ -84,7 +84,7 @@ func (s *Store) strayViews() string {
 	s.hashes.addViews(used)
 	s.snapshots.addViews(used)
 	if open := s.eng.OpenViews(); open > len(used) {
-		return fmt.Sprintf("a view of its data that nobody reads (%d are open, %d are read)", open, len(used))
+		return fmt.Sprintf("an unused engine view (%d open, %d in use)", open, len(used))
 	}
 	return ""
 }

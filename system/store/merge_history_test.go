@@ -33,7 +33,7 @@ func TestRememberMerges(t *testing.T) {
 	require.Equal(t, uint64(7), m.GetForgotten())
 	require.NotNil(t, findMerged(m, 1000))
 	later := appendMergeHistory(nil, m, &ordealpb.MergedRegion{Id: 2, Into: 8, Version: 999})
-	require.Equal(t, uint64(8), later.GetForgotten(), "the region that absorbs it forgets the same merges, and one more")
+	require.Equal(t, uint64(8), later.GetForgotten(), "the target inherits the eviction watermark and evicts one more record")
 }
 
 func TestJudgeMerge(t *testing.T) {
@@ -53,19 +53,19 @@ func TestJudgeMerge(t *testing.T) {
 		target *metapb.Region
 		want   ordealpb.MergeAnswer_Outcome
 	}{
-		{"the target as it was", target, none, target, ordealpb.MergeAnswer_UNKNOWN},
+		{"unchanged target", target, none, target, ordealpb.MergeAnswer_UNKNOWN},
 		{"an older state of the target", region(8, "m", "", 4, 3), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"the target with other members", region(8, "m", "z", 5, 4), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"the target with another range", region(8, "m", "p", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"the target keeps its last part", region(8, "p", "z", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{"target with different members", region(8, "m", "z", 5, 4), none, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{"target with a different range", region(8, "m", "p", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{"target keeps the last part of a split", region(8, "p", "z", 6, 3), none, target, ordealpb.MergeAnswer_NOT_MERGED},
 		{"the target after the merge", region(8, "a", "z", 6, 3), absorbedIt, target, ordealpb.MergeAnswer_MERGED},
-		{"a child of that", region(9, "q", "z", 7, 3), absorbedIt, target, ordealpb.MergeAnswer_MERGED},
-		{"for a peer that does not know of a merge", region(9, "q", "z", 7, 3), absorbedIt, nil, ordealpb.MergeAnswer_MERGED},
-		{"who has the target's first key later", region(9, "k", "n", 6, 1), none, target, ordealpb.MergeAnswer_NOT_MERGED},
-		{"who had it before", region(9, "k", "n", 5, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"who has another part of it", region(9, "n", "p", 6, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"one who may have forgotten", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 6}, target, ordealpb.MergeAnswer_UNKNOWN},
-		{"one who forgot only earlier ones", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 5}, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{"child of the merged target", region(9, "q", "z", 7, 3), absorbedIt, target, ordealpb.MergeAnswer_MERGED},
+		{"query from a peer unaware of the merge", region(9, "q", "z", 7, 3), absorbedIt, nil, ordealpb.MergeAnswer_MERGED},
+		{"later owner of the target's start key", region(9, "k", "n", 6, 1), none, target, ordealpb.MergeAnswer_NOT_MERGED},
+		{"earlier owner of the target's start key", region(9, "k", "n", 5, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
+		{"owner of another part of the target", region(9, "n", "p", 6, 9), none, target, ordealpb.MergeAnswer_UNKNOWN},
+		{"record may have been evicted", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 6}, target, ordealpb.MergeAnswer_UNKNOWN},
+		{"only earlier records were evicted", region(8, "m", "p", 9, 3), &ordealpb.Merged{Forgotten: 5}, target, ordealpb.MergeAnswer_NOT_MERGED},
 	} {
 		require.Equal(t, c.want, provenOutcome(c.r, c.m, source, frozen, c.target), c.what)
 	}

@@ -42,7 +42,7 @@ func TestMergeIsForgottenWhileAStoreIsAway(t *testing.T) {
 	require.Contains(t, s.do("merge region=14 into=10"), "s1 merged region 14 into r10 ")
 	s.do("fill s1 a n=30", "tick n=5", "heal")
 	out := s.do("tick n=60")
-	require.Contains(t, out, "s3 filled region 10 by a snapshot")
+	require.Contains(t, out, "s3 applied a snapshot of region 10")
 	require.Contains(t, out, "s3 destroyed peer 4 of region 1\n")
 }
 

@@ -19,8 +19,8 @@ import (
 func New(cfg Config, env world.Env, eng *engine.Engine) (s *Store, err error) {
 	defer func() {
 		if bad := corruption(recover()); bad != nil {
-			s, err = nil, fmt.Errorf("store %d: its own state can't be trusted, so its replicas are lost; "+
-				"give it an empty disk and a new id: %w", cfg.StoreID, bad)
+			s, err = nil, fmt.Errorf("store %d: local state is corrupt and its replicas are lost; "+
+				"restart it with an empty disk and a new store ID: %w", cfg.StoreID, bad)
 		}
 	}()
 	if cfg.Events == nil {
@@ -77,7 +77,7 @@ func (s *Store) loadStates() (states []*ordealpb.RegionLocalState, bad error) {
 		return true
 	})
 	if bad != nil {
-		return nil, fmt.Errorf("store %d: region state on disk: %w", s.cfg.StoreID, bad)
+		return nil, fmt.Errorf("store %d: decode region state: %w", s.cfg.StoreID, bad)
 	}
 	return states, nil
 }

@@ -36,10 +36,10 @@ func grows(body *ordealpb.Request) bool {
 // check validates a data request independently of its region.
 func check(body *ordealpb.Request) error {
 	if r, ok := wire.Inner(body).(interface{ GetCf() string }); ok && r.GetCf() != "" && r.GetCf() != "default" {
-		return fmt.Errorf("there is no column family %q, only the default one", r.GetCf())
+		return fmt.Errorf("unknown column family %q (only the default is supported)", r.GetCf())
 	}
 	if body.GetPut().GetTtl() != 0 || len(body.GetBatchPut().GetTtls()) > 0 || body.GetCas().GetTtl() != 0 {
-		return errors.New("pairs do not expire: no time to live is allowed")
+		return errors.New("TTL is not supported")
 	}
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Get:
@@ -65,7 +65,7 @@ func check(body *ordealpb.Request) error {
 	case *ordealpb.Request_Txn:
 		return mvcc.Check(wire.Inner(b.Txn))
 	}
-	return errors.New("a request without a body")
+	return errors.New("request has no body")
 }
 
 // outside returns a key of a data request that lies outside r, if any. For a scan, only the

@@ -36,7 +36,7 @@ func TestOutboxMemory(t *testing.T) {
 	first := gather(1, b, a, b)
 	require.Equal(t, []world.Addr{b, a}, []world.Addr{first[0].To, first[1].To}, "packets are in order of first use")
 	second := gather(2, a)
-	require.Len(t, second, 1, "a store for which nothing was gathered gets no packet")
+	require.Len(t, second, 1, "a store with no messages gets no packet")
 	require.Equal(t, []uint64{2}, regions(second))
 	require.Equal(t, []uint64{1, 1, 1}, regions(first))
 	require.Empty(t, box.take(nil, 1))
@@ -104,7 +104,7 @@ func TestOutboxCutsPackets(t *testing.T) {
 		for _, m := range p.GetRaft() {
 			if s.To == to {
 				messages++
-				require.EqualValues(t, messages, m.GetRegionId(), "they stay in order")
+				require.EqualValues(t, messages, m.GetRegionId(), "messages must stay in order")
 			}
 		}
 		chunks += len(p.GetSnapshotChunks())

@@ -29,14 +29,14 @@ func (s *pdClient) loadIdent() error {
 		return nil
 	}
 	if err := proto.Unmarshal(v, id); err != nil {
-		return fmt.Errorf("store %d: ident on disk: %w", s.cfg.StoreID, err)
+		return fmt.Errorf("store %d: decode store ident: %w", s.cfg.StoreID, err)
 	}
 	if id.GetStoreId() != s.cfg.StoreID || s.cfg.ClusterID != 0 && id.GetClusterId() != s.cfg.ClusterID {
 		return fmt.Errorf("store %d of cluster %d: the disk belongs to store %d of cluster %d",
 			s.cfg.StoreID, s.cfg.ClusterID, id.GetStoreId(), id.GetClusterId())
 	}
 	if id.GetTxn() != s.cfg.Txn {
-		return fmt.Errorf("store %d: the data are of a cluster with -api=%s, and the store was started with -api=%s",
+		return fmt.Errorf("store %d: data was created with -api=%s, but the store was started with -api=%s",
 			s.cfg.StoreID, apiName(id.GetTxn()), apiName(s.cfg.Txn))
 	}
 	s.ident = id

@@ -95,11 +95,11 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	now, durable := n.step(heartbeat())
-	require.Empty(t, now, "its disk may forget who it is")
+	require.Empty(t, now, "must not register before the disk ID is durable")
 	require.Len(t, durable, 1)
 	first := diskOf(durable[0].GetPutStore().GetStore())
 	require.NotEmpty(t, first)
-	require.Empty(t, n.s.peers, "it takes no part before it is registered")
+	require.Empty(t, n.s.peers, "must not create peers before registration")
 
 	no := &pdpb.Error{Type: pdpb.ErrorType_DUPLICATED_ENTRY, Message: "another disk"}
 	answer := &ordealpb.PDResponse{Id: durable[0].GetId(), Body: &ordealpb.PDResponse_PutStore{

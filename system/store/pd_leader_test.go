@@ -85,11 +85,11 @@ func TestStoresFindTheLeaderOfPD(t *testing.T) {
 	t.Parallel()
 	l := newLonely(t)
 	every := l.s.cfg.StoreHeartbeatTicks
-	require.Equal(t, []world.NodeID{100}, l.to, "the store is to be registered")
+	require.Equal(t, []world.NodeID{100}, l.to, "the store must register")
 
 	// The member names another leader. The store retries there on the next tick.
 	l.say(notLeader(l.ids[0], "102/0"))
-	require.Equal(t, []world.NodeID{102}, l.ticks(1), "registration; a store that is not registered has nothing else to say")
+	require.Equal(t, []world.NodeID{102}, l.ticks(1), "an unregistered store sends only its registration")
 	require.Len(t, l.ids, 2)
 	l.say(&ordealpb.PDResponse{Id: l.ids[1], Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}})
 	require.True(t, l.s.pd.registered)
@@ -115,7 +115,7 @@ func TestStoresFindTheLeaderOfPD(t *testing.T) {
 	}
 	require.Equal(t, world.NodeID(100), l.s.pd.finder.Leader().Node)
 	l.ticks(2 * every)
-	require.Equal(t, world.NodeID(101), l.s.pd.finder.Leader().Node, "and so on")
+	require.Equal(t, world.NodeID(101), l.s.pd.finder.Leader().Node, "the store must keep trying members")
 }
 
 func TestStoresLearnNewMembersOfPD(t *testing.T) {
@@ -144,7 +144,7 @@ func TestStoresLearnNewMembersOfPD(t *testing.T) {
 		l.ticks(1)
 		tried = tried || l.s.pd.finder.Leader().Node == 104
 	}
-	require.True(t, tried, "nobody answers, so the next one is tried")
+	require.True(t, tried, "the next member must be tried after a timeout")
 }
 
 func TestSilentStoresHearOfNewMembersOfPD(t *testing.T) {

@@ -17,8 +17,8 @@ import (
 )
 
 var (
-	randomScripts = flag.Int("stories", testutil.Size(40, 2000), "how many random stories TestStories tells")
-	firstSeed     = flag.Int("story", 1, "the seed of the first one")
+	randomScripts = flag.Int("stories", testutil.Size(40, 2000), "number of scripts that TestRandomScripts runs")
+	firstSeed     = flag.Int("story", 1, "seed of the first random script")
 )
 
 // randomScript is a script generated from a seed. Regions split, merge and move while disks stall,
@@ -55,7 +55,7 @@ func TestRandomScripts(t *testing.T) {
 					t.Errorf("panic: %v", x)
 				}
 				if t.Failed() {
-					t.Log("the story:\n" + strings.Join(z.told, "\n"))
+					t.Log("script:\n" + strings.Join(z.told, "\n"))
 				}
 			}()
 			defer z.close()
@@ -230,7 +230,7 @@ func (z *randomScript) operation(r *metapb.Region) string {
 	old := cmp.Or(z.last[one], "none")
 	z.puts++
 	v := fmt.Sprint(z.puts)
-	from := []string{"", " from=anybody"}[z.rng.IntN(2)]
+	from := []string{"", " from=any"}[z.rng.IntN(2)]
 	switch z.rng.IntN(12) {
 	case 0:
 		return "get " + one + from
@@ -304,7 +304,7 @@ func (z *randomScript) depose(r *metapb.Region) {
 		z.tell("put s%d %s %d", now.id, key, z.puts)
 	}
 	if !old.down {
-		z.tell("get s%d %s%s", old.id, key, []string{"", " from=anybody"}[z.rng.IntN(2)])
+		z.tell("get s%d %s%s", old.id, key, []string{"", " from=any"}[z.rng.IntN(2)])
 	}
 }
 
@@ -558,7 +558,7 @@ func (z *randomScript) end() {
 			z.tell("restart s%d", m.id)
 		}
 	}
-	why := "not looked yet"
+	why := "not checked yet"
 	for round := range 25 {
 		if z.tell("tick n=100"); z.t.Failed() {
 			return
@@ -576,7 +576,7 @@ func (z *randomScript) end() {
 			}
 		}
 	}
-	z.t.Error("the stores do not come to rest: " + why + "\n" + z.do("regions"))
+	z.t.Error("cluster did not quiesce: " + why + "\n" + z.do("regions"))
 }
 
 // look writes to every region, scans every replica, and checks the client history.
@@ -585,12 +585,12 @@ func (z *randomScript) look() {
 		m, _ := z.leads(r.GetId(), "")
 		z.put(m, r)
 		for _, p := range r.GetPeers() {
-			z.tell("scan s%d %s %s from=anybody", p.GetStoreId(), dash(r.GetStartKey()), dash(r.GetEndKey()))
+			z.tell("scan s%d %s %s from=any", p.GetStoreId(), dash(r.GetStartKey()), dash(r.GetEndKey()))
 		}
 	}
 	z.tell("tick n=100")
 	for _, c := range z.calls {
-		z.t.Errorf("%s: no answer", c.label)
+		z.t.Errorf("%s: no response", c.label)
 	}
 	z.clients.judge(z.t, z.inv)
 }
@@ -601,7 +601,7 @@ func (z *randomScript) unrest() string {
 	for key, first := "", true; first || key != ""; first = false {
 		r := z.pd.holder([]byte(key))
 		if r == nil {
-			return "PD knows nobody who has " + key
+			return "PD has no region for key " + key
 		}
 		for _, p := range r.GetPeers() {
 			want[fmt.Sprintf("s%d r%d", p.GetStoreId(), r.GetId())] = p.GetId()
@@ -618,7 +618,7 @@ func (z *randomScript) unrest() string {
 		}
 	}
 	if len(want) > 0 {
-		return fmt.Sprintf("there is nothing of %v", want)
+		return fmt.Sprintf("missing peers: %v", want)
 	}
 	return ""
 }

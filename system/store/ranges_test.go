@@ -15,7 +15,7 @@ func TestRanges(t *testing.T) {
 	}
 	table := newRanges()
 	table.set(r(1, "", ""))
-	require.Panics(t, func() { table.set(r(2, "x", "y")) }, "region 1 has everything")
+	require.Panics(t, func() { table.set(r(2, "x", "y")) }, "region 1 covers all keys")
 
 	table.set(r(1, "", "c"), r(2, "c", "m"), r(3, "m", ""))
 	require.Nil(t, table.overlapping(2, []byte("c"), []byte("m")), "a region does not overlap itself")

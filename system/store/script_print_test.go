@@ -21,9 +21,9 @@ func (s *script) look(m *machine, what string) {
 		pieces := 0
 		lo, hi := engine.AllSpools()
 		m.eng.Scan(lo, hi, func(_, _ []byte) bool { pieces++; return true })
-		s.say("s%d: %d pieces of snapshots", m.id, pieces)
+		s.say("s%d: %d snapshot chunks", m.id, pieces)
 	case "streams":
-		s.say("s%d sends %d snapshots", m.id, len(m.node.snapshots.sending))
+		s.say("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))
 	default:
 		s.regions(m)
 	}
@@ -71,7 +71,7 @@ func (s *script) sizes(m *machine) {
 		what := "about"
 		switch {
 		case p.size.scan != nil:
-			what = "being looked at,"
+			what = "being measured,"
 		case p.size.known && p.size.bytes == p.size.scannedBytes:
 			what = "exactly"
 		}

@@ -59,14 +59,14 @@ func (s *script) answered(r world.Reply) {
 		s.say("%s: %s", c.label, describe(resp))
 		return
 	}
-	s.t.Errorf("a second answer, or one to nobody: call %d", r.Call)
+	s.t.Errorf("duplicate or unexpected response to call %d", r.Call)
 }
 
 // waiting prints the current command's outstanding requests.
 func (s *script) waiting(since world.CallID) {
 	for _, c := range s.calls {
 		if c.id >= since {
-			s.say("%s: no answer yet", c.label)
+			s.say("%s: no response yet", c.label)
 		}
 	}
 }
@@ -76,7 +76,7 @@ func (s *script) hangUp(m *machine) {
 	kept := s.calls[:0:0]
 	for _, c := range s.calls {
 		if c.to == m.id {
-			s.say("%s: the connection is lost", c.label)
+			s.say("%s: connection lost", c.label)
 		} else {
 			kept = append(kept, c)
 		}
@@ -121,7 +121,7 @@ func describe(resp *ordealpb.Response) string {
 		return at(b.Delete.GetRegionError(), "ok")
 	case *ordealpb.Response_Get:
 		if b.Get.GetNotFound() {
-			return at(b.Get.GetRegionError(), "nothing there")
+			return at(b.Get.GetRegionError(), "not found")
 		}
 		return at(b.Get.GetRegionError(), string(b.Get.GetValue()))
 	case *ordealpb.Response_Cas:
@@ -136,7 +136,7 @@ func describe(resp *ordealpb.Response) string {
 	case *ordealpb.Response_Scan:
 		pairs := pairsOf(b.Scan.GetKvs())
 		if resp.GetMore() {
-			pairs += ", and there is more"
+			pairs += ", truncated"
 		}
 		return at(b.Scan.GetRegionError(), pairs)
 	case *ordealpb.Response_Txn:
@@ -148,7 +148,7 @@ func describe(resp *ordealpb.Response) string {
 		}
 		return at(b.Admin.GetRegionError(), "ok, "+strings.Join(regions, " and "))
 	}
-	return "an answer without a body"
+	return "response has no body"
 }
 
 // wrong returns the error message for an invalid request, or "".
@@ -165,7 +165,7 @@ func wrong(resp *ordealpb.Response) string {
 // operate sends a data operation: put K V, mput K V K V..., get K, mget K..., delete K,
 // delete-range FROM TO, cas K OLD NEW, cad K OLD, scan FROM TO or rscan FROM TO. OLD may be none,
 // and - is the empty key. The options region=ID and v=VERSION override the request's region and
-// version, and from=anybody requests a replica read.
+// version, and from=any requests a replica read.
 func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 	var w []string
 	var id, version uint64
@@ -179,7 +179,7 @@ func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 		case a.Key == "region":
 			id = s.number(a.Vals[0])
 		case a.Key == "from":
-			replica = a.Vals[0] == "anybody"
+			replica = a.Vals[0] == "any"
 		case a.Key == "v":
 			version = s.number(a.Vals[0])
 		}

@@ -85,29 +85,29 @@ func (s *script) askedPD(from world.NodeID, payload []byte) {
 		kind = "bootstrap"
 		h := &pdpb.ResponseHeader{}
 		if f.bootstrapped {
-			h.Error = &pdpb.Error{Type: pdpb.ErrorType_ALREADY_BOOTSTRAPPED, Message: "the cluster is bootstrapped"}
+			h.Error = &pdpb.Error{Type: pdpb.ErrorType_ALREADY_BOOTSTRAPPED, Message: "cluster is already bootstrapped"}
 			f.refused[from] = true
 			if f.loud {
-				s.say("PD refuses the first region of s%d", from)
+				s.say("PD rejects the first region of s%d", from)
 			}
 		} else {
 			f.bootstrapped = true
 			f.believe(b.Bootstrap.GetRegion())
-			s.say("PD takes the first region of s%d", from)
+			s.say("PD accepts the first region of s%d", from)
 		}
 		resp.Body = &ordealpb.PDResponse_Bootstrap{Bootstrap: &pdpb.BootstrapResponse{Header: h}}
 	case *ordealpb.PDRequest_GetRegionById:
 		kind = "region"
 		id := b.GetRegionById.GetRegionId()
 		if !f.refused[from] {
-			s.say("s%d asks PD for region %d", from, id)
+			s.say("s%d queries PD for region %d", from, id)
 		}
 		delete(f.refused, from)
 		resp.Body = &ordealpb.PDResponse_GetRegionById{GetRegionById: &pdpb.GetRegionResponse{Region: f.regions[id]}}
 	case *ordealpb.PDRequest_GetRegion:
 		kind = "region"
 		key := b.GetRegion.GetRegionKey()
-		s.say("s%d asks PD for the region of key %q", from, key)
+		s.say("s%d queries PD for the region of key %q", from, key)
 		resp.Body = &ordealpb.PDResponse_GetRegion{GetRegion: &pdpb.GetRegionResponse{Region: f.holder(key)}}
 	case *ordealpb.PDRequest_AskBatchSplit:
 		kind = "split"
@@ -129,7 +129,7 @@ func (s *script) askedPD(from world.NodeID, payload []byte) {
 		return
 	}
 	if f.mute == kind {
-		s.say("(PD's answer to s%d is lost)", from)
+		s.say("(PD's response to s%d is lost)", from)
 		if !f.all {
 			f.mute = ""
 		}
@@ -155,7 +155,7 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 		case "sizes":
 			for id := range s.pd.next {
 				if size, ok := s.pd.sizes[id]; ok {
-					s.say("PD heard that r%d has %d B", id, size)
+					s.say("PD has size of r%d: %d B", id, size)
 				}
 			}
 		case "knows":

@@ -57,7 +57,7 @@ type incoming struct {
 // advance moves the snapshot to the next phase.
 func (in *incoming) advance(to incomingPhase) {
 	if to != in.phase+1 {
-		panic("store: a snapshot skips a phase")
+		panic("store: invalid snapshot phase transition")
 	}
 	in.phase = to
 }

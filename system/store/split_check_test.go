@@ -38,5 +38,5 @@ func TestLooksTakeTurns(t *testing.T) {
 			return
 		}
 	}
-	require.Fail(t, "a region of five times its bound was not split")
+	require.Fail(t, "a region at five times the split limit was not split")
 }

@@ -37,17 +37,17 @@ func TestWhereALookCuts(t *testing.T) {
 		want         string
 		wantedNumber int
 	}{
-		{name: "within its bounds", bytes: 101, keys: 11, sizes: repeat(10, 10)},
-		{name: "no bounds", sizes: repeat(10, 10)},
-		{name: "one key can't be cut", bytes: 10, sizes: repeat(1, 100)},
+		{name: "within limits", bytes: 101, keys: 11, sizes: repeat(10, 10)},
+		{name: "no limits", sizes: repeat(10, 10)},
+		{name: "a single key cannot be split", bytes: 10, sizes: repeat(1, 100)},
 		{name: "two halves", bytes: 100, sizes: repeat(10, 10), want: "k00005"},
 		{name: "by keys", keys: 10, sizes: repeat(10, 1), want: "k00005"},
-		{name: "the bound that is exceeded more counts", bytes: 100, keys: 3, sizes: append(repeat(5, 1), 99), want: "k00001 k00003 k00004"},
+		{name: "the most exceeded limit wins", bytes: 100, keys: 3, sizes: append(repeat(5, 1), 99), want: "k00001 k00003 k00004"},
 		{name: "many parts", bytes: 100, sizes: repeat(30, 10), want: "k00005 k00010 k00015 k00020 k00025"},
 		{name: "the last key outweighs the rest", bytes: 100, sizes: []int{1, 1, 1, 500}, want: "k00003"},
 		{name: "the first key outweighs the rest", bytes: 100, sizes: []int{500, 1, 1, 1}, want: "k00001"},
-		{name: "a heavy key in the middle", bytes: 100, sizes: []int{1, 1, 500, 1, 1}, want: "k00002 k00003"},
-		{name: "no more parts than a split can make", bytes: 100, sizes: repeat(10_000, 10), wantedNumber: region.SplitKeysMax},
+		{name: "a large value in the middle", bytes: 100, sizes: []int{1, 1, 500, 1, 1}, want: "k00002 k00003"},
+		{name: "at most SplitKeysMax keys", bytes: 100, sizes: repeat(10_000, 10), wantedNumber: region.SplitKeysMax},
 	} {
 		l := lookAt(c.bytes, c.keys, c.sizes...)
 		var got []string

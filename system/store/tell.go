@@ -173,7 +173,7 @@ func (s *Store) tellRegionState(p *peer, changed bool) {
 	}
 	state := region.Format(p.region)
 	if p.group.AutoLeave() {
-		state += ", joint until that is done"
+		state += ", joint with auto-leave"
 	}
 	if m := p.merge.prepared; m != nil {
 		state += fmt.Sprintf(", merging since %d/%d with %s, from %d",
@@ -183,7 +183,7 @@ func (s *Store) tellRegionState(p *peer, changed bool) {
 		state += fmt.Sprintf(", r%d into r%d at v%d", m.GetId(), m.GetInto(), m.GetVersion())
 	}
 	if v := p.merge.history.GetForgotten(); v > 0 {
-		state += fmt.Sprintf(", forgotten up to v%d", v)
+		state += fmt.Sprintf(", history evicted up to v%d", v)
 	}
 	s.cfg.Events.RegionState.Tell(event.RegionState{
 		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Changed: changed, State: state,

@@ -29,7 +29,7 @@ func apiName(txn bool) string {
 // transactional clients cannot decode.
 func (c *Config) checkAPI(body *ordealpb.Request) error {
 	if txn := body.GetTxn() != nil; txn != c.Txn {
-		return fmt.Errorf("this cluster was started with -api=%s, and the call needs one with -api=%s", apiName(c.Txn), apiName(txn))
+		return fmt.Errorf("cluster was started with -api=%s, but the request requires -api=%s", apiName(c.Txn), apiName(txn))
 	}
 	return nil
 }
@@ -71,7 +71,7 @@ func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 	call := &tikvpb.BatchCommandsRequest_Request{}
 	if err := proto.Unmarshal(op.GetValue(), call); err != nil {
-		panic("store: an entry has no transactional command: " + err.Error())
+		panic("store: decode transactional command: " + err.Error())
 	}
 	inner := wire.Inner(call)
 	if old := mvcc.Refuse(inner, p.garbage.safePoint); old != nil {
@@ -86,7 +86,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 	})
 	if endMayBeGone(inner, answer, p.garbage.safePoint) {
 		answer = &kvrpcpb.CommitResponse{
-			RegionError: region.UndeterminedResult("the transaction has ended, and the record of how may have been removed"),
+			RegionError: region.UndeterminedResult("transaction has finished, and its outcome may have been garbage collected"),
 		}
 	}
 	if len(writes) > 0 {
@@ -94,7 +94,7 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 	}
 	for _, w := range writes {
 		if _, err := s.applyOp(p, w); err != nil {
-			panic("store: a plain write has read something: " + err.Error())
+			panic("store: apply transactional write: " + err.Error())
 		}
 		s.wrote(p, w)
 	}
