@@ -11,7 +11,7 @@ import (
 )
 
 // TestConfChangeKeepsCommitIndex checks that the commit index, which is not written on its own, is
-// persisted with every membership change. See log.keepHard.
+// persisted with every membership change. See log.writeHardState.
 func TestConfChangeKeepsCommitIndex(t *testing.T) {
 	t.Parallel()
 	eng, err := engine.NewSimDisk().Open()

@@ -89,7 +89,7 @@ func changeOf(t pdpb.ConfChangeType) raft.Change {
 	return raft.AddVoter
 }
 
-// changed returns a copy of r with c applied. refuseChanges must have accepted c at r's epoch.
+// changed returns a copy of r with c applied. validateChanges must have accepted c at r's epoch.
 func changed(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
 	if len(c.GetChanges()) == 0 {
 		return jointLeft(r)

@@ -50,9 +50,9 @@ func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegi
 // mergedVersion returns the target's version after a merge, which is higher than both inputs.
 func mergedVersion(source, target uint64) uint64 { return max(source, target) + 1 }
 
-// provenOutcome returns what region r with history m proves about the merge of source into target.
-// version is the source's version after the PrepareMerge, and target is the descriptor at that
-// time.
+// provenOutcome returns the outcome that region r with history m proves for the merge of source
+// into target. version is the source's version after the PrepareMerge, and target is the descriptor
+// at that time.
 //
 // A CommitMerge applies only at exactly target's epoch. A region that contains a key at a later
 // version descends from the region that contained it earlier, and has inherited its history. See

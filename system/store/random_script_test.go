@@ -31,11 +31,12 @@ type randomScript struct {
 	puts int
 	// last holds the approximate last value written to each key.
 	last map[string]string
-	// stores is the number of stores ever created. least is the minimum number of voters per
+	// stores is the number of stores ever created. minVoters is the minimum number of voters per
 	// region.
 	stores, least int
-	// rots is set if this script corrupts replicas. Corruption is confined to one store, ill, until
-	// that store has found and removed it. A corrupt block may go undetected until the end.
+	// rots is set if this script corrupts replicas. Corruption is confined to one store,
+	// corruptStore, until that store has found and removed it. A corrupt block may go undetected
+	// until the end.
 	rots          bool
 	ill           *machine
 	found, rotten bool

@@ -22,7 +22,7 @@ type fakePD struct {
 	// sizes holds the region sizes reported by leaders.
 	sizes map[uint64]uint64
 	// refused holds the stores whose bootstrap was rejected, which will look up the first region.
-	// loud enables printing of those rejections.
+	// verbose enables printing of those rejections.
 	refused map[world.NodeID]bool
 	loud    bool
 	// forced holds the IDs to allocate next.
