@@ -7,20 +7,20 @@ import (
 	"ordeal/checker/objects"
 )
 
-// A model of one's own is what an object is at the start, and what an operation makes of it. Here it is a shelf with
-// two copies of a book, which is recorded with words of one's own: checker.Op's Kind names what was done, Value with
-// what, Read and Found what was answered.
+// shelf is a custom model, which consists of an initial state and a step function. It describes a
+// library with two copies of a book. A custom model defines its own operation kinds, and can use
+// Op.Value for an argument and Op.Read and Op.Found for a result.
 var shelf = objects.Model[int]{
 	Start: 2,
 	Step: func(copies int, o *checker.Op) (int, bool) {
 		if o.Kind == "borrow" {
 			return copies - 1, copies > 0
 		}
-		return copies + 1, copies < 2 // what is brought back was borrowed
+		return copies + 1, copies < 2 // only a borrowed copy can be returned
 	},
 }
 
-func Example_ownModel() {
+func Example_customModel() {
 	h := &checker.History{Ops: []checker.Op{
 		{ID: 1, Client: 1, Kind: "borrow", Key: "Ulysses", Invoke: 10, Return: 20, Outcome: checker.Ok},
 		{ID: 2, Client: 2, Kind: "borrow", Key: "Ulysses", Invoke: 15, Return: 25, Outcome: checker.Ok},

@@ -20,7 +20,7 @@ var counter = porcupine.Model{
 }
 
 // lincheck.Check takes the arguments of porcupine.CheckOperations. The result prints as its
-// counterexample, and r.WriteReport("report.html") draws it.
+// counterexample, and r.WriteReport("report.html") writes an HTML report.
 func Example_porcupine() {
 	history := []porcupine.Operation{
 		{ClientId: 0, Input: 1, Output: 1, Call: 10, Return: 20},

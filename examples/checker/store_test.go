@@ -1,5 +1,5 @@
-// Package checker shows the checker alone: a test of one's own records what its clients see, and asks whether any order
-// explains it.
+// Package checker shows how to use the checker without the harness: a test records its clients'
+// operations and checks that the history is linearizable.
 package checker
 
 import (
@@ -12,7 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// store is what is tested: a map that answers reads from a copy, which is renewed now and then if stale is set.
+// store is the system under test. It serves reads from a copy of its data. If stale is set, only
+// every tenth write updates the copy.
 type store struct {
 	mu         sync.Mutex
 	stale      bool
@@ -36,9 +37,9 @@ func (s *store) get(key string) (value string, found bool) {
 	return value, found
 }
 
-// judge lets four clients work on a store and judges what they saw. Each client has a recorder of its own, and no value
-// is written twice, so that a read names its writer.
-func judge(s *store) checker.Result {
+// runAndCheck runs four concurrent clients against s and checks their history. Each client has its
+// own recorder. Written values are unique, so each read identifies the write that it observed.
+func runAndCheck(s *store) checker.Result {
 	start := time.Now()
 	now := func() world.Time { return world.Time(time.Since(start)) }
 	var all []*checker.Recorder
@@ -64,15 +65,15 @@ func judge(s *store) checker.Result {
 }
 
 func TestStore(t *testing.T) {
-	if r := judge(&store{data: map[string]string{}, copy: map[string]string{}}); r.Verdict != checker.OK {
+	if r := runAndCheck(&store{data: map[string]string{}, copy: map[string]string{}}); r.Verdict != checker.OK {
 		t.Fatal(r.Reasons)
 	}
 }
 
 func TestStaleStore(t *testing.T) {
-	r := judge(&store{data: map[string]string{}, copy: map[string]string{}, stale: true})
+	r := runAndCheck(&store{data: map[string]string{}, copy: map[string]string{}, stale: true})
 	if r.Verdict != checker.FAIL {
-		t.Fatalf("stale reads were not found: %s", r.Verdict)
+		t.Fatalf("verdict = %s, want FAIL for stale reads", r.Verdict)
 	}
 	t.Log(r.Reasons[0])
 }

@@ -1,5 +1,6 @@
-// Raftd tries a real system that Ordeal does not know: servers that talk HTTP and keep a map with the library
-// hashicorp/raft, each a process of its own. docs/real-systems.md explains it.
+// Raftd is an example adapter. It tests a cluster of HTTP servers that replicate a map with
+// hashicorp/raft, each in its own process. The same program is also the server. See
+// docs/your-system.md.
 package main
 
 import (
@@ -26,16 +27,17 @@ func main() {
 	process.Main(adapter{})
 }
 
-// The ports of a server: for clients, and for the other servers.
+// Each server listens on one port for clients and one for its Raft peers.
 const (
 	clientPort = 8080
 	raftPort   = 8081
 )
 
+// adapter implements process.Adapter.
 type adapter struct{}
 
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	program, err := os.Executable() // the path of your server
+	program, err := os.Executable() // use the path of your server
 	if err != nil {
 		return nil, err
 	}
@@ -43,8 +45,9 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	for _, m := range n.All {
 		peers = append(peers, m.Name+"="+m.Addr(raftPort)+"="+m.Addr(clientPort))
 	}
-	return exec.Command(program, "serve", "-name", n.Name, "-dir", n.Dir, "-listen", n.Listen(clientPort),
-		"-raft", n.Listen(raftPort), "-peers", strings.Join(peers, ",")), nil
+	return exec.Command(program, "serve", "-name", n.Name, "-dir", n.Dir,
+		"-listen", n.Listen(clientPort), "-raft", n.Listen(raftPort),
+		"-peers", strings.Join(peers, ",")), nil
 }
 
 type client struct {
@@ -61,7 +64,7 @@ func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) 
 	return client{"http://" + n.Addr(clientPort), &http.Client{Transport: &http.Transport{}}, read}, nil
 }
 
-func (c client) do(ctx context.Context, r request) (a answer, err error) {
+func (c client) do(ctx context.Context, r request) (a response, err error) {
 	body, err := json.Marshal(r)
 	if err != nil {
 		return a, err
@@ -72,19 +75,19 @@ func (c client) do(ctx context.Context, r request) (a answer, err error) {
 	}
 	resp, err := c.http.Do(req)
 	if dial := (*net.OpError)(nil); errors.As(err, &dial) && dial.Op == "dial" {
-		return a, workloads.NoEffect(err) // nobody was there
+		return a, workloads.NoEffect(err) // the request was not sent
 	}
 	if err != nil {
-		return a, err // it may have been done
+		return a, err // the outcome is unknown
 	}
 	defer resp.Body.Close()
 	switch resp.StatusCode {
 	case http.StatusOK:
 		return a, json.NewDecoder(resp.Body).Decode(&a)
 	case http.StatusServiceUnavailable:
-		return a, workloads.NoEffect(errors.New("there is no leader")) // the server says that it did nothing
+		return a, workloads.NoEffect(errors.New("no leader")) // the server proposed nothing
 	}
-	return a, fmt.Errorf("the server answered %s", resp.Status)
+	return a, fmt.Errorf("unexpected HTTP status %s", resp.Status)
 }
 
 func (c client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -109,15 +112,15 @@ func (c client) CompareAndSwap(ctx context.Context, key string, old workloads.Va
 
 func (c client) Close() { c.http.CloseIdleConnections() }
 
-// Reads is one of the things that an adapter may tell beside: -read=local chooses the second way.
+// Reads returns the read modes that -read can select. The first is the default.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "log", About: "the usual one: a read takes its place among the writes"},
-		{Name: "local", About: "the server answers at once from its own memory, which may be behind"},
+		{Name: "log", About: "linearizable reads through the Raft log"},
+		{Name: "local", About: "reads from the server's local state, which may be stale"},
 	}
 }
 
-// Leads is another: faults then go for the leader.
+// Leads reports whether n is the leader, so that faults can target it.
 func (a adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	c, err := a.Dial(ctx, n)
 	if err != nil {

@@ -8,7 +8,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// TestMain lets the test's own program be a server.
+// TestMain lets the adapter start the test binary as a server.
 func TestMain(m *testing.M) {
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		serve(os.Args[2:])
@@ -16,5 +16,6 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// TestAdapter tries each call on plain loopback: odd values, paused and killed servers, refused connections.
+// TestAdapter tests each call on loopback, with unusual values, paused and killed servers, and
+// refused connections.
 func TestAdapter(t *testing.T) { adaptertest.Run(t, adapter{}, process.Settings{}) }

@@ -18,22 +18,22 @@ import (
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 )
 
-// request is what clients ask, and what the log holds.
+// request is a client request. It is also the payload of a log entry.
 type request struct {
 	Kind, Key string
 	Value     []byte
-	// A cas writes Value if the key holds Old, or, without Expect, if it is absent.
+	// A cas writes Value if the key holds Old. If Expect is false, the key must be absent instead.
 	Expect bool
 	Old    []byte
 }
 
-// answer has what the key held, and of a cas whether it took effect.
-type answer struct {
+// response contains the key's previous value and, for a cas, whether it succeeded.
+type response struct {
 	Found, Swapped bool
 	Value          []byte
 }
 
-// store is the map that all servers hold.
+// store is the replicated state machine.
 type store struct {
 	mu   sync.Mutex
 	data map[string][]byte
@@ -42,16 +42,16 @@ type store struct {
 func (s *store) Apply(l *raft.Log) any {
 	var r request
 	if err := json.Unmarshal(l.Data, &r); err != nil {
-		panic("the log holds what no leader wrote: " + err.Error())
+		panic("decode log entry: " + err.Error())
 	}
 	return s.do(r)
 }
 
-func (s *store) do(r request) answer {
+func (s *store) do(r request) response {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	value, found := s.data[r.Key]
-	a := answer{Found: found, Value: value}
+	a := response{Found: found, Value: value}
 	switch r.Kind {
 	case "put":
 		s.data[r.Key] = r.Value
@@ -90,16 +90,16 @@ func (s snapshot) Persist(to raft.SnapshotSink) error {
 
 func (snapshot) Release() {}
 
-// server answers clients, or sends them to the leader.
+// server handles client requests, or redirects them to the leader.
 type server struct {
 	store *store
 	raft  *raft.Raft
-	// clients are the addresses for clients, by the names of servers.
+	// clients maps each server to its client address.
 	clients map[raft.ServerID]string
 }
 
-// applyWithin is how long a request waits for its place in the log.
-const applyWithin = 5 * time.Second
+// applyTimeout bounds the time that a request waits to be enqueued for the log.
+const applyTimeout = 5 * time.Second
 
 func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	body, err := io.ReadAll(req.Body)
@@ -115,17 +115,17 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 	var a any
 	switch r.Kind {
 	case "leads":
-		a = answer{Found: s.raft.State() == raft.Leader}
+		a = response{Found: s.raft.State() == raft.Leader}
 	case "peek":
 		a = s.store.do(r)
 	default:
-		done := s.raft.Apply(body, applyWithin)
+		done := s.raft.Apply(body, applyTimeout)
 		err, a = done.Error(), done.Response()
 	}
 	_, leader := s.raft.LeaderWithID()
 	switch {
 	case err == nil:
-		_ = json.NewEncoder(w).Encode(a) // a client that went away will not read it
+		_ = json.NewEncoder(w).Encode(a) // fails only if the client has disconnected
 	case !errors.Is(err, raft.ErrNotLeader):
 		http.Error(w, err.Error(), http.StatusInternalServerError)
 	case leader == "":
@@ -138,11 +138,11 @@ func (s *server) ServeHTTP(w http.ResponseWriter, req *http.Request) {
 func serve(args []string) {
 	flags := flag.NewFlagSet("serve", flag.ExitOnError)
 	name := flags.String("name", "", "name of this server")
-	dir := flags.String("dir", "", "folder for its log")
-	listen := flags.String("listen", "", "address for clients")
-	peer := flags.String("raft", "", "address for the other servers")
-	peers := flags.String("peers", "", "all servers: name=address for servers=address for clients, with commas")
-	_ = flags.Parse(args) // it ends the program
+	dir := flags.String("dir", "", "directory for the Raft log and snapshots")
+	listen := flags.String("listen", "", "address to listen on for clients")
+	peer := flags.String("raft", "", "address to listen on for Raft peers")
+	peers := flags.String("peers", "", "comma-separated list of all servers, as NAME=RAFT_ADDR=CLIENT_ADDR")
+	_ = flags.Parse(args) // exits on error
 
 	s := &server{store: &store{data: map[string][]byte{}}, clients: map[raft.ServerID]string{}}
 	var all raft.Configuration
@@ -160,10 +160,10 @@ func serve(args []string) {
 	conf.LocalID = raft.ServerID(*name)
 	disk := must(raftboltdb.NewBoltStore(filepath.Join(*dir, "raft.db")))
 	snapshots := must(raft.NewFileSnapshotStore(*dir, 2, os.Stderr))
-	others := must(raft.NewTCPTransport(*peer, advertise, 3, time.Second, os.Stderr))
-	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, others))
+	transport := must(raft.NewTCPTransport(*peer, advertise, 3, time.Second, os.Stderr))
+	s.raft = must(raft.NewRaft(conf, s.store, disk, disk, snapshots, transport))
 	if err := s.raft.BootstrapCluster(all).Error(); err != nil && !errors.Is(err, raft.ErrCantBootstrap) {
-		log.Fatal(err) // only the first start has to do it
+		log.Fatal(err) // ErrCantBootstrap is expected after a restart
 	}
 	log.Fatal(http.ListenAndServe(*listen, s))
 }

@@ -1,5 +1,6 @@
 #!/bin/bash -eu
-# OSS-Fuzz and ClusterFuzzLite build the fuzz targets with this: a package, a target of it, and a name for the fuzzer.
+# Builds the fuzz targets for OSS-Fuzz and ClusterFuzzLite. The arguments on each line are the
+# package, the fuzz target and the name of the fuzzer.
 module=$(go list -m)
 compile_native_go_fuzzer_v2 "$module/checker" FuzzHistory checker_history
 compile_native_go_fuzzer_v2 "$module/checker" FuzzJSONL checker_jsonl

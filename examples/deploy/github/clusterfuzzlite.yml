@@ -1,4 +1,5 @@
-# ClusterFuzzLite on the fuzz targets; copy it to .github/workflows, and the folder examples/deploy/clusterfuzzlite to .clusterfuzzlite.
+# Runs the fuzz targets with ClusterFuzzLite. Copy this file to .github/workflows, and the directory
+# examples/deploy/clusterfuzzlite to .clusterfuzzlite.
 name: ClusterFuzzLite
 on:
   schedule:

@@ -1,9 +1,9 @@
 # Every night, ten pods run their own seeds for eight hours. Shard i keeps its state and its failures
 # in nightly/shard-i on a shared volume. A pod that is evicted or killed is replaced, and its
-# successor resumes from that state. A shard that finds a failure fails its index; the others go on.
+# successor resumes from that state. A shard that finds a failure fails only its own index.
 #
 # A Job has no final step, so a second CronJob merges the shards once the first one's deadline has
-# passed. Its exit code is the result of the night, and it writes nightly/index.html and
+# passed. Its exit code is the overall result, and it writes nightly/index.html and
 # nightly/junit.xml.
 #
 # Push the image of examples/deploy/Containerfile first. This needs Kubernetes 1.29 or later, and a
@@ -42,10 +42,10 @@ spec:
             onPodConditions:
               - type: DisruptionTarget
                 status: "True"
-          # These are Ordeal's own exit codes. Another attempt would begin another night.
+          # These are Ordeal's own exit codes. A retry would start a new nightly run.
           - action: FailIndex
             onExitCodes: {operator: In, values: [1, 2, 3]}
-      # Ten hours: the night, and time for scheduling and restarts.
+      # Ten hours: eight for the run, and two for scheduling and restarts.
       activeDeadlineSeconds: 36000
       ttlSecondsAfterFinished: 172800
       template:

@@ -1,17 +1,18 @@
-# A cluster: three members of the placement driver and three stores, on volumes of their own. Push the image first, as
-# examples/deploy/Containerfile builds it. It needs Kubernetes 1.31 or later, where the pods of a set can count from 1.
+# Runs three PD members and three stores, each with its own volume. First build and push the image
+# of examples/deploy/Containerfile. Requires Kubernetes 1.31 or later, for StatefulSet ordinals
+# that start at 1.
 #
 #   kubectl apply -f examples/deploy/kubernetes/store.yaml
 #   kubectl exec ordeal-pd-1 -- /ordeal ctl -at=ordeal-pd-1.ordeal-pd:7401 put a 1
 #
-# Nothing is encrypted: a NetworkPolicy must keep out who may not read and write all data.
+# Traffic is not encrypted or authenticated. Restrict access with a NetworkPolicy.
 apiVersion: v1
 kind: Service
 metadata:
   name: ordeal-pd
 spec:
   clusterIP: None
-  # Nodes need each other to become ready.
+  # Nodes must reach each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: ordeal-pd}
   ports:
@@ -35,7 +36,7 @@ spec:
   serviceName: ordeal-pd
   replicas: 3
   ordinals: {start: 1}
-  # All start at once, since one alone does not become ready. Updates still go one by one.
+  # Start all pods at once, because a single pod cannot become ready. Updates are still rolling.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: ordeal-pd}
@@ -105,7 +106,7 @@ metadata:
   name: ordeal-store
 spec:
   clusterIP: None
-  # Nodes need each other to become ready.
+  # Nodes must reach each other before they can become ready.
   publishNotReadyAddresses: true
   selector: {app: ordeal-store}
   ports:
@@ -129,7 +130,7 @@ spec:
   serviceName: ordeal-store
   replicas: 3
   ordinals: {start: 1}
-  # All start at once, since one alone does not become ready. Updates still go one by one.
+  # Start all pods at once, because a single pod cannot become ready. Updates are still rolling.
   podManagementPolicy: Parallel
   selector:
     matchLabels: {app: ordeal-store}

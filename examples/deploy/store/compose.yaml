@@ -1,5 +1,5 @@
-# Three members of the placement driver and three stores, each a container, which only this machine reaches. Build the image
-# first, as ../Containerfile describes. Then:
+# Runs three PD members and three stores in containers that are reachable only from this machine.
+# Build the image as described in ../Containerfile, then run:
 #
 #   docker compose -f examples/deploy/store/compose.yaml up -d
 #   docker compose -f examples/deploy/store/compose.yaml exec pd1 /ordeal ctl -at=pd1:7401 put a 1
@@ -8,10 +8,10 @@
 x-node: &node
   image: ordeal
   restart: unless-stopped
-  # A store that is told to stop first gives its leaders to others.
+  # A store transfers leadership of its regions before it stops.
   stop_grace_period: 20s
 x-cluster: &cluster
-  # The network between the containers is theirs alone, so nothing on it is encrypted.
+  # The containers have a private network, so traffic is not encrypted.
   ORDEAL_INSECURE: "true"
   ORDEAL_DATA: /data
   ORDEAL_PD: pd1:7451,pd2:7451,pd3:7451
