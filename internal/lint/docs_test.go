@@ -12,15 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// readmeWordsMax keeps the README short: all else is in docs, one page for each kind of reader. docsWordsMax is for all
-// of these pages together.
-const readmeWordsMax, docsWordsMax = 900, 22_000
+// readmeWordsMax limits the README, and docsWordsMax the total of docs/*.md.
+const readmeWordsMax, docsWordsMax = 600, 21_500
 
 func TestReadmeIsShort(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("README.md")
 	require.NoError(t, err)
-	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax, "words; details belong in docs")
+	require.LessOrEqual(t, len(strings.Fields(string(text))), readmeWordsMax, "words in README.md; move details to docs")
 }
 
 func TestDocsAreShort(t *testing.T) {
@@ -43,7 +42,7 @@ var (
 	notAnchor = regexp.MustCompile(`[^\p{L}\p{N} _-]`)
 )
 
-// anchors are the names by which links find a page's headings, as GitHub makes them.
+// anchors returns the anchors that GitHub generates for a page's headings.
 func anchors(page string) map[string]bool {
 	found := map[string]bool{}
 	for _, h := range heading.FindAllStringSubmatch(fenced.ReplaceAllString(page, ""), -1) {
@@ -52,7 +51,7 @@ func anchors(page string) map[string]bool {
 	return found
 }
 
-// deadLinks are those of a page that lead to no file of the tree, or to no heading of a page.
+// deadLinks returns the relative links in page whose file or heading does not exist.
 func deadLinks(t *testing.T, page string) (dead []string) {
 	text, err := os.ReadFile(page)
 	require.NoError(t, err)
@@ -80,7 +79,7 @@ func deadLinks(t *testing.T, page string) (dead []string) {
 	return dead
 }
 
-// pages are all texts in Markdown that belong to the tree.
+// pages returns the paths of the repository's Markdown files.
 func pages(t *testing.T) (found []string) {
 	for _, name := range slices.Sorted(maps.Keys(load(t).texts)) {
 		if filepath.Ext(name) == ".md" && !strings.HasPrefix(name, ".") {
@@ -91,16 +90,16 @@ func pages(t *testing.T) (found []string) {
 	return found
 }
 
-func TestLinksLeadSomewhere(t *testing.T) {
+func TestLinksResolve(t *testing.T) {
 	t.Parallel()
 	for _, page := range pages(t) {
 		for _, l := range deadLinks(t, page) {
-			t.Errorf("%s: the link to %s leads nowhere", page, l)
+			t.Errorf("%s: broken link to %s", page, l)
 		}
 	}
 }
 
-func TestDeadLinksAreFound(t *testing.T) {
+func TestDeadLinks(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	page := filepath.Join(dir, "page.md")
@@ -109,16 +108,21 @@ func TestDeadLinksAreFound(t *testing.T) {
 	require.Equal(t, []string{"#gone", "gone.md", "#no-heading"}, deadLinks(t, page))
 }
 
-// TestPagesAreFound: whoever begins with the README comes to every page of docs, by links.
-func TestPagesAreFound(t *testing.T) {
+// TestPagesAreIndexed checks that the README links to the index, and the index to every page.
+func TestPagesAreIndexed(t *testing.T) {
 	t.Parallel()
-	text, err := os.ReadFile("README.md")
+	const indexPath = "docs/README.md"
+	readme, err := os.ReadFile("README.md")
+	require.NoError(t, err)
+	require.Contains(t, string(readme), "]("+indexPath+")")
+	index, err := os.ReadFile(indexPath)
 	require.NoError(t, err)
 	found, err := filepath.Glob("docs/*.md")
 	require.NoError(t, err)
-	require.NotEmpty(t, found)
 	for _, page := range found {
-		require.Contains(t, string(text), "]("+page+")", "the README has no link to it")
+		if page != indexPath && !strings.Contains(string(index), "]("+filepath.Base(page)+")") {
+			t.Errorf("%s has no link to %s", indexPath, page)
+		}
 	}
 }
 
@@ -155,6 +159,6 @@ func TestDependenciesAreExplained(t *testing.T) {
 	direct := directModule.FindAllStringSubmatch(string(modules), -1)
 	require.NotEmpty(t, direct)
 	for _, m := range direct {
-		require.Contains(t, string(text), "`"+m[1]+"`", "say in its list of dependencies what it is used for")
+		require.Contains(t, string(text), "`"+m[1]+"`", "add the module to the table of dependencies")
 	}
 }

@@ -11,12 +11,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// notForStrangers is what the examples must not pull in: our own store and its protocol. Who has TiKV's client in his
-// process could not even start, since protobuf refuses to register messages of the same name twice.
-var notForStrangers = []string{"system", "pd", "raft", "internal/proto"}
+// storePackages are the store and its protocol, on which the examples must not depend. A user of the
+// harness should not have to link them.
+var storePackages = []string{"system", "pd", "raft", "internal/proto"}
 
-// TestExamplesAreStrangers: the examples use Ordeal as anybody outside would.
-func TestExamplesAreStrangers(t *testing.T) {
+// TestExamplesDoNotImportStore checks that external modules can use the harness without the store.
+func TestExamplesDoNotImportStore(t *testing.T) {
 	t.Parallel()
 	modules, err := filepath.Glob("examples/*/go.mod")
 	require.NoError(t, err)
@@ -28,38 +28,33 @@ func TestExamplesAreStrangers(t *testing.T) {
 		require.NoError(t, err, "%s: %s", mod, out)
 		require.Contains(t, string(out), module+"/")
 		for _, dep := range strings.Fields(string(out)) {
-			for _, own := range notForStrangers {
+			for _, own := range storePackages {
 				if matches(module+"/"+own+"/...", dep) {
-					t.Errorf("%s depends on %s: what strangers import must know nothing of our own store", cmd.Dir, dep)
+					t.Errorf("%s depends on %s: the harness must not import the store", cmd.Dir, dep)
 				}
 			}
 		}
 	}
 }
 
-// guides show code of examples, word for word.
-var guides = map[string]string{
-	"docs/your-system.md":  "examples/toy",
-	"docs/real-systems.md": "examples/raftd",
-}
-
-func TestGuidesAreTheExamples(t *testing.T) {
+// TestGuideQuotesExamples checks that each Go block in the guide is copied from an example.
+func TestGuideQuotesExamples(t *testing.T) {
 	t.Parallel()
-	for guide, example := range guides {
-		text, err := os.ReadFile(guide)
+	text, err := os.ReadFile("docs/your-system.md")
+	require.NoError(t, err)
+	files, err := filepath.Glob("examples/*/*.go")
+	require.NoError(t, err)
+	var code strings.Builder
+	for _, file := range files {
+		source, err := os.ReadFile(file)
 		require.NoError(t, err)
-		files, err := filepath.Glob(example + "/*.go")
-		require.NoError(t, err)
-		var code strings.Builder
-		for _, file := range files {
-			source, err := os.ReadFile(file)
-			require.NoError(t, err)
-			code.Write(source)
-		}
-		blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1)
-		require.NotEmpty(t, blocks, guide)
-		for _, b := range blocks {
-			require.Contains(t, code.String(), b[1], guide)
+		code.Write(source)
+	}
+	blocks := regexp.MustCompile("(?s)```go\n(.*?)```").FindAllStringSubmatch(string(text), -1)
+	require.NotEmpty(t, blocks)
+	for _, b := range blocks {
+		if !strings.Contains(code.String(), b[1]) {
+			t.Errorf("no example contains this block:\n%s", b[1])
 		}
 	}
 }
