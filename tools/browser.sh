@@ -1,6 +1,7 @@
 #!/usr/bin/env bash
-# Tests all pages in headless Chromium, which is installed first if there is none (by root, on Debian), and leaves screenshots
-# in out/screenshots. `tools/browser.sh install` only installs. Further arguments are those of go test.
+# Tests all pages in headless Chromium and saves screenshots in out/screenshots. Chromium is
+# installed if it is missing (as root, on Debian); `tools/browser.sh install` does only that. Other
+# arguments are passed to go test.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 
@@ -10,10 +11,10 @@ install() {
 		return
 	fi
 	if ! command -v apt-get >/dev/null || ((EUID != 0)); then
-		echo "no chromium here, and no way to install it"
+		echo "chromium is missing, and installing it needs root and apt-get"
 		return
 	fi
-	apt-get -qq update || echo "apt-get update failed; trying with the lists that are there" >&2
+	apt-get -qq update || echo "apt-get update failed; using the existing package lists" >&2
 	DEBIAN_FRONTEND=noninteractive apt-get -qq install -y --no-install-recommends chromium fonts-dejavu-core >/dev/null ||
 		echo "chromium could not be installed" >&2
 }

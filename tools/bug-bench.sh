@@ -1,10 +1,11 @@
 #!/usr/bin/env bash
-# Searches for planted bugs, those named or all: runs are made with each until one fails, and that one is repeated.
+# Searches for the named planted bugs, or for all. Each bug is run until a run fails, and that run
+# is replayed.
 #
 #   tools/bug-bench.sh stale-read merge-writes
 #
-# SEED is the first seed (1), SEEDS how many are tried at most (2000). Exit code 0: all bugs were found, and the runs
-# that found them replay. 1: not all. 2: there is no such bug.
+# SEED is the first seed (default 1), and SEEDS the maximum number of seeds (2000). Exit codes: 0 if
+# all bugs were found and replayed, 1 if not, 2 for an unknown bug.
 set -euo pipefail
 cd "$(dirname "$0")/.."
 work=$(mktemp -d)
@@ -15,7 +16,7 @@ go build -o "$work/ordeal" ./cmd/ordeal
 missed=0
 for bug in "${@:-${all[@]}}"; do
 	if ! read -r _ workload nemesis _ < <(grep "^$bug " "$work/bugs"); then
-		echo "there is no bug $bug: ordeal run -bug=list lists them" >&2
+		echo "unknown bug $bug; see ordeal run -bug=list" >&2
 		exit 2
 	fi
 	code=0
@@ -35,7 +36,7 @@ for bug in "${@:-${all[@]}}"; do
 	elif ((code == 1)); then # it failed again, with the same trace
 		echo "$bug: found in $runs runs, $dir"
 	else
-		echo "$bug: found in $runs runs, but THE REPLAY DIFFERS: $dir"
+		echo "$bug: found in $runs runs, but the replay diverged: $dir"
 		missed=1
 	fi
 done

@@ -1,4 +1,5 @@
-; Judges histories by Elle and Knossos: see elle.sh. The argument is a file with lines of "file, 1 if ordeal says OK, name".
+; Checks histories with Elle and Knossos; see elle.sh. The argument is a file whose lines have a
+; history file, 1 if Ordeal's verdict is OK (else 0), and a name.
 (require '[clojure.edn :as edn] '[clojure.java.io :as io] '[clojure.string :as str] '[jepsen.history :as history]
          '[elle.list-append :as lists] '[elle.rw-register :as registers]
          '[knossos.competition :as competition] '[knossos.model :as model])
@@ -10,7 +11,7 @@
 (defn elle [check events]
   (:valid? (check {:consistency-models [:strict-serializable]} (history/history events))))
 
-; Knossos knows one register, so each key is judged by itself.
+; Knossos models one register, so each key is checked separately.
 (defn knossos [events]
   (every? (fn [[_ ops]]
             (true? (:valid? (competition/analysis (model/cas-register) (mapv #(update % :value second) ops)))))
@@ -26,7 +27,7 @@
                  :let [[file ok history] (str/split line #" " 3)
                        [by valid] (judge (events file))]]
              (do (println (str history ": ordeal " (if (= ok "1") "OK" "FAIL") ", " by " " valid))
-                 ; Elle passes wrong histories of registers, as it knows the order of few of their versions.
+                 ; Elle accepts some invalid register histories: it infers few version orders.
                  (or (= (= ok "1") (true? valid)) (and valid (= by "Elle, registers")))))
       agree (count (filter true? same))]
   (println agree "of" (count same) "verdicts agree")

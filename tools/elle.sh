@@ -1,12 +1,12 @@
 #!/usr/bin/env bash
-# Compares the verdicts of `ordeal check` with those of Elle (transactions and lists) and Knossos (registers), on the same
-# histories, which these read as `-out=history.edn` writes them. The arguments are files or folders of runs; without any,
-# it makes a few runs:
+# Compares the verdicts of `ordeal check` with those of Elle (transactions and lists) and Knossos
+# (registers), on histories exported with `-out=history.edn`. The arguments are history files or run
+# directories. Without arguments, the script generates a few runs:
 #
 #   tools/elle.sh out/append-1 txn.edn
 #
-# Both come from Clojars, with leiningen, which Debian has (apt-get install leiningen). Who has them already sets
-# ELLE_CLASSPATH. Exit code 0: all verdicts agree. 1: some do not.
+# Both checkers are downloaded with Leiningen (apt-get install leiningen), unless ELLE_CLASSPATH is
+# set. Exit codes: 0 if all verdicts agree, 1 if not.
 set -euo pipefail
 here=$(cd "$(dirname "$0")/.." && pwd)
 work=$(mktemp -d)
@@ -20,9 +20,9 @@ if [[ -z ${ELLE_CLASSPATH:-} ]]; then
 fi
 
 if [[ $# -eq 0 ]]; then
-	"$work/ordeal" run -workload=register,append,txn -duration=1s -seeds=2 -nemesis=kill,partition -out="$work/fine" >"$work/said"
+	"$work/ordeal" run -workload=register,append,txn -duration=1s -seeds=2 -nemesis=kill,partition -out="$work/fine" >"$work/output"
 	for load in register append; do
-		"$work/ordeal" run -workload=$load -duration=4s -seeds=30 -until-fail -shrink=0 -bug=stale-read -out="$work/bad" >"$work/said" || [[ $? -eq 1 ]]
+		"$work/ordeal" run -workload=$load -duration=4s -seeds=30 -until-fail -shrink=0 -bug=stale-read -out="$work/bad" >"$work/output" || [[ $? -eq 1 ]]
 	done
 	set -- "$work"/{fine,bad}/*/
 fi
@@ -31,8 +31,8 @@ n=0
 for history in "$@"; do
 	n=$((n + 1))
 	code=0
-	"$work/ordeal" check -out="$work/$n.edn" "$history" >"$work/said" || code=$?
-	[[ $code -le 1 ]] || { echo "$history: $(head -n 1 "$work/said")"; rm -f "$work/$n.edn"; continue; }
+	"$work/ordeal" check -out="$work/$n.edn" "$history" >"$work/output" || code=$?
+	[[ $code -le 1 ]] || { echo "$history: $(head -n 1 "$work/output")"; rm -f "$work/$n.edn"; continue; }
 	echo "$n.edn $((1 - code)) $history" >>"$work/list"
 done
 cd "$work" && java -cp "$ELLE_CLASSPATH" clojure.main "$here/tools/elle.clj" list

@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Makes the pictures of README and docs, in about two minutes. It needs Chromium.
+# Regenerates the screenshots in the README and docs. It takes two minutes and needs Chromium.
 #
 #   docs/run.png      the top of the report of a run with a planted bug
 #   docs/cluster.png  the page of a local cluster whose load spreads over more keys

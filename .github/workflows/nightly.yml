@@ -1,6 +1,6 @@
 # The searches that are too long for ci.yml. Each shard of "seeds" has its own seeds and uploads its
 # state and its failures; "merge" combines them into one page, JUnit file and result. The fuzzing
-# corpus is kept in the cache from night to night; a failing input is uploaded, to be committed to
+# corpus is kept in the cache between runs; a failing input is uploaded, to be committed to
 # testdata/fuzz with the fix.
 name: nightly
 on:

@@ -33,7 +33,7 @@ func newCaller(c *grpc.ClientConn, batched bool) (caller, error) {
 	return b, nil
 }
 
-// single makes one call a request.
+// single sends each request in a gRPC call of its own.
 type single struct{ c *grpc.ClientConn }
 
 func (s single) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
@@ -47,18 +47,18 @@ func (s single) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.R
 }
 
 const (
-	// batchMax is how many requests go into one message, as with TiKV's client.
+	// batchMax is the maximum number of requests in one message, as in TiKV's client.
 	batchMax = 128
-	// batchWaitMax is how many may wait to be sent.
+	// batchWaitMax is the maximum number of requests waiting to be sent.
 	batchWaitMax = 1024
 )
 
-// batcher puts the requests that wait into one message, as TiKV's client does.
+// batcher combines waiting requests into one message, as TiKV's client does.
 type batcher struct {
 	stream grpc.ClientStream
 	calls  chan call
 	last   atomic.Uint64
-	open   sync.Map // of chan *tikvpb.BatchCommandsResponse_Response, by id
+	open   sync.Map // request id -> chan *tikvpb.BatchCommandsResponse_Response
 }
 
 type call struct {
@@ -81,7 +81,7 @@ func (b *batcher) send() {
 			}
 		}
 		if b.stream.SendMsg(m) != nil {
-			return // those who wait get no answer in time
+			return // waiting callers time out
 		}
 	}
 }
@@ -100,7 +100,7 @@ func (b *batcher) receive() {
 	}
 }
 
-func (b *batcher) ask(ctx context.Context, req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
+func (b *batcher) roundTrip(ctx context.Context, req *tikvpb.BatchCommandsRequest_Request) (*tikvpb.BatchCommandsResponse_Response, error) {
 	id, answer := b.last.Add(1), make(chan *tikvpb.BatchCommandsResponse_Response, 1)
 	b.open.Store(id, answer)
 	select {
@@ -117,11 +117,11 @@ func (b *batcher) ask(ctx context.Context, req *tikvpb.BatchCommandsRequest_Requ
 }
 
 func (b *batcher) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {
-	resp, err := b.ask(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: req}})
+	resp, err := b.roundTrip(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawPut{RawPut: req}})
 	return resp.GetRawPut(), err
 }
 
 func (b *batcher) get(ctx context.Context, req *kvrpcpb.RawGetRequest) (*kvrpcpb.RawGetResponse, error) {
-	resp, err := b.ask(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: req}})
+	resp, err := b.roundTrip(ctx, &tikvpb.BatchCommandsRequest_Request{Cmd: &tikvpb.BatchCommandsRequest_Request_RawGet{RawGet: req}})
 	return resp.GetRawGet(), err
 }

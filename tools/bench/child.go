@@ -12,15 +12,17 @@ import (
 	"time"
 )
 
-// side is a cluster of one make, in this process.
+// side is one of the systems under comparison.
 type side interface {
-	// Start boots three stores with their disks in dir, with sc.Regions regions whose leaders are spread evenly.
+	// Start starts three stores with their data in dir, and creates sc.Regions regions whose
+	// leaders are spread evenly.
 	Start(dir string, sc scenario) error
-	// Go runs f on n goroutines, each with a connection of its own; the returned function waits for them.
+	// Go runs f on n goroutines, each with its own connection. The returned function waits for
+	// them.
 	Go(n int, f func(i int, c conn)) (wait func())
-	// LedBy lists the regions that a store leads.
+	// LedBy returns the regions that a store leads.
 	LedBy(store int) ([]int, error)
-	// Stop stops a store, 1 to 3, and Restart boots all stores that are stopped.
+	// Stop stops a store, numbered 1 to 3. Restart starts all stopped stores.
 	Stop(store int) error
 	Restart() error
 	Close() error
@@ -33,7 +35,7 @@ var makeSide = map[string]func() side{
 	"etcd":       func() side { return &etcdSide{} },
 }
 
-// sidesOf is who is compared in a scenario if nobody says.
+// sidesOf returns the sides that a scenario compares by default.
 func sidesOf(sc scenario) []string {
 	if sc.Kind == kindServed {
 		return []string{"served", "etcd"}
@@ -41,7 +43,7 @@ func sidesOf(sc scenario) []string {
 	return []string{"ordeal", "dragonboat"}
 }
 
-// serversOf lists the processes of a side that are not this one.
+// serversOf returns the PIDs of a side's server processes, or nil if it runs in this process.
 func serversOf(s side) []int {
 	if has, ok := s.(interface{ servers() []int }); ok {
 		return has.servers()
@@ -49,15 +51,15 @@ func serversOf(s side) []int {
 	return nil
 }
 
-// result is what one run of one side measured.
+// result holds the measurements of one run of one side.
 type result struct {
 	Scenario, Side string
 	Pair           int
-	// Figures are in the order in which they are shown.
+	// Figures are in display order.
 	Figures []figure
-	// Foreign is how many cores other programs used meanwhile.
+	// Foreign is the number of cores that other programs used during the run.
 	Foreign float64
-	// StartS is how long it took to build the cluster, in seconds; no part of the comparison.
+	// StartS is the time to start the cluster, in seconds. It is not compared.
 	StartS float64
 	Note   string
 }
@@ -73,7 +75,7 @@ func (r *result) set(name string, v float64) { r.Figures = append(r.Figures, fig
 func runChild(o options) (*result, error) {
 	at := slices.IndexFunc(scenarios, func(s scenario) bool { return s.Name == o.child })
 	if at < 0 {
-		return nil, fmt.Errorf("there is no scenario %q", o.child)
+		return nil, fmt.Errorf("unknown scenario %q", o.child)
 	}
 	sc := scenarios[at]
 	r := &result{Scenario: sc.Name, Side: o.side}
@@ -105,10 +107,11 @@ func runChild(o options) (*result, error) {
 	return r, nil
 }
 
-// idleSettle is how long a cluster is left alone before it is looked at; falling asleep takes both sides some seconds.
+// idleSettle is the delay before an idle cluster is measured. Both sides need several seconds to
+// hibernate.
 const idleSettle = 20 * time.Second
 
-// idle measures what a cluster costs that nobody uses.
+// idle measures the CPU and memory usage of a cluster without clients.
 func idle(o options, sc scenario, before float64, r *result) error {
 	time.Sleep(idleSettle)
 	mark, err := markCPU(nil)
@@ -137,7 +140,8 @@ func idle(o options, sc scenario, before float64, r *result) error {
 	return nil
 }
 
-// failover stops the store that leads most and times the first write to each region that it led.
+// failover stops the store with the most leaders and times the first write to each region that it
+// led.
 func failover(s side, r *result) error {
 	victim, led := 0, []int(nil)
 	for store := 1; store <= stores; store++ {
@@ -174,7 +178,7 @@ func failover(s side, r *result) error {
 	return nil
 }
 
-// restart stops and starts all stores after a while of load.
+// restart applies load, restarts all stores, and times the first write to each region.
 func restart(o options, sc scenario, s side, r *result) error {
 	if err := drive(o, sc, s, &result{}); err != nil {
 		return err
@@ -213,43 +217,44 @@ func restart(o options, sc scenario, s side, r *result) error {
 	return nil
 }
 
-// firstWrites writes to every region until it takes it, and returns how long after begin that was, in order.
+// firstWrites retries a write to each region until it succeeds, and returns the sorted times since
+// begin.
 func firstWrites(s side, regions []int, begin time.Time) ([]time.Duration, error) {
 	var mu sync.Mutex
 	var took []time.Duration
 	var failed error
 	s.Go(len(regions), func(i int, c conn) {
-		err := patient(func() error { return c.Put(regions[i], keyOf(regions[i], 0), make([]byte, valueBytes)) })
+		err := retry(func() error { return c.Put(regions[i], keyOf(regions[i], 0), make([]byte, valueBytes)) })
 		d := time.Since(begin)
 		mu.Lock()
 		defer mu.Unlock()
 		took = append(took, d)
 		if err != nil {
-			failed = fmt.Errorf("region %d takes no write: %w", regions[i], err)
+			failed = fmt.Errorf("write to region %d: %w", regions[i], err)
 		}
 	})()
 	slices.Sort(took)
 	return took, failed
 }
 
-// profile is a CPU profile under way.
+// profile is a running CPU profile.
 type profile struct {
-	folder, name string
-	cpu          *os.File
+	dir, name string
+	cpu       *os.File
 }
 
-// startProfile begins a profile if the options ask for one.
+// startProfile starts a profile if -profile is set.
 func startProfile(o options) (profile, error) {
-	p := profile{folder: o.profile, name: o.child + "-" + o.side}
-	if p.folder == "" {
+	p := profile{dir: o.profile, name: o.child + "-" + o.side}
+	if p.dir == "" {
 		return p, nil
 	}
-	if err := os.MkdirAll(p.folder, 0o755); err != nil {
+	if err := os.MkdirAll(p.dir, 0o755); err != nil {
 		return p, err
 	}
 	runtime.SetBlockProfileRate(10_000)
 	var err error
-	if p.cpu, err = os.Create(filepath.Join(p.folder, p.name+".cpu")); err != nil {
+	if p.cpu, err = os.Create(filepath.Join(p.dir, p.name+".cpu")); err != nil {
 		return p, err
 	}
 	return p, pprof.StartCPUProfile(p.cpu)
@@ -263,7 +268,7 @@ func (p profile) stop() error {
 	pprof.StopCPUProfile()
 	errs := []error{p.cpu.Close()}
 	for _, kind := range []string{"allocs", "block"} {
-		f, err := os.Create(filepath.Join(p.folder, p.name+"."+kind))
+		f, err := os.Create(filepath.Join(p.dir, p.name+"."+kind))
 		if err != nil {
 			return err
 		}

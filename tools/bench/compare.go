@@ -14,8 +14,8 @@ import (
 	"time"
 )
 
-// compare runs all pairs and shows the medians of each scenario as soon as it has them. A scenario that one side
-// can't get through takes none of the others with it.
+// compare runs all pairs and prints the medians of each scenario when it finishes. A failed
+// scenario does not stop the others.
 func compare(o options, chosen []scenario) (err error) {
 	if o.dir == "" {
 		if o.dir, err = os.MkdirTemp("", "ordeal-bench-"); err != nil {
@@ -63,7 +63,7 @@ func compare(o options, chosen []scenario) (err error) {
 	return err
 }
 
-// quietPair makes a pair, again if other programs used the machine meanwhile or if a side failed.
+// quietPair runs a pair, and retries it if other programs used the machine or a side failed.
 func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, error) {
 	for try := 0; ; try++ {
 		got, err := onePair(o, sc, sides, pair)
@@ -75,7 +75,7 @@ func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, err
 		case err != nil && try == o.retries:
 			return nil, err
 		case err != nil:
-			fmt.Printf("  pair %d is made again: %v\n", pair, err)
+			fmt.Printf("  retrying pair %d: %v\n", pair, err)
 			continue
 		case foreign <= o.foreignMax:
 			return got, nil
@@ -83,11 +83,11 @@ func quietPair(o options, sc scenario, sides []string, pair int) ([]*result, err
 			fmt.Printf("  pair %d counts although other programs used up to %.2f cores\n", pair, foreign)
 			return got, nil
 		}
-		fmt.Printf("  pair %d does not count: other programs used up to %.2f cores\n", pair, foreign)
+		fmt.Printf("  discarding pair %d: other programs used up to %.2f cores\n", pair, foreign)
 	}
 }
 
-// onePair runs one side after the other.
+// onePair runs each side once, in order.
 func onePair(o options, sc scenario, sides []string, pair int) (got []*result, err error) {
 	for _, s := range sides {
 		r, err := runSide(o, sc, s)
@@ -101,13 +101,13 @@ func onePair(o options, sc scenario, sides []string, pair int) (got []*result, e
 	return got, nil
 }
 
-// sideBefore is this store as it was in an earlier build.
+// sideBefore names an earlier build of this store.
 const sideBefore = "before"
 
-// diskSettle is how long the disk is left alone before a run, so that nobody pays for what the other side has deleted.
+// diskSettle is the pause before a run, which lets the disk finish deleting the other side's files.
 const diskSettle = 3 * time.Second
 
-// runSide runs one side in a process of its own, on empty disks that are at rest.
+// runSide runs one side in a child process, with an empty data directory on an idle disk.
 func runSide(o options, sc scenario, name string) (*result, error) {
 	dir := filepath.Join(o.dir, name)
 	if err := os.RemoveAll(dir); err != nil {
@@ -128,7 +128,7 @@ func runSide(o options, sc scenario, name string) (*result, error) {
 	time.Sleep(diskSettle)
 	cmd := exec.Command(program, "-child="+sc.Name, "-side="+side, "-dir="+dir, "-warm="+o.warm.String(),
 		"-window="+o.window.String(), "-profile="+o.profile)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc), profileFolder+"="+o.profile)
+	cmd.Env = append(os.Environ(), fmt.Sprintf("GOMAXPROCS=%d", o.procs), fmt.Sprintf("GOGC=%d", o.gogc), profileDirEnv+"="+o.profile)
 	var stdout, stderr bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &stdout, &stderr
 	if err := cmd.Run(); err != nil {
@@ -193,7 +193,7 @@ func median(v []float64) float64 {
 	return (v[(len(v)-1)/2] + v[len(v)/2]) / 2
 }
 
-// format shows three digits or more.
+// format formats v with at least three significant digits.
 func format(v float64) string {
 	switch {
 	case v >= 100:

@@ -11,9 +11,9 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// diskMap is the state machine of one Dragonboat shard: a map in a Pebble database that all shards of a host share.
-// It writes without waiting for the disk, which Dragonboat allows: what is lost is applied again from the log, from
-// the index that Open returns.
+// diskMap is the state machine of one Dragonboat shard: a map in a Pebble database that all shards
+// of a host share. It does not sync its writes, which Dragonboat allows: lost writes are replayed
+// from the log, starting at the index that Open returns.
 type diskMap struct {
 	db    *pebble.DB
 	shard uint64
@@ -21,10 +21,11 @@ type diskMap struct {
 
 var _ statemachine.IOnDiskStateMachine = (*diskMap)(nil)
 
-// errNoSnapshots is the answer to what these benchmarks never ask for: no log is compacted, so nobody needs a snapshot.
-var errNoSnapshots = errors.New("the state machine of the benchmark has no snapshots")
+// errNoSnapshots is returned by the snapshot methods. The benchmarks never compact a log, so they
+// need no snapshots.
+var errNoSnapshots = errors.New("snapshots are not supported")
 
-// openDiskMap opens a database with the settings that this store uses for its own.
+// openDiskMap opens a database with the same settings as our store's engine.
 func openDiskMap(dir string) (*pebble.DB, error) {
 	o := &pebble.Options{
 		CacheSize:                   64 << 20,
@@ -45,14 +46,15 @@ func openDiskMap(dir string) (*pebble.DB, error) {
 	return db, nil
 }
 
-// quiet is a logger of Pebble's that only speaks of what is fatal.
+// quiet is a Pebble logger that discards everything but fatal errors.
 type quiet struct{}
 
 func (quiet) Infof(string, ...any)           {}
 func (quiet) Errorf(string, ...any)          {}
 func (quiet) Fatalf(format string, v ...any) { panic(fmt.Sprintf(format, v...)) }
 
-// Space 0 holds the applied index of every shard, space 1 the data.
+// indexKey returns the key of the shard's applied index. Those keys have the prefix 0, and data
+// keys the prefix 1.
 func (m *diskMap) indexKey() []byte { return binary.BigEndian.AppendUint64([]byte{0}, m.shard) }
 
 func (m *diskMap) dataKey(key []byte) []byte {
@@ -92,7 +94,7 @@ func (m *diskMap) Update(entries []statemachine.Entry) ([]statemachine.Entry, er
 func (m *diskMap) Lookup(query any) (any, error) {
 	key, ok := query.([]byte)
 	if !ok {
-		return nil, fmt.Errorf("query %T", query)
+		return nil, fmt.Errorf("unsupported query type %T", query)
 	}
 	v, closer, err := m.db.Get(m.dataKey(key))
 	if err != nil {

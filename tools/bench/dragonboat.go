@@ -19,12 +19,13 @@ import (
 	"github.com/lni/dragonboat/v4/statemachine"
 )
 
-// Both sides count time in ticks of this length, send heartbeats every tick and elect after 10 to 20 of silence.
+// Both sides use the same tick interval, send a heartbeat every tick, and start an election after
+// 10 to 20 ticks without one.
 const (
 	tick          = 100 * time.Millisecond
 	electionTicks = 10
 	opTimeout     = 5 * time.Second
-	// balanceMax is how long a side may take to spread its leaders, and balanceStep the time between two looks.
+	// balanceMax bounds the time to spread the leaders, and balanceStep is the polling interval.
 	balanceMax  = 120 * time.Second
 	balanceStep = 100 * time.Millisecond
 )
@@ -34,9 +35,9 @@ type dragonboat struct {
 	dir   string
 	sc    scenario
 	addrs map[uint64]string
-	// hosts by replica id, 1 to 3; a nil one is stopped.
+	// hosts is indexed by replica id, 1 to 3. A stopped host is nil.
 	hosts [stores + 1]atomic.Pointer[dragonHost]
-	// leaders is where the leader of each region was last seen, by replica id.
+	// leaders has the replica id of each region's last known leader.
 	leaders []atomic.Uint64
 }
 
@@ -44,7 +45,7 @@ type dragonboat struct {
 type dragonHost struct {
 	host *db.NodeHost
 	data *pebble.DB
-	// sessions by region.
+	// sessions is indexed by region.
 	sessions []*client.Session
 }
 
@@ -68,7 +69,7 @@ func (d *dragonboat) Start(dir string, sc scenario) error {
 	return d.balance()
 }
 
-// freeAddr finds a port that nobody listens on just now.
+// freeAddr returns a local address that is currently unused.
 func freeAddr() (string, error) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -96,7 +97,7 @@ func (d *dragonboat) boot(id uint64) error {
 		return err
 	}
 	expert := config.GetDefaultExpertConfig()
-	// One log for all groups of a host, and one worker: the best of what was tried on two cores.
+	// One log and one worker per host was the fastest setting on two cores.
 	expert.Engine.ExecShards, expert.LogDB.Shards = 1, 1
 	host, err := db.NewNodeHost(config.NodeHostConfig{
 		NodeHostDir: filepath.Join(dir, "log"), RTTMillisecond: uint64(tick / time.Millisecond),
@@ -123,13 +124,13 @@ func (d *dragonboat) boot(id uint64) error {
 	return nil
 }
 
-// shardOf is the shard that holds a region; they count from 1.
+// shardOf returns the id of the shard that holds a region. Ids start at 1.
 func shardOf(region int) uint64 { return uint64(region) + 1 }
 
-// wantedLeader spreads leaders evenly over the stores.
+// wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
 func wantedLeader(region int) uint64 { return uint64(region%stores) + 1 }
 
-// balance waits until every region is led by the replica that should.
+// balance transfers leaders until every region is led by its wantedLeader.
 func (d *dragonboat) balance() error {
 	for begin := time.Now(); ; time.Sleep(balanceStep) {
 		missing := 0
@@ -140,7 +141,7 @@ func (d *dragonboat) balance() error {
 			}
 			missing++
 			if leader != 0 {
-				// It may be busy; what came of it shows in the next look.
+				// The host may be busy. The next poll shows whether the transfer happened.
 				_ = d.hosts[leader].Load().host.RequestLeaderTransfer(shardOf(region), wantedLeader(region))
 			}
 		}
@@ -148,12 +149,13 @@ func (d *dragonboat) balance() error {
 			return nil
 		}
 		if time.Since(begin) > balanceMax {
-			return fmt.Errorf("%d regions are not led by who should after %v", missing, balanceMax)
+			return fmt.Errorf("%d regions have the wrong leader after %v", missing, balanceMax)
 		}
 	}
 }
 
-// leader asks the hosts, and remembers, who leads a region; 0 if nobody knows.
+// leader queries the hosts for the leader of a region and caches it. It returns 0 if no host knows
+// one.
 func (d *dragonboat) leader(region int) uint64 {
 	best, bestTerm := uint64(0), uint64(0)
 	for id := range d.hosts {
@@ -202,10 +204,11 @@ func (d *dragonboat) Close() error {
 	return errors.Join(errs...)
 }
 
-// dragonConn calls the host of a region's leader in this process, as Dragonboat means it to be used.
+// dragonConn calls the NodeHost of a region's leader in this process, which is Dragonboat's
+// intended use.
 type dragonConn struct{ d *dragonboat }
 
-// at calls f on the host of the region's leader; if that fails, the leader is looked up anew for the next call.
+// at calls f on the host of the region's leader. If f fails, it refreshes the cached leader.
 func (c *dragonConn) at(region int, f func(context.Context, *dragonHost) error) error {
 	d := c.d
 	leader := d.leaders[region].Load()
@@ -230,7 +233,7 @@ func (c *dragonConn) at(region int, f func(context.Context, *dragonHost) error) 
 	return err
 }
 
-// retryTimeout bounds one attempt where stores come and go.
+// retryTimeout bounds one attempt in scenarios that stop stores.
 const retryTimeout = 500 * time.Millisecond
 
 func (c *dragonConn) Put(region int, key, value []byte) error {

@@ -18,13 +18,13 @@ import (
 	"ordeal/harness/process"
 )
 
-// etcdVersion is the newest release of the line that is compared with.
+// etcdVersion is the release of etcd to compare with.
 const etcdVersion = "v3.7.5"
 
-// connsMax is how many connections the clients of one side share.
+// connsMax is the number of connections that the clients of one side share.
 const connsMax = 9
 
-// etcdSide is three members of etcd as processes. All calls go to the leader, which saves a hop.
+// etcdSide is a cluster of three etcd processes. All calls go to the leader, which saves a hop.
 type etcdSide struct {
 	processes
 	conns []*grpc.ClientConn
@@ -54,7 +54,7 @@ func (e *etcdSide) Start(dir string, sc scenario) error {
 			return err
 		}
 	}
-	return patient(func() error { return e.connect(addrs[:stores]) })
+	return retry(func() error { return e.connect(addrs[:stores]) })
 }
 
 func (e *etcdSide) build() (string, error) {
@@ -73,7 +73,7 @@ func (e *etcdSide) build() (string, error) {
 	return program.Build(cache, false, os.Stderr)
 }
 
-// connect connects to the member that leads.
+// connect connects to the leader.
 func (e *etcdSide) connect(addrs []string) error {
 	for _, addr := range addrs {
 		conns, err := dial(addr, connsMax)
@@ -87,9 +87,9 @@ func (e *etcdSide) connect(addrs []string) error {
 			e.conns = conns
 			return nil
 		}
-		hangUp(conns)
+		closeConns(conns)
 	}
-	return errors.New("no member of etcd leads")
+	return errors.New("etcd has no leader")
 }
 
 func (e *etcdSide) Go(n int, f func(int, conn)) (wait func()) {
@@ -101,7 +101,7 @@ func (e *etcdSide) Go(n int, f func(int, conn)) (wait func()) {
 }
 
 func (e *etcdSide) Close() error {
-	hangUp(e.conns)
+	closeConns(e.conns)
 	return e.processes.Close()
 }
 
@@ -135,7 +135,7 @@ func (c etcdConn) Transact(keys [][]byte, value []byte) error {
 	return err
 }
 
-// dial returns connections to one address.
+// dial returns n connections to addr.
 func dial(addr string, n int) ([]*grpc.ClientConn, error) {
 	var conns []*grpc.ClientConn
 	for range n {
@@ -148,8 +148,8 @@ func dial(addr string, n int) ([]*grpc.ClientConn, error) {
 	return conns, nil
 }
 
-func hangUp(conns []*grpc.ClientConn) {
+func closeConns(conns []*grpc.ClientConn) {
 	for _, c := range conns {
-		_ = c.Close() // it fails only if it is closed already
+		_ = c.Close() // fails only if already closed
 	}
 }

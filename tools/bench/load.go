@@ -12,17 +12,18 @@ import (
 	"time"
 )
 
-// conn is what one client does to a cluster. A client is one goroutine with one operation under way.
+// conn is a client's connection to a cluster. A client is one goroutine with one operation in
+// flight.
 type conn interface {
-	// Put writes; an error says that it may or may not have happened. region is the one that holds key.
+	// Put writes a key in the given region. After an error, the outcome is unknown.
 	Put(region int, key, value []byte) error
-	// Get reads linearizably.
+	// Get performs a linearizable read.
 	Get(region int, key []byte) ([]byte, error)
 }
 
-// transactor is a conn that has transactions.
+// transactor is a conn that supports transactions.
 type transactor interface {
-	// Transact writes value to all keys or to none.
+	// Transact writes value to all keys atomically.
 	Transact(keys [][]byte, value []byte) error
 }
 
@@ -33,10 +34,10 @@ const (
 	phaseEnd
 )
 
-// errorsMax is how many operations of one load may fail before it is given up.
+// errorsMax is the number of failed operations after which a load is aborted.
 const errorsMax = 1000
 
-// load is a number of clients that do one operation after the other until they are told to stop.
+// load is a set of closed-loop clients that run until phaseEnd.
 type load struct {
 	sc     scenario
 	phase  atomic.Int32
@@ -47,7 +48,7 @@ type load struct {
 	first error
 }
 
-// client runs the clients' loop with its own sequence of keys.
+// client runs one client's loop. The seed determines its keys.
 func (l *load) client(seed uint64, c conn) {
 	rnd := rand.New(rand.NewPCG(seed, 1))
 	value := make([]byte, l.sc.valueSize())
@@ -59,7 +60,7 @@ func (l *load) client(seed uint64, c conn) {
 		}
 		region := rnd.IntN(l.sc.Regions)
 		key := keyOf(region, rnd.IntN(keysTotal/l.sc.Regions))
-		read := rnd.IntN(100) < l.sc.ReadsIn100
+		read := rnd.IntN(100) < l.sc.ReadPercent
 		begin := time.Now()
 		var err error
 		binary.LittleEndian.PutUint64(value, rnd.Uint64())
@@ -83,7 +84,8 @@ func (l *load) client(seed uint64, c conn) {
 	l.took = append(l.took, took...)
 }
 
-// txnKeys draws different keys, each from any region. No two clients share a key: etcd's writes never conflict.
+// txnKeys returns distinct random keys from any regions. Clients share no keys, because etcd's
+// writes never conflict either.
 func (l *load) txnKeys(rnd *rand.Rand, client int) (keys [][]byte) {
 	each := keysTotal / l.sc.Regions / l.sc.Clients
 	first := rnd.IntN(each)
@@ -110,10 +112,11 @@ func (l *load) fail(err error) {
 	}
 }
 
-// drive runs a scenario's clients through both phases and fills in what they measured.
+// drive runs a scenario's clients through the warm-up and the measurement, and stores the figures
+// in r.
 func drive(o options, sc scenario, s side, r *result) error {
 	l := &load{sc: sc}
-	if sc.ReadsIn100 > 0 {
+	if sc.ReadPercent > 0 {
 		if err := fill(s, sc); err != nil {
 			return err
 		}
@@ -139,7 +142,7 @@ func drive(o options, sc scenario, s side, r *result) error {
 	wait()
 	n := float64(len(l.took))
 	if n == 0 {
-		return fmt.Errorf("no operation succeeded, the first error of %d: %w", l.failed.Load(), l.first)
+		return fmt.Errorf("all %d operations failed; first error: %w", l.failed.Load(), l.first)
 	}
 	slices.Sort(l.took)
 	r.Foreign = foreign
@@ -159,12 +162,13 @@ func drive(o options, sc scenario, s side, r *result) error {
 	}
 	r.set("cores", own)
 	if failed := l.failed.Load(); failed > 0 {
-		r.Note = fmt.Sprintf("%d operations failed, the first: %v", failed, l.first)
+		r.Note = fmt.Sprintf("%d operations failed; first error: %v", failed, l.first)
 	}
 	return nil
 }
 
-// fillers is how many clients write what is going to be read, and fillTxnsMax how many of them have a transaction under way.
+// fillers is the number of clients that preload the keys, and fillTxnsMax bounds their concurrent
+// transactions.
 const fillers, fillTxnsMax = 1024, 8
 
 // fill writes every key once.
@@ -177,8 +181,8 @@ func fill(s side, sc scenario) error {
 		for i := n; i < keysTotal/sc.Regions*sc.Regions; i += fillers {
 			key := keyOf(i%sc.Regions, i/sc.Regions)
 			if _, ok := c.(etcdConn); ok {
-				keys = append(keys, key) // they fit into one transaction, which saves most of the time
-			} else if err := patient(func() error { return c.Put(i%sc.Regions, key, value) }); err != nil {
+				keys = append(keys, key) // one transaction for all keys is much faster
+			} else if err := retry(func() error { return c.Put(i%sc.Regions, key, value) }); err != nil {
 				failed.CompareAndSwap(nil, &err)
 				return
 			}
@@ -188,34 +192,34 @@ func fill(s side, sc scenario) error {
 		}
 		transacting <- struct{}{}
 		defer func() { <-transacting }()
-		if err := patient(func() error { return c.(transactor).Transact(keys, value) }); err != nil {
+		if err := retry(func() error { return c.(transactor).Transact(keys, value) }); err != nil {
 			failed.CompareAndSwap(nil, &err)
 		}
 	})()
 	if err := failed.Load(); err != nil {
-		return fmt.Errorf("write what will be read: %w", *err)
+		return fmt.Errorf("preload keys: %w", *err)
 	}
 	return nil
 }
 
-// patienceMax is how long an operation is tried that must succeed in the end, and patientStep the pause between
-// attempts.
+// retryMax bounds the retries of an operation that must eventually succeed, and retryStep is
+// the delay between attempts.
 const (
-	patienceMax = 60 * time.Second
-	patientStep = 2 * time.Millisecond
+	retryMax  = 60 * time.Second
+	retryStep = 2 * time.Millisecond
 )
 
-// patient tries until it succeeds.
-func patient(f func() error) error {
-	for begin := time.Now(); ; time.Sleep(patientStep) {
+// retry retries f until it succeeds or retryMax has passed.
+func retry(f func() error) error {
+	for begin := time.Now(); ; time.Sleep(retryStep) {
 		err := f()
-		if err == nil || time.Since(begin) > patienceMax {
+		if err == nil || time.Since(begin) > retryMax {
 			return err
 		}
 	}
 }
 
-// keyOf is the i-th key of a region.
+// keyOf returns the i-th key of a region.
 func keyOf(region, i int) []byte {
 	k := make([]byte, keyBytes)
 	binary.BigEndian.PutUint32(k, uint32(region))
@@ -223,8 +227,8 @@ func keyOf(region, i int) []byte {
 	return k
 }
 
-// borderOf is where a region begins.
-func borderOf(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
+// startKeyOf returns the start key of a region.
+func startKeyOf(region int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(region)) }
 
 func percentile(sorted []time.Duration, p int) time.Duration {
 	return sorted[min(len(sorted)-1, len(sorted)*p/100)]

@@ -13,15 +13,16 @@ import (
 // userHz is the unit of /proc/stat: hundredths of a second on every Linux that Go runs on.
 const userHz = 100
 
-// cpuMark is a moment in the life of this process and of the machine.
+// cpuMark is a sample of the CPU time of this process and of the machine.
 type cpuMark struct {
 	at time.Time
-	// own is the CPU time of this process and of its servers, served that of the servers alone, all that of the machine.
+	// own is the CPU time of this process and its servers, served that of the servers alone, and
+	// all that of the machine.
 	own, served, all time.Duration
 	servers          []int
 }
 
-// markCPU looks at the machine, at this process and at its servers.
+// markCPU samples the CPU time of the machine, this process and its servers.
 func markCPU(servers []int) (cpuMark, error) {
 	var u syscall.Rusage
 	if err := syscall.Getrusage(syscall.RUSAGE_SELF, &u); err != nil {
@@ -39,23 +40,23 @@ func markCPU(servers []int) (cpuMark, error) {
 	return cpuMark{at: time.Now(), own: own, served: served, all: all, servers: servers}, nil
 }
 
-// machineCPU is how long the machine's cores were busy, all together.
+// machineCPU returns the total busy time of the machine's cores.
 func machineCPU() (time.Duration, error) {
 	content, err := os.ReadFile("/proc/stat")
 	if err != nil {
-		return 0, fmt.Errorf("load of the machine: %w", err)
+		return 0, fmt.Errorf("read machine load: %w", err)
 	}
 	line, _, _ := strings.Cut(string(content), "\n")
 	fields := strings.Fields(line)
 	// user nice system idle iowait irq softirq steal
 	if len(fields) < 9 || fields[0] != "cpu" {
-		return 0, fmt.Errorf("load of the machine: /proc/stat begins with %q", line)
+		return 0, fmt.Errorf("read machine load: unexpected line %q in /proc/stat", line)
 	}
 	var ticks int64
 	for i, f := range fields[1:9] {
 		n, err := strconv.ParseInt(f, 10, 64)
 		if err != nil {
-			return 0, fmt.Errorf("load of the machine: %w", err)
+			return 0, fmt.Errorf("read machine load: %w", err)
 		}
 		if i != 3 && i != 4 {
 			ticks += n
@@ -64,7 +65,8 @@ func machineCPU() (time.Duration, error) {
 	return time.Duration(ticks) * time.Second / userHz, nil
 }
 
-// since is what happened from m to now: seconds, and the cores that this process and the others kept busy.
+// since returns the seconds since m, and the mean number of cores that this process and other
+// programs used in that time.
 func (m cpuMark) since() (seconds, ownCores, foreignCores float64, err error) {
 	now, err := markCPU(m.servers)
 	if err != nil {
@@ -76,13 +78,14 @@ func (m cpuMark) since() (seconds, ownCores, foreignCores float64, err error) {
 	return seconds, ownCores, foreignCores, nil
 }
 
-// residentMiB is what this process holds in memory after it gave back what it does not need.
+// residentMiB releases free memory to the operating system and returns the RSS of this process.
 func residentMiB() (float64, error) {
 	debug.FreeOSMemory()
 	return memoryMiB("Rss", os.Getpid())
 }
 
-// memoryMiB adds up a figure of /proc/PID/smaps_rollup. Rss counts the pages of a shared program for each process, Pss once.
+// memoryMiB sums a field of /proc/PID/smaps_rollup over pids. Rss counts shared pages for each
+// process, and Pss only once.
 func memoryMiB(name string, pids ...int) (mib float64, err error) {
 	for _, pid := range pids {
 		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/smaps_rollup", pid))

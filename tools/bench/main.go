@@ -1,10 +1,11 @@
-// Command bench compares the speed of this store with that of Dragonboat, another multi-group Raft library in Go.
+// Command bench compares the speed of this store with Dragonboat, another multi-group Raft library
+// in Go, and with etcd.
 //
-// A comparison is made of pairs: one run of this store, one of the other, each in a process of its own that builds a
-// cluster of three stores on disks of this machine, drives it with closed-loop clients and measures. Both sides get
-// the same scheduler setting, the same collector setting, the same number of clients, keys and bytes. What is
-// reported is the median of each side over all pairs and the ratio of the medians; a pair during which other programs
-// used the machine is made again. README.md says what each side does exactly and how to read the figures.
+// A comparison consists of pairs of runs, one for each side. Each run is a child process that
+// starts three stores on the local disk and drives them with closed-loop clients. Both sides use
+// the same GOMAXPROCS, GOGC, clients, keys and value sizes. The output has the median of each side
+// and the ratio of the medians. A pair is repeated if other programs used the machine. README.md
+// describes each side and explains the figures.
 package main
 
 import (
@@ -24,7 +25,7 @@ import (
 	"ordeal/cluster/daemon"
 )
 
-// options are the command line.
+// options holds the command-line flags.
 type options struct {
 	pairs, retries         int
 	procs, gogc            int
@@ -35,33 +36,33 @@ type options struct {
 	before                 string
 	list                   bool
 
-	// child is set in the process of one side.
+	// child and side are set in the child process that runs one side.
 	child, side string
 }
 
 func parseOptions() options {
 	var o options
-	flag.IntVar(&o.pairs, "pairs", 5, "pairs of each scenario")
+	flag.IntVar(&o.pairs, "pairs", 5, "number of pairs per scenario")
 	flag.IntVar(&o.retries, "retries", 2,
-		"how often a pair is made again because the machine was busy; after that it counts and is marked")
-	flag.Float64Var(&o.foreignMax, "foreign", 0.25, "cores that other programs may use during a pair")
+		"number of retries of a pair on a busy machine; the last attempt counts and is marked")
+	flag.Float64Var(&o.foreignMax, "foreign", 0.25, "number of cores that other programs may use during a pair")
 	flag.IntVar(&o.procs, "procs", 8, "GOMAXPROCS of every side")
 	flag.IntVar(&o.gogc, "gogc", 100, "GOGC of every side")
-	flag.DurationVar(&o.warm, "warm", 2*time.Second, "load before the measurement")
-	flag.DurationVar(&o.window, "window", 4*time.Second, "length of the measurement")
+	flag.DurationVar(&o.warm, "warm", 2*time.Second, "duration of the warm-up")
+	flag.DurationVar(&o.window, "window", 4*time.Second, "duration of the measurement")
 	flag.StringVar(&o.scenarios, "scenarios", "",
-		"scenarios to run, by name, with commas between them; a name that ends in * stands for all that begin so "+
+		"comma-separated scenarios to run; a trailing * matches any suffix "+
 			"(default all)")
-	flag.StringVar(&o.sides, "sides", "", "sides to run, the one the ratio is taken of first (default those that fit the scenario)")
+	flag.StringVar(&o.sides, "sides", "", "comma-separated sides to run; the first is the numerator of the ratio (default depends on the scenario)")
 	flag.StringVar(&o.dir, "dir", "",
-		"folder for the disks (default a new one in the system's folder for temporary files)")
-	flag.StringVar(&o.jsonPath, "json", "", "file for every run as JSON, one object a line")
+		"data directory (default a new temporary directory)")
+	flag.StringVar(&o.jsonPath, "json", "", "file to write each run to, as JSON lines")
 	flag.StringVar(&o.before, "before", "",
-		"`program` that go build made of this folder at an earlier commit: its store takes part as the side before")
-	flag.StringVar(&o.profile, "profile", "", "folder for CPU and allocation profiles of every run")
-	flag.BoolVar(&o.list, "list", false, "list the scenarios and leave")
-	flag.StringVar(&o.child, "child", "", "scenario to run in this process, for one side; used by the program itself")
-	flag.StringVar(&o.side, "side", "", "side of -child")
+		"`program` built from this directory at an earlier commit, which runs as the side \"before\"")
+	flag.StringVar(&o.profile, "profile", "", "directory for the CPU and allocation profiles of each run")
+	flag.BoolVar(&o.list, "list", false, "list the scenarios and exit")
+	flag.StringVar(&o.child, "child", "", "scenario to run in this process (internal)")
+	flag.StringVar(&o.side, "side", "", "side to run with -child (internal)")
 	flag.Usage = func() {
 		fmt.Fprintf(os.Stderr,
 			"bench compares this store with Dragonboat, pair by pair.\n\n  go run . -scenarios='write-48-*' "+
@@ -109,19 +110,20 @@ func run(o options) error {
 	if o.sides != "" {
 		for s := range strings.SplitSeq(o.sides, ",") {
 			if _, ok := makeSide[s]; !ok && (s != sideBefore || o.before == "") {
-				return fmt.Errorf("there is no side %q: want one of %q, or %q with -before", s,
+				return fmt.Errorf("unknown side %q (valid: %q, or %q with -before)", s,
 					slices.Sorted(maps.Keys(makeSide)), sideBefore)
 			}
 		}
 	}
 	if o.pairs < 1 || o.procs < 1 || o.gogc < 1 || o.window <= 0 {
-		return errors.New("-pairs, -procs, -gogc and -window must be above 0")
+		return errors.New("-pairs, -procs, -gogc and -window must be positive")
 	}
 	return compare(o, chosen)
 }
 
-// profileFolder is the variable that tells servers where to put profiles of their whole lives.
-const profileFolder = "ORDEAL_BENCH_PROFILE"
+// profileDirEnv names the environment variable with the directory for the servers' profiles, which
+// cover their whole lifetime.
+const profileDirEnv = "ORDEAL_BENCH_PROFILE"
 
 // serve runs one node of a cluster of servers, as the ordeal command does.
 func serve(role daemon.Role, args []string) error {
@@ -136,12 +138,12 @@ func serve(role daemon.Role, args []string) error {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), syscall.SIGTERM)
 	defer stop()
-	if folder := os.Getenv(profileFolder); folder != "" {
-		p, err := startProfile(options{profile: folder, child: string(role), side: fmt.Sprint(s.ID)})
+	if dir := os.Getenv(profileDirEnv); dir != "" {
+		p, err := startProfile(options{profile: dir, child: string(role), side: fmt.Sprint(s.ID)})
 		if err != nil {
 			return err
 		}
-		defer func() { _ = p.stop() }() // a run without a profile counts all the same
+		defer func() { _ = p.stop() }() // the run is valid without a profile
 	}
 	return daemon.Run(ctx, s)
 }

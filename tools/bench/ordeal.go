@@ -21,19 +21,19 @@ import (
 	"ordeal/world"
 )
 
-// ordeal is a cluster of this repository: three stores and a placement driver in this process.
+// ordeal is our own cluster: three stores and PD in this process.
 type ordeal struct {
 	sc scenario
 	c  *cluster.Real
-	// remote reaches the stores, wherever they are.
+	// remote is the client side of the stores, in this process or another.
 	remote *cluster.Remote
 	// pdMembers are the members of the placement driver.
 	pdMembers []world.Addr
-	// routes by region: whom to ask and what to call it.
+	// routes is indexed by region.
 	routes []atomic.Pointer[route]
 }
 
-// route is a region, the peer to ask and what goes into every request for it. It is never modified.
+// route is a region with the peer that receives its requests and their context. It is immutable.
 type route struct {
 	region *metapb.Region
 	leader *metapb.Peer
@@ -48,10 +48,10 @@ func newRoute(r *metapb.Region, leader *metapb.Peer) *route {
 	}
 }
 
-// nodes of the benchmark's own procs.
+// Settings of the benchmark's own procs.
 const (
 	clientNode world.NodeID = cluster.FirstClient
-	// splitters is how many procs split regions at the same time.
+	// splitters is the number of procs that split regions concurrently.
 	splitters = 16
 )
 
@@ -65,9 +65,9 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	if !sc.Quiet {
 		cfg.Store.HibernateTicks = 0
 	}
-	// Leaders are spread by hand on both sides.
+	// The benchmark places the leaders itself, on both sides.
 	cfg.PD.Schedulers = nil
-	// As configured by default, not as tests want it.
+	// Use the production intervals, not the short ones of tests.
 	cfg.PD.ScheduleEvery, cfg.PD.Tick = pd.DefaultConfig().ScheduleEvery, pd.DefaultConfig().Tick
 	c, err := cluster.NewReal(cfg, dir)
 	if err != nil {
@@ -83,7 +83,7 @@ func (o *ordeal) Start(dir string, sc scenario) error {
 	return o.balance()
 }
 
-// split makes the regions: halves first, so that many can be split at the same time.
+// split creates the regions by recursive halving, so that many splits can run concurrently.
 func (o *ordeal) split() error {
 	type span struct{ lo, hi int }
 	level := []span{{0, o.sc.Regions}}
@@ -113,7 +113,7 @@ func (o *ordeal) splitAt(borders []int) error {
 			errs[i] = o.remote.Do(clientNode, fmt.Sprintf("split %d", i), func(p world.Proc) error {
 				cl := o.newClient(p)
 				for n := int(at.Add(1)) - 1; n < len(borders); n = int(at.Add(1)) - 1 {
-					key := borderOf(borders[n])
+					key := startKeyOf(borders[n])
 					if o.sc.TxnKeys > 0 {
 						key = mvcc.Encode(key)
 					}
@@ -130,7 +130,7 @@ func (o *ordeal) splitAt(borders []int) error {
 }
 
 func splitOnce(cl *kvclient.Client, key []byte) error {
-	return patient(func() error {
+	return retry(func() error {
 		r, _, err := cl.LocateRegion(key)
 		if err != nil || string(r.GetStartKey()) == string(key) {
 			return err
@@ -144,24 +144,25 @@ func (o *ordeal) newClient(p world.Proc) *kvclient.Client {
 	return kvclient.New(p, o.pdMembers, kvclient.Options{})
 }
 
-// balance waits until every region is led by the store that should, and notes where.
+// balance transfers leaders until every region is led by its wantedLeader, and records the routes.
 func (o *ordeal) balance() error {
 	return o.remote.Do(clientNode, "balance", func(p world.Proc) error {
 		cl := o.newClient(p)
 		for end := p.Now().Add(balanceMax); ; p.Sleep(balanceStep) {
-			missing, err := o.lookAndMove(cl)
+			missing, err := o.transferLeaders(cl)
 			if err == nil && missing == 0 {
 				return nil
 			}
 			if p.Now() > end {
-				return fmt.Errorf("%d regions are not led by who should after %v (%w)", missing, balanceMax, err)
+				return fmt.Errorf("%d regions have the wrong leader after %v (%w)", missing, balanceMax, err)
 			}
 		}
 	})
 }
 
-// lookAndMove asks who leads, fills in the routes and moves leaders to where they belong.
-func (o *ordeal) lookAndMove(cl *kvclient.Client) (missing int, err error) {
+// transferLeaders updates the routes from PD and starts a transfer for each misplaced leader. It
+// returns the number of those.
+func (o *ordeal) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	regions, err := cl.Regions()
 	if err != nil || len(regions) != o.sc.Regions {
 		return o.sc.Regions, err
@@ -176,7 +177,7 @@ func (o *ordeal) lookAndMove(cl *kvclient.Client) (missing int, err error) {
 		o.routes[i].Store(newRoute(r.GetRegion(), leader))
 		if leader.GetId() != want.GetId() {
 			missing++
-			// What came of it shows in the next look.
+			// The next poll shows whether the transfer happened.
 			_ = cl.TransferLeader(r.GetRegion(), want)
 		}
 	}
@@ -226,7 +227,8 @@ func (o *ordeal) Close() error {
 	return o.c.Close()
 }
 
-// ordealConn knows where every region is led and asks there, with the store's own messages; a refusal corrects it.
+// ordealConn sends the store's own messages to the cached leader of a region. Region errors update
+// the cache.
 type ordealConn struct {
 	o *ordeal
 	p world.Proc
@@ -262,22 +264,22 @@ func (c *ordealConn) call(n int, r *route, req *ordealpb.Request) (*ordealpb.Res
 	}
 	reply, err := c.p.Call(r.addr, wire.Marshal(req), timeout)
 	if err != nil {
-		c.turn(n, r)
+		c.nextPeer(n, r)
 		return nil, err
 	}
 	resp := &ordealpb.Response{}
 	return resp, proto.Unmarshal(reply, resp)
 }
 
-// check makes an error of a refusal, and takes from it who leads.
+// check converts a rejection into an error, and updates the route from it.
 func (c *ordealConn) check(n int, r *route, fits bool, refused *errorpb.Error, reason string) error {
 	switch hint := refused.GetNotLeader().GetLeader(); {
 	case !fits:
-		return errors.New("an answer that does not fit the question")
+		return errors.New("response does not match the request")
 	case hint.GetStoreId() != 0:
 		c.o.routes[n].CompareAndSwap(r, newRoute(r.region, hint))
 	case refused != nil:
-		c.turn(n, r)
+		c.nextPeer(n, r)
 	}
 	if refused != nil || reason != "" {
 		return fmt.Errorf("refused: %s %s", refused.GetMessage(), reason)
@@ -285,8 +287,8 @@ func (c *ordealConn) check(n int, r *route, fits bool, refused *errorpb.Error, r
 	return nil
 }
 
-// turn asks the next peer from now on.
-func (c *ordealConn) turn(n int, r *route) {
+// nextPeer routes further requests to the next peer.
+func (c *ordealConn) nextPeer(n int, r *route) {
 	peers := r.region.GetPeers()
 	for i, p := range peers {
 		if p.GetId() == r.leader.GetId() {

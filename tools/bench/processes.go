@@ -13,14 +13,14 @@ import (
 	"time"
 )
 
-// processes are the servers of a side that does not live in this process.
+// processes holds the servers of a side that runs outside this process.
 type processes struct {
 	dir  string
 	all  []*exec.Cmd
 	pids []int
 }
 
-// start starts a server, whose output goes to a file beside its data.
+// start starts a server and writes its output to a file in the data directory.
 func (p *processes) start(name string, cmd *exec.Cmd) error {
 	out, err := os.Create(filepath.Join(p.dir, name+".log"))
 	if err != nil {
@@ -37,39 +37,40 @@ func (p *processes) start(name string, cmd *exec.Cmd) error {
 	return nil
 }
 
-// Close kills all servers. Stopped in order, the last ones would wait for a leader.
+// Close kills all servers. In a graceful shutdown the last ones would wait for a leader.
 func (p *processes) Close() error {
 	for _, cmd := range p.all {
-		_ = cmd.Process.Kill() // one that has ended is fine
+		_ = cmd.Process.Kill() // it may have exited already
 		_ = cmd.Wait()
 	}
 	p.all = nil
 	return nil
 }
 
-var errServers = errors.New("servers are driven, not stopped")
+var errServers = errors.New("server processes cannot be stopped or restarted")
 
-// LedBy, Stop and Restart are for scenarios that have no servers.
+// LedBy is not supported for server processes.
 func (*processes) LedBy(int) ([]int, error) { return nil, errServers }
 
-// Stop is no part of these scenarios.
+// Stop is not supported for server processes.
 func (*processes) Stop(int) error { return errServers }
 
-// Restart is no part of these scenarios.
+// Restart is not supported for server processes.
 func (*processes) Restart() error { return errServers }
 
-// servers lists the processes whose CPU time counts as that of the side.
+// servers returns the PIDs whose CPU time is attributed to the side.
 func (p *processes) servers() []int { return p.pids }
 
-// processCPU is the CPU time of processes.
+// processCPU returns the total CPU time of the given processes.
 func processCPU(pids []int) (time.Duration, error) {
 	var ticks int64
 	for _, pid := range pids {
 		content, err := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid))
 		if err != nil {
-			return 0, fmt.Errorf("a server has ended: %w", err)
+			return 0, fmt.Errorf("server has exited: %w", err)
 		}
-		// The name, in brackets, may have spaces. utime and stime are the 12th and 13th fields behind it.
+		// The name, in parentheses, may contain spaces. utime and stime are the 12th and 13th
+		// fields after it.
 		_, rest, _ := strings.Cut(string(content), ") ")
 		fields := strings.Fields(rest)
 		if len(fields) < 13 {
@@ -86,7 +87,7 @@ func processCPU(pids []int) (time.Duration, error) {
 	return time.Duration(ticks) * time.Second / userHz, nil
 }
 
-// freeAddrs returns n addresses of this machine that nobody listens on.
+// freeAddrs returns n unused local addresses.
 func freeAddrs(n int) ([]string, error) {
 	var addrs []string
 	for range n {

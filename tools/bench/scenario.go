@@ -5,19 +5,19 @@ import (
 	"strings"
 )
 
-// kind says what a scenario measures.
+// kind is the type of a scenario's measurement.
 type kind string
 
 const (
 	// kindLoad drives a cluster with clients.
 	kindLoad kind = "load"
-	// kindIdle looks at a cluster that nobody uses.
+	// kindIdle measures a cluster without clients.
 	kindIdle kind = "idle"
 	// kindFailover stops one store and times the first write to each region that it led.
 	kindFailover kind = "failover"
-	// kindServed drives servers, which are processes of their own, over gRPC.
+	// kindServed drives separate server processes over gRPC.
 	kindServed kind = "served"
-	// kindRestart stops all stores, starts them again and times the first write to each region.
+	// kindRestart restarts all stores and times the first write to each region.
 	kindRestart kind = "restart"
 )
 
@@ -25,7 +25,7 @@ const (
 	keyBytes         = 16
 	valueBytes       = 128
 	servedValueBytes = 256
-	// keysTotal is how many keys are in use, spread evenly over the regions.
+	// keysTotal is the number of keys, which are spread evenly over the regions.
 	keysTotal = 96_000
 	stores    = 3
 )
@@ -35,15 +35,15 @@ type scenario struct {
 	Name             string
 	Kind             kind
 	Regions, Clients int
-	// ReadsIn100 is how many of a hundred operations are reads.
-	ReadsIn100 int
-	// Lease makes this store answer reads under its lease; the other side has only its one way.
+	// ReadPercent is the percentage of reads.
+	ReadPercent int
+	// Lease enables lease reads in this store. The other side has no such option.
 	Lease bool
-	// Calls is how clients call our servers; "" is by package client.
+	// Calls selects how clients call our servers. If it is empty, they use package client.
 	Calls calls
-	// TxnKeys, if above 0, makes each write a transaction that writes so many keys.
+	// TxnKeys, if positive, makes each write a transaction of that many keys.
 	TxnKeys int
-	// Quiet lets idle regions fall asleep, by either side's means.
+	// Quiet lets idle regions hibernate (quiesce, in Dragonboat).
 	Quiet bool
 }
 
@@ -51,12 +51,12 @@ type scenario struct {
 type calls string
 
 const (
-	// callsBatched puts the requests that wait into one message, as TiKV's client does.
-	callsBatched calls = "many in a message where that is possible"
+	// callsBatched combines waiting requests into one message, as TiKV's client does.
+	callsBatched calls = "batched where possible"
 	callsUnary   calls = "one gRPC call each"
 )
 
-// valueSize is the size of the scenario's values in bytes.
+// valueSize returns the size of the scenario's values in bytes.
 func (s scenario) valueSize() int {
 	if s.Kind == kindServed {
 		return servedValueBytes
@@ -72,20 +72,20 @@ var scenarios = []scenario{
 	{Name: "write-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024},
 	{Name: "write-256-1024", Kind: kindLoad, Regions: 256, Clients: 1024},
 	{Name: "write-1-256", Kind: kindLoad, Regions: 1, Clients: 256},
-	{Name: "read-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadsIn100: 100},
-	{Name: "read-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024, ReadsIn100: 100},
-	{Name: "lease-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadsIn100: 100, Lease: true},
-	{Name: "lease-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024, ReadsIn100: 100, Lease: true},
-	{Name: "mixed-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadsIn100: 90},
+	{Name: "read-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadPercent: 100},
+	{Name: "read-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024, ReadPercent: 100},
+	{Name: "lease-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadPercent: 100, Lease: true},
+	{Name: "lease-48-1024", Kind: kindLoad, Regions: 48, Clients: 1024, ReadPercent: 100, Lease: true},
+	{Name: "mixed-48-256", Kind: kindLoad, Regions: 48, Clients: 256, ReadPercent: 90},
 	{Name: "served-put-256", Kind: kindServed, Regions: 3, Clients: 256},
-	{Name: "served-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadsIn100: 100},
+	{Name: "served-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadPercent: 100},
 	{Name: "served-batched-put-256", Kind: kindServed, Regions: 3, Clients: 256, Calls: callsBatched},
-	{Name: "served-batched-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadsIn100: 100, Calls: callsBatched},
+	{Name: "served-batched-get-256", Kind: kindServed, Regions: 3, Clients: 256, ReadPercent: 100, Calls: callsBatched},
 	{Name: "served-unary-put-256", Kind: kindServed, Regions: 3, Clients: 256, Calls: callsUnary},
 	{Name: "served-txn-256", Kind: kindServed, Regions: 3, Clients: 256, TxnKeys: 3},
 	{Name: "served-local-txn-256", Kind: kindServed, Regions: 1, Clients: 256, TxnKeys: 3},
 	{Name: "served-many-put-256", Kind: kindServed, Regions: 48, Clients: 256},
-	{Name: "served-many-get-256", Kind: kindServed, Regions: 48, Clients: 256, ReadsIn100: 100},
+	{Name: "served-many-get-256", Kind: kindServed, Regions: 48, Clients: 256, ReadPercent: 100},
 	{Name: "idle-1000", Kind: kindIdle, Regions: 1000},
 	{Name: "idle-1000-quiet", Kind: kindIdle, Regions: 1000, Quiet: true},
 	{Name: "failover-1000", Kind: kindFailover, Regions: 1000},
@@ -93,23 +93,23 @@ var scenarios = []scenario{
 	{Name: "restart-1000", Kind: kindRestart, Regions: 1000, Clients: 256},
 }
 
-// about says in words what the scenario does.
+// about returns a description of the scenario.
 func (s scenario) about() string {
 	switch s.Kind {
 	case kindIdle:
 		if s.Quiet {
-			return fmt.Sprintf("%d regions x %d replicas that nobody uses, asleep: CPU and memory", s.Regions, stores)
+			return fmt.Sprintf("%d idle regions x %d replicas, hibernating: CPU and memory", s.Regions, stores)
 		}
-		return fmt.Sprintf("%d regions x %d replicas that nobody uses: CPU and memory", s.Regions, stores)
+		return fmt.Sprintf("%d idle regions x %d replicas: CPU and memory", s.Regions, stores)
 	case kindFailover:
 		if s.Quiet {
-			return fmt.Sprintf("%d regions asleep, one store of %d stops: time to the first write of each region "+
+			return fmt.Sprintf("%d hibernating regions, one store of %d stops: time to the first write of each region "+
 				"it led", s.Regions, stores)
 		}
 		return fmt.Sprintf("%d regions, one store of %d stops: time to the first write of each region it led",
 			s.Regions, stores)
 	case kindRestart:
-		return fmt.Sprintf("%d regions, all stores stop and start again: time until each region took a write",
+		return fmt.Sprintf("%d regions, all stores restart: time until each region accepts a write",
 			s.Regions)
 	}
 	what := "writes"
@@ -117,11 +117,11 @@ func (s scenario) about() string {
 	case s.TxnKeys > 0:
 		what = fmt.Sprintf("transactions that write %d keys", s.TxnKeys)
 	case s.Lease:
-		what = "reads, under a lease where there is one"
-	case s.ReadsIn100 == 100:
+		what = "lease reads, where supported"
+	case s.ReadPercent == 100:
 		what = "linearizable reads"
-	case s.ReadsIn100 > 0:
-		what = fmt.Sprintf("%d reads to %d writes", s.ReadsIn100, 100-s.ReadsIn100)
+	case s.ReadPercent > 0:
+		what = fmt.Sprintf("%d reads to %d writes", s.ReadPercent, 100-s.ReadPercent)
 	}
 	if s.Kind == kindServed {
 		what += " over gRPC, from servers"
@@ -138,7 +138,7 @@ func (s scenario) about() string {
 	return fmt.Sprintf("%s, %d regions, %d clients", what, s.Regions, s.Clients)
 }
 
-// choose returns the scenarios that a list of names stands for.
+// choose returns the scenarios that match a comma-separated list of names.
 func choose(names string) ([]scenario, error) {
 	if names == "" {
 		return scenarios, nil
@@ -153,7 +153,7 @@ func choose(names string) ([]scenario, error) {
 			}
 		}
 		if !found {
-			return nil, fmt.Errorf("there is no scenario %q; -list shows all", name)
+			return nil, fmt.Errorf("unknown scenario %q; -list shows all", name)
 		}
 	}
 	return chosen, nil

@@ -26,10 +26,10 @@ const gcLifeTime = 10 * time.Minute
 type served struct {
 	ordeal
 	cluster *daemon.LocalCluster
-	// conns has, for each store, the connections that its clients share.
+	// conns has the connections to each store, which the clients share.
 	conns [stores + 1][]caller
 	open  []*grpc.ClientConn
-	// client takes their place unless the scenario has Calls.
+	// client is used instead of conns unless the scenario sets Calls.
 	client *client.Client
 }
 
@@ -92,7 +92,7 @@ func (s *served) Go(n int, f func(int, conn)) (wait func()) {
 }
 
 func (s *served) Close() error {
-	hangUp(s.open)
+	closeConns(s.open)
 	if s.client != nil {
 		_ = s.client.Close() // the run is over
 	}
@@ -105,23 +105,23 @@ func (s *served) Close() error {
 	return s.cluster.Stop()
 }
 
-// LedBy, Stop and Restart are for scenarios without servers.
+// LedBy is not supported for server processes.
 func (*served) LedBy(int) ([]int, error) { return nil, errServers }
 
-// Stop is no part of these scenarios.
+// Stop is not supported for server processes.
 func (*served) Stop(int) error { return errServers }
 
-// Restart is no part of these scenarios.
+// Restart is not supported for server processes.
 func (*served) Restart() error { return errServers }
 
-// servedConn is one client. It asks the store that leads, and learns from refusals like ordealConn.
+// servedConn is a gRPC client that tracks leaders as ordealConn does.
 type servedConn struct {
 	ordealConn
 	s *served
 	i int
 }
 
-// to is the connection to the store that leads a region.
+// to returns the connection to the leader in r.
 func (c *servedConn) to(r *route) caller {
 	conns := c.s.conns[r.leader.GetStoreId()]
 	return conns[c.i%len(conns)]
@@ -149,7 +149,7 @@ func (c *servedConn) Get(n int, key []byte) ([]byte, error) {
 	return resp.GetValue(), c.check(n, r, true, resp.GetRegionError(), resp.GetError())
 }
 
-// clientConn is a user of package client.
+// clientConn is a conn that uses package client.
 type clientConn struct{ c *client.Client }
 
 func (c clientConn) Put(_ int, key, value []byte) error {

@@ -1,5 +1,5 @@
-// Package manifests checks the Kubernetes manifests of the repository against the types of Kubernetes. It is in this
-// module so that the product does not depend on them.
+// Package manifests checks the repository's Kubernetes manifests against the Kubernetes API types.
+// It is in this module so that the main module does not depend on them.
 package manifests
 
 import (
@@ -19,8 +19,8 @@ import (
 	"sigs.k8s.io/yaml"
 )
 
-// decode reads a manifest into the type of its kind. Fields that the type does not have are errors, and so are kinds
-// that this repository has no use for so far.
+// decode parses a manifest into the type of its kind. Unknown fields are errors, and so are kinds
+// that the repository does not use yet.
 func decode(t *testing.T, text []byte) (any, error) {
 	var head metav1.TypeMeta
 	if err := yaml.Unmarshal(text, &head); err != nil {
@@ -68,16 +68,17 @@ func TestManifests(t *testing.T) {
 			}
 		}
 	}
-	require.Equal(t, claims, used, "every claim is used, and every one that is used is there")
+	require.Equal(t, claims, used, "the defined claims must equal the used claims")
 }
 
-// checkCronJob checks what no type says, and returns the claims that a job uses.
+// checkCronJob checks the constraints that the types cannot express, and returns the job's volume
+// claims.
 func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 	job := o.Spec.JobTemplate.Spec
 	pod := job.Template.Spec
 	merges := slices.Contains(pod.Containers[0].Args, "-merge")
 	if merges {
-		require.Zero(t, *job.BackoffLimit, "its exit code is the result of the night")
+		require.Zero(t, *job.BackoffLimit, "the merge's exit code is the result of the nightly run")
 	} else {
 		require.Equal(t, batchv1.IndexedCompletion, *job.CompletionMode)
 		require.LessOrEqual(t, *job.MaxFailedIndexes, *job.Completions)
@@ -86,7 +87,7 @@ func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 			require.True(t, rule.OnExitCodes == nil || slices.IsSorted(rule.OnExitCodes.Values))
 		}
 	}
-	require.Equal(t, corev1.RestartPolicyNever, pod.RestartPolicy, "a pod failure policy and limits for each index ask for it")
+	require.Equal(t, corev1.RestartPolicyNever, pod.RestartPolicy, "required by podFailurePolicy and per-index limits")
 	volumes := map[string]bool{}
 	for _, v := range pod.Volumes {
 		volumes[v.Name] = true
@@ -94,9 +95,9 @@ func checkCronJob(t *testing.T, o *batchv1.CronJob) (claims []string) {
 	}
 	for _, c := range pod.Containers {
 		for _, m := range c.VolumeMounts {
-			require.True(t, volumes[m.Name], "volume %s is mounted and not there", m.Name)
+			require.True(t, volumes[m.Name], "volume %s is mounted but not defined", m.Name)
 		}
-		// There is a worker of 1 GiB for each CPU of the limit, and the driver.
+		// Each CPU of the limit runs one worker of 1 GiB, and the driver needs another GiB.
 		cpus, memory := c.Resources.Limits.Cpu().Value(), c.Resources.Limits.Memory().Value()
 		require.True(t, merges || memory >= (cpus+1)<<30)
 	}
@@ -114,7 +115,7 @@ func TestDecodeIsStrict(t *testing.T) {
 	}
 }
 
-// checkStatefulSet checks what no type says.
+// checkStatefulSet checks the constraints that the types cannot express.
 func checkStatefulSet(t *testing.T, o *appsv1.StatefulSet) {
 	require.Equal(t, o.Spec.Selector.MatchLabels, o.Spec.Template.Labels)
 	claims := map[string]bool{}
@@ -128,10 +129,10 @@ func checkStatefulSet(t *testing.T, o *appsv1.StatefulSet) {
 			require.Contains(t, strings.Join(c.Args, " "), fmt.Sprintf("=:%d", p.ContainerPort))
 		}
 		for _, p := range []*corev1.Probe{c.LivenessProbe, c.ReadinessProbe} {
-			require.True(t, ports[p.HTTPGet.Port.StrVal], "a probe asks port %s, which is not there", p.HTTPGet.Port.StrVal)
+			require.True(t, ports[p.HTTPGet.Port.StrVal], "probe uses undefined port %s", p.HTTPGet.Port.StrVal)
 		}
 		for _, m := range c.VolumeMounts {
-			require.True(t, claims[m.Name], "volume %s is mounted and not there", m.Name)
+			require.True(t, claims[m.Name], "volume %s is mounted but not defined", m.Name)
 		}
 	}
 }

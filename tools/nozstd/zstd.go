@@ -1,16 +1,21 @@
-// Package zstd takes the place of github.com/DataDog/zstd, which is a library in C of 58,000 lines: compiling that is a
-// large part of a first build. Pebble needs it only where the options ask for Zstandard, and the engine has Pebble store
-// its blocks as they are.
+// Package zstd is a stub that replaces github.com/DataDog/zstd, whose 58,000 lines of C take a
+// large part of a first build. Pebble calls it only if Zstandard is configured, and the engine
+// stores its blocks uncompressed.
 package zstd
 
-// Ctx is what Pebble compresses with.
+// Ctx is the compression context that Pebble expects.
 type Ctx struct{}
 
-// NewCtx says what is wrong, as Pebble calls it before anything else.
+// NewCtx panics with an explanation. Pebble calls it before any other function of this package.
 func NewCtx() Ctx {
 	panic("Pebble is built without Zstandard: remove the replacement of DataDog/zstd from go.mod")
 }
 
-func CompressBound(int) int                                  { return 0 }
+// CompressBound is never called.
+func CompressBound(int) int { return 0 }
+
+// CompressLevel is never called.
 func (Ctx) CompressLevel(_, _ []byte, _ int) ([]byte, error) { return nil, nil }
-func (Ctx) DecompressInto(_, _ []byte) (int, error)          { return 0, nil }
+
+// DecompressInto is never called.
+func (Ctx) DecompressInto(_, _ []byte) (int, error) { return 0, nil }

@@ -1,12 +1,13 @@
-// Protogen turns the .proto files under ../proto into Go without protoc. It compiles them with protocompile, hands
-// the result to protoc-gen-go, pinned by this module's go.mod, and writes each .pb.go beside its .proto.
+// Protogen generates Go code from the .proto files under internal/proto without protoc. It compiles
+// them with protocompile, passes the result to the protoc-gen-go that this module's go.mod pins,
+// and writes each .pb.go next to its .proto.
 //
 // From the root of the repository:
 //
 //	go -C tools run ./protogen          # write
-//	go -C tools run ./protogen -check   # write nothing; exit 1 and name the files that differ
+//	go -C tools run ./protogen -check   # write nothing; exit 1 and list the files that differ
 //
-// The output depends on nothing but the .proto files and the pinned versions.
+// The output depends only on the .proto files and the pinned versions.
 package main
 
 import (
@@ -37,13 +38,13 @@ import (
 
 const regenerate = "go -C tools run ./protogen"
 
-// namespace begins the paths of the .proto files in imports and in a program's registry, which may
-// also hold the files of other projects. It matches the protobuf packages, not the Go module.
+// namespace is the prefix of the .proto paths in imports and in the protobuf registry, which may
+// also hold other projects' files. It matches the protobuf packages, not the Go module.
 const namespace = "ordeal/"
 
 func main() {
-	root := flag.String("proto", "../internal/proto", "folder of the .proto files, which import each other as "+namespace+"…")
-	check := flag.Bool("check", false, "write nothing; exit 1 and name the files that differ")
+	root := flag.String("proto", "../internal/proto", "directory of the .proto files, which import each other as "+namespace+"…")
+	check := flag.Bool("check", false, "write nothing; exit 1 and list the files that differ")
 	flag.Parse()
 	if flag.NArg() > 0 {
 		fmt.Fprintf(os.Stderr, "protogen: unexpected argument %q: it takes flags only, see -help\n", flag.Arg(0))
@@ -83,13 +84,14 @@ func run(root string, check bool) error {
 		return apply(root, generated, changes)
 	}
 	if len(changes) > 0 {
-		return fmt.Errorf("not what the .proto files generate: %s\nrun `%s` and commit the result",
+		return fmt.Errorf("generated code is out of date: %s\nrun `%s` and commit the result",
 			strings.Join(changes, ", "), regenerate)
 	}
 	return nil
 }
 
-// filesWithSuffix returns the sorted paths, relative to root and with slashes, of the files that end in suffix.
+// filesWithSuffix returns the sorted, slash-separated paths, relative to root, of the files that
+// end in suffix.
 func filesWithSuffix(root, suffix string) ([]string, error) {
 	var found []string
 	err := filepath.WalkDir(root, func(path string, entry fs.DirEntry, err error) error {
@@ -101,13 +103,13 @@ func filesWithSuffix(root, suffix string) ([]string, error) {
 		return err
 	})
 	if err != nil {
-		return nil, fmt.Errorf("look for *%s under %s: %w", suffix, root, err)
+		return nil, fmt.Errorf("find *%s under %s: %w", suffix, root, err)
 	}
 	slices.Sort(found)
 	return found, nil
 }
 
-// compile returns the descriptors of the sources and all that they import, each after its imports.
+// compile returns the descriptors of the sources and their transitive imports, in dependency order.
 func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto, error) {
 	compiler := protocompile.Compiler{
 		Resolver: protocompile.WithStandardImports(&protocompile.SourceResolver{Accessor: func(path string) (io.ReadCloser, error) {
@@ -139,9 +141,10 @@ func compile(root string, sources []string) ([]*descriptorpb.FileDescriptorProto
 	return ordered, nil
 }
 
-// generate returns the content of each .pb.go by its path relative to the proto folder.
+// generate returns the content of each .pb.go by its path relative to the proto directory.
 func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto) (map[string][]byte, error) {
-	// The files have no go_package option, which would put the module's name into their descriptors.
+	// The files have no go_package option, which would put the module's name into their
+	// descriptors.
 	build, _ := debug.ReadBuildInfo()
 	parameter := "paths=source_relative"
 	for _, source := range sources {
@@ -160,14 +163,14 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	plugin := exec.Command("go", "tool", "protoc-gen-go")
 	plugin.Stdin, plugin.Stdout, plugin.Stderr = bytes.NewReader(request), &output, os.Stderr
 	if err := plugin.Run(); err != nil {
-		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: run protogen in the folder tools, whose go.mod pins that tool", err)
+		return nil, fmt.Errorf("`go tool protoc-gen-go`: %w: run protogen in the tools directory, whose go.mod pins that tool", err)
 	}
 	var response pluginpb.CodeGeneratorResponse
 	if err := proto.Unmarshal(output.Bytes(), &response); err != nil {
-		return nil, fmt.Errorf("decode the answer of protoc-gen-go: %w", err)
+		return nil, fmt.Errorf("decode the response of protoc-gen-go: %w", err)
 	}
 	if response.Error != nil {
-		return nil, fmt.Errorf("protoc-gen-go refuses the .proto files: %s", response.GetError())
+		return nil, fmt.Errorf("protoc-gen-go rejected the .proto files: %s", response.GetError())
 	}
 	generated := make(map[string][]byte)
 	for _, file := range response.File {
@@ -177,12 +180,12 @@ func generate(sources []string, descriptors []*descriptorpb.FileDescriptorProto)
 	return generated, nil
 }
 
-// packageDoc finds a .proto file's comment on its package and the package clause. protoc-gen-go puts an empty line
-// between them, which keeps go doc from seeing the comment.
+// packageDoc matches a package comment and the package clause. protoc-gen-go separates them with an
+// empty line, which hides the comment from go doc.
 var packageDoc = regexp.MustCompile(`(?m)(^// Package .*\n(?://.*\n)*)\n(package \w+\n)`)
 
-// compare returns the sorted paths at which the tree is not what was generated, those of files that no .proto
-// generates any more included.
+// compare returns the sorted paths of the files that differ from the generated code, including
+// files that no .proto generates any more.
 func compare(root string, generated map[string][]byte) ([]string, error) {
 	present, err := filesWithSuffix(root, ".pb.go")
 	if err != nil {
@@ -207,7 +210,7 @@ func compare(root string, generated map[string][]byte) ([]string, error) {
 	return changes, nil
 }
 
-// apply makes the tree what was generated and says what it changed.
+// apply writes or removes the changed files and prints their paths.
 func apply(root string, generated map[string][]byte, changes []string) error {
 	for _, path := range changes {
 		content, wanted := generated[path]

@@ -60,14 +60,14 @@ func TestWriteThenCheck(t *testing.T) {
 	require.Contains(t, string(tree), `/internal/proto/leaf"`, "the Go import path")
 
 	require.NoError(t, os.WriteFile(leaf, []byte("package leaf\n"), 0o644))
-	require.ErrorContains(t, run(root, true), "what the .proto files generate: leaf/leaf.pb.go\n")
+	require.ErrorContains(t, run(root, true), "out of date: leaf/leaf.pb.go\n")
 	require.NoError(t, run(root, false))
 	second, err := os.ReadFile(leaf)
 	require.NoError(t, err)
 	require.Equal(t, string(first), string(second))
 }
 
-func TestErrorsSayWhereAndWhat(t *testing.T) {
+func TestErrorsHavePositions(t *testing.T) {
 	t.Parallel()
 	require.ErrorContains(t, run(t.TempDir(), false), "no .proto file under")
 	require.ErrorContains(t, run(filepath.Join(t.TempDir(), "absent"), false), "absent")
