@@ -1,0 +1,51 @@
+package checker
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker/internal/register"
+	"ordeal/checker/internal/register/registertest"
+)
+
+// repeating returns a linearizable history of reads and writes of only the values 1 to 5.
+func repeating(r *rand.Rand, ops, clients int, unknown float64) []step {
+	shape := registertest.Shape{Ops: ops, Clients: clients, Span: 1000, Unknown: unknown, Busy: true, Mix: []int{10, 8, 0, 0, 0}}
+	steps := registertest.Random(r, shape).Steps
+	for i := range steps {
+		if steps[i].Value != absent {
+			steps[i].Value = 1 + steps[i].Value%5
+		}
+	}
+	register.Sort(steps)
+	return steps
+}
+
+func TestSuffixOfRepeatedValuesStaysLinearizable(t *testing.T) {
+	t.Parallel()
+	r, s := rand.New(rand.NewPCG(5, 1)), shrinker{repeated: true}
+	for range 2000 {
+		steps := repeating(r, 20, 1+r.IntN(4), 0.1)
+		suffix := s.around(slices.Clone(steps), steps[r.IntN(len(steps))].Call, Never)
+		legal, _ := registertest.Porcupine(suffix, 0)
+		require.True(t, legal, "%s", registertest.Steps{Steps: steps})
+	}
+}
+
+// TestShrinkRepeatedValues checks that a late violation is reduced far enough for porcupine to
+// confirm it, although every earlier write has a value that is read again.
+func TestShrinkRepeatedValues(t *testing.T) {
+	t.Parallel()
+	steps := repeating(rand.New(rand.NewPCG(5, 2)), 2000, 6, 0)
+	for v := range value(2) {
+		at := steps[len(steps)-1].Call + 100_000
+		steps = append(steps, step{Kind: register.Read, Value: 1 + v, Expect: anything, Sure: true, Call: at, Ret: at + 1})
+	}
+	core := (&shrinker{j: &keyChecker{engine: Auto, repeats: true}, values: 6}).shrink(steps)
+	legal, _ := registertest.Porcupine(core, 0)
+	require.False(t, legal)
+	require.Less(t, len(core), 50)
+}
