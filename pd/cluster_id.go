@@ -13,20 +13,20 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// The id of a cluster is a random number, so that no two clusters have the same one. The first leader of PD's group draws
-// it and puts it into the log before it handles any request. Stores learn it when they are registered. Nodes keep it on
-// their disks, and whoever shows another one is refused: nodes of two clusters can't harm each other, even if one is
-// started with an address of the other.
+// The cluster ID is random, so that no two clusters share one. The first PD leader generates it and
+// appends it to the log before handling any request. Stores learn it when they register. Nodes
+// persist the ID and reject peers that present a different one, so two clusters cannot corrupt each
+// other even if a node is started with an address of the wrong cluster.
 
-// differ says whether two ids are those of different clusters. Who has no id yet may belong to any.
+// differ reports whether a and b identify different clusters. A zero ID matches any cluster.
 func differ(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
-// ClusterID is the id of the cluster. As long as this member does not know it, it is the part that follows from the
-// configuration.
+// ClusterID returns the cluster ID. Until the member has learned the ID, it returns the part
+// derived from the configuration (Config.InitialCluster).
 func (m *Member) ClusterID() uint64 { return cmp.Or(m.rep.clusterID, uint64(m.cfg.InitialCluster)) }
 
-// loadClusterID reads the id, unless the configuration has one. Clusters that are older than drawn ids have it with what
-// says that they are bootstrapped.
+// loadClusterID reads the cluster ID from disk, unless the configuration sets one. Clusters that
+// predate random IDs store it in their bootstrap record.
 func (r *replica) loadClusterID() error {
 	if r.clusterID = r.cfg.ClusterID; r.clusterID != 0 {
 		return nil
@@ -42,8 +42,8 @@ func (r *replica) loadClusterID() error {
 	return err
 }
 
-// proposeClusterID has a new leader draw the id if the group has none. The nonce is the world's randomness, and nothing
-// else is drawn from it.
+// proposeClusterID proposes a cluster ID on a new leader if the group has none. The ID is derived
+// from the nonce, so it consumes no further randomness.
 func (r *replica) proposeClusterID() {
 	if r.clusterID != 0 || !r.hasCaughtUp() || r.idProposed == r.group.Term() {
 		return
@@ -60,7 +60,7 @@ func (r *replica) proposeClusterID() {
 	}
 }
 
-// noteClusterID takes over the id if w has it.
+// noteClusterID adopts the cluster ID if w writes it.
 func (r *replica) noteClusterID(w *ordealpb.PDWrites) {
 	if r.clusterID != 0 {
 		return

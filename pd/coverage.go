@@ -6,7 +6,7 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// state is one of States.
+// state is an index into States.
 type state uint8
 
 const (
@@ -32,12 +32,12 @@ var States = []coverage.State{
 	stateOperatorExpired:   {Name: "pd-operator-expired", About: "an operator ran out of time"},
 }
 
-// recordState tells of a state, with the region that it concerns or 0.
+// recordState publishes a coverage state. region is the affected region, or 0.
 func (r *replica) recordState(st state, region uint64) {
 	r.cfg.Events.Reached.Tell(event.Reached{Store: r.id(), State: States[st].Name, Region: region})
 }
 
-// tellEnd reports an operator that did not finish.
+// tellEnd records the coverage state of an operator that expired or was canceled.
 func (r *replica) tellEnd(e schedule.OperatorRecord) {
 	if e.Operator == nil {
 		return

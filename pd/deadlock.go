@@ -9,21 +9,23 @@ import (
 	"ordeal/world"
 )
 
-// The leader knows which transactions wait for each other's locks, as stores tell it when a wait begins and ends. It keeps
-// that in memory: who still waits when a new member leads tells it again, since no wait is longer than waitMax.
+// The PD leader detects deadlocks with a wait-for graph, which stores update when a lock wait
+// begins or ends. The graph is not persisted. No wait lasts longer than waitMax, so transactions
+// that are still blocked soon register again with a new leader.
 
 const (
-	// waitMax is how long a wait is known. Stores let nobody wait longer for one call.
+	// waitMax is the lifetime of a wait-for edge. Stores never block a single call for longer.
 	waitMax = 2 * time.Second
-	// waitsMax is how many waits are known. Beyond it no deadlock is found, and clients wait as long as they want to.
+	// waitsMax limits the number of wait-for edges. Further waits are not recorded, so their
+	// deadlocks are resolved only by client timeouts.
 	waitsMax = 1 << 16
 )
 
-// waits are the transactions that wait, with what they wait for.
+// waits is the wait-for graph, keyed by the waiting transaction.
 type waits struct {
 	of    map[uint64][]wait
 	count int
-	// swept is when those that are over were last removed.
+	// swept is the time at which expired edges were last removed.
 	swept world.Time
 }
 
@@ -32,7 +34,8 @@ type wait struct {
 	ends world.Time
 }
 
-// waitFor notes a wait, or that one has ended. It answers with the circle that a wait would close instead.
+// waitFor adds or removes a wait-for edge. If the new edge would close a cycle, waitFor returns the
+// cycle instead of adding the edge.
 func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse {
 	w, e := &m.waits, req.GetEntry()
 	w.sweep(m.now)
@@ -50,20 +53,20 @@ func (m *Member) waitFor(req *ordealpb.WaitForRequest) *ordealpb.WaitForResponse
 	return &ordealpb.WaitForResponse{}
 }
 
-// end forgets a wait.
+// end removes a wait-for edge.
 func (w *waits) end(e *kvrpcpb.WaitForEntry) {
 	w.keep(e.GetTxn(), func(x wait) bool {
 		return x.GetWaitForTxn() != e.GetWaitForTxn() || string(x.GetKey()) != string(e.GetKey())
 	})
 }
 
-// sweep forgets waits whose end nobody has told.
+// sweep removes expired edges whose end was never reported.
 func (w *waits) sweep(now world.Time) {
 	if now.Sub(w.swept) < waitMax {
 		return
 	}
 	w.swept = now
-	//tidy:maporder each transaction is looked at by itself
+	//tidy:maporder each transaction is processed independently
 	for txn := range w.of {
 		w.keep(txn, func(x wait) bool { return x.ends > now })
 	}
@@ -79,11 +82,11 @@ func (w *waits) keep(txn uint64, stays func(wait) bool) {
 	}
 }
 
-// path returns who waits for whom on a way from one transaction to another, or nil.
+// path returns the edges of a path between two transactions, or nil if there is none.
 func (w *waits) path(from, to uint64, now world.Time) []*kvrpcpb.WaitForEntry {
 	type step struct {
 		txn uint64
-		// by is how the search came there, and before is the step in front of that one.
+		// by is the edge that led to txn, and before is the index of the previous step.
 		by     *kvrpcpb.WaitForEntry
 		before int
 	}

@@ -30,7 +30,7 @@ func TestIDs(t *testing.T) {
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
 }
 
-// Ids that the first store has chosen are not given again.
+// TestIDsOfTheBootstrap checks that IDs chosen by the bootstrapping store are never allocated.
 func TestIDsOfTheBootstrap(t *testing.T) {
 	t.Parallel()
 	for _, ids := range [][2]uint64{{50_000, 60_000}, {60_000, 50_000}, {1, 2}} {
@@ -46,7 +46,8 @@ func TestIDsOfTheBootstrap(t *testing.T) {
 	}
 }
 
-// The second turn writes nothing, but gives ids of a batch that the first has only just written.
+// TestAnswersWaitForEarlierTurns checks that a response waits for the writes of earlier steps. The
+// second step writes nothing, but allocates from a batch that the first step has not yet synced.
 func TestAnswersWaitForEarlierTurns(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -61,7 +62,7 @@ func TestAnswersWaitForEarlierTurns(t *testing.T) {
 	require.Contains(t, h.replies, third)
 	require.Contains(t, h.replies, h.ask(allocID(1)), "at once now")
 
-	// Of two barriers, the first lets go only what rests on it.
+	// With two pending barriers, the first releases only the responses that depend on it.
 	fourth, fifth := h.ask(putStore(1)), h.ask(putStore(2))
 	require.Len(t, h.barriers, 2)
 	h.step(world.Event{Kind: world.EventSynced, Token: h.barriers[0]})
@@ -100,8 +101,8 @@ func TestHeldAnswersAreBounded(t *testing.T) {
 	require.Len(t, h.m.outbox.held, heldMax)
 }
 
-// Ids, stores and the bootstrap are promises: whatever was answered stays so over any crash, and no id is answered
-// twice.
+// TestPromisesSurviveCrashes checks that acknowledged ID allocations, store registrations and
+// bootstraps survive any crash, and that no ID is allocated twice.
 func TestPromisesSurviveCrashes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -179,7 +180,8 @@ func TestRegionsComeBack(t *testing.T) {
 	require.Nil(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions()[0].GetLeader())
 }
 
-// What a heartbeat evicts leaves the disk, or it would be back once nothing overlaps it any more.
+// TestEvictedRegionsStayAway checks that evicted regions are deleted from disk. Otherwise they
+// would reappear once nothing overlaps them.
 func TestEvictedRegionsStayAway(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
@@ -194,7 +196,8 @@ func TestEvictedRegionsStayAway(t *testing.T) {
 	require.Equal(t, uint64(3), h.m.Regions()[0].ID())
 }
 
-// Regions are written some at a time, so a disk may hold them from different moments. The newest win.
+// TestRegionsOfDifferentMoments checks that the newest regions win on load. Regions are flushed in
+// batches, so the disk may hold overlapping states from different times.
 func TestRegionsOfDifferentMoments(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
@@ -206,7 +209,7 @@ func TestRegionsOfDifferentMoments(t *testing.T) {
 	}
 	h.m.rep.eng.Commit(batch)
 	h.sync()
-	for range 2 { // the second time from a disk that the first has cleaned
+	for range 2 { // the second restart reads the disk cleaned up by the first
 		h.crash(0)
 		require.Len(t, h.m.Regions(), 2)
 		require.Equal(t, uint64(6), h.m.Regions()[0].ID())
@@ -217,8 +220,8 @@ func TestRegionsOfDifferentMoments(t *testing.T) {
 	require.False(t, ok)
 }
 
-// A snapshot for another member goes in one piece, of which no world carries more than 64 MiB. It has all that was
-// promised.
+// TestSnapshotIsBounded checks that a snapshot fits into one message, which every world limits to
+// 64 MiB, and still contains all acknowledged state.
 func TestSnapshotIsBounded(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -226,7 +229,8 @@ func TestSnapshotIsBounded(t *testing.T) {
 	h.sync()
 	promised := readWrites(h.m.rep.eng).GetWrites()
 	require.NotEmpty(t, promised)
-	for first := uint64(1); first < 9000; first += 1000 { // as many regions with the longest keys have 70 MiB
+	for first := uint64(1); first < 9000; first += 1000 {
+		// 9000 regions with maximum-length keys take 70 MiB
 		batch := h.m.rep.eng.NewBatch()
 		for id := first; id < first+1000; id++ {
 			batch.Put(numberedKey(prefixRegion, id), marshal(&metapb.Region{Id: id, StartKey: make([]byte, 4<<10), EndKey: make([]byte, 4<<10)}))

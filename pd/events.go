@@ -12,23 +12,24 @@ import (
 	"ordeal/world"
 )
 
-// Events has the topics of PD's members. Those of the bus tell of the group of all members like of that of a region, in
-// which each member is a store.
+// Events holds the topics on which PD members publish. The topics of the embedded Bus describe PD's
+// Raft group as if it were a region with one store per member.
 type Events struct {
 	event.Bus
-	// RegionHeartbeat: PD's leader has got a heartbeat of a region.
+	// RegionHeartbeat is published when the PD leader receives a region heartbeat.
 	RegionHeartbeat event.Topic[event.RegionReported]
-	// TookOver: a member has become leader, with this view of the cluster. Operators of an earlier leader that have not
-	// ended are dropped.
+	// TookOver is published when a member becomes the leader, with its view of the cluster.
+	// Unfinished operators of the previous leader are dropped.
 	TookOver event.Topic[*core.Snapshot]
-	// StoreChanged: the leader has given a store another state.
+	// StoreChanged is published when the leader changes the state of a store.
 	StoreChanged    event.Topic[core.StoreInfo]
 	OperatorStarted event.Topic[OperatorStarted]
 	OperatorEnded   event.Topic[OperatorEnded]
 }
 
-// OperatorStarted: an operator was accepted. Input is that of the next decision, valid only during the call; Running are
-// all operators, this one included.
+// OperatorStarted is published when an operator is accepted. Input is the input of the next
+// scheduling decision and is valid only during the callback. Running lists all operators, including
+// this one.
 type OperatorStarted struct {
 	Member   world.NodeID
 	Operator *schedule.Operator
@@ -36,16 +37,16 @@ type OperatorStarted struct {
 	Running  []*schedule.Operator
 }
 
-// OperatorEnded: an operator has ended.
+// OperatorEnded is published when an operator finishes, expires or is canceled.
 type OperatorEnded struct {
 	Member world.NodeID
 	schedule.OperatorRecord
 }
 
-// id is the member's node, as events have it.
+// id returns the node ID that identifies the member in events.
 func (r *replica) id() world.NodeID { return world.NodeID(r.self) }
 
-// groupRegion describes the group with these members like a region.
+// groupRegion represents the Raft group with the given members as a region.
 func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 	r := &metapb.Region{Id: GroupID, RegionEpoch: &metapb.RegionEpoch{ConfVer: 1 + list.GetVersion(), Version: 1}}
 	for _, one := range list.GetMembers() {
@@ -58,7 +59,8 @@ func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 	return r
 }
 
-// tellStart tells the state that a member starts with. A crash may have taken the latest lists of members from it.
+// tellStart publishes the member's initial state. The most recent member lists may have been lost
+// in a crash.
 func (r *replica) tellStart() {
 	if r.fenced {
 		r.cfg.Events.Fenced.Tell(event.Fenced{Store: r.id()})
@@ -73,7 +75,7 @@ func (r *replica) tellStart() {
 	}
 }
 
-// tell tells what the group has written, and whether this member has been elected.
+// tell publishes the events for a Ready: the group's writes and this member's election.
 func (r *replica) tell(rd *raft.Ready) {
 	all := r.cfg.Events
 	if rd.Snapshot != nil {
@@ -106,7 +108,8 @@ func (r *replica) tell(rd *raft.Ready) {
 	}
 }
 
-// tellFollowed tells of a message of a leader that this member is about to take.
+// tellFollowed publishes an event if m, which the member is about to step, comes from a current
+// leader.
 func (r *replica) tellFollowed(m *raft.Message) {
 	kind := raft.KindOf(m)
 	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {

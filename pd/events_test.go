@@ -10,11 +10,12 @@ import (
 	"ordeal/world"
 )
 
-// TestMemberEvents: changes of members and leader transfers are told with what invariants judge them by.
+// TestMemberEvents checks that membership changes and leader transfers are published with the data
+// that the invariants need.
 func TestMemberEvents(t *testing.T) {
 	t.Parallel()
 	all := &Events{}
-	changes := map[uint64]event.ConfChangeProposed{} // by the conf_ver that they lead to
+	changes := map[uint64]event.ConfChangeProposed{} // keyed by the resulting conf_ver
 	applied := map[world.NodeID]uint64{}
 	var transfers []event.LeaderTransferStarted
 	all.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
@@ -26,7 +27,8 @@ func TestMemberEvents(t *testing.T) {
 	all.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) { transfers = append(transfers, e) })
 	all.Applied.On(func(e event.Applied) { applied[e.Store] = e.Index })
 	all.RegionChanged.On(func(e event.RegionChanged) {
-		if c, is := changes[e.Region.GetRegionEpoch().GetConfVer()]; is && applied[e.Store] != 0 { // else it began with a snapshot
+		if c, is := changes[e.Region.GetRegionEpoch().GetConfVer()]; is && applied[e.Store] != 0 {
+			// otherwise the member started from a snapshot
 			require.Equal(t, c.Index, applied[e.Store], "an entry is told before it takes effect")
 		}
 	})
@@ -45,7 +47,8 @@ func TestMemberEvents(t *testing.T) {
 	require.NotZero(t, transfers[0].Applied)
 }
 
-// TestHeartbeatEvents: heartbeats of regions are not told as if they came to PD's own group.
+// TestHeartbeatEvents checks that region heartbeats are not published as events of PD's own Raft
+// group.
 func TestHeartbeatEvents(t *testing.T) {
 	t.Parallel()
 	all, heard := &Events{}, 0

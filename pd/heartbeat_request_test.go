@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// asked returns the regions that stores were asked to report on since the last time, by store.
+// asked returns, by store, the regions whose heartbeats were requested since the last call.
 func (h *host) asked(stores ...uint64) map[uint64][]uint64 {
 	regions := map[uint64][]uint64{}
 	for _, id := range stores {
@@ -34,7 +34,7 @@ func TestLeadersThatSleepAreAsked(t *testing.T) {
 	h.advance(9*time.Second, 1, 2, 4)
 	require.Empty(t, h.asked(1, 2, 3, 4), "nothing is wanted of the region, so it may stay silent")
 
-	// Store 3 is down for good now. The plan for the region must not wait for the leader's next report.
+	// Store 3 is now down. The region's operator must not wait for the next regular heartbeat.
 	h.advance(2*time.Second, 1, 2, 4)
 	require.Len(t, h.m.Operators(), 1)
 	asked := h.asked(1, 2, 3, 4)
@@ -77,7 +77,7 @@ func TestSilentStoresGetTheListOfMembers(t *testing.T) {
 	h.advance(2*h.cfg.StoreDisconnectAfter, 1, 2)
 	require.Zero(t, told(3), "the members are those that it was configured with")
 
-	// The other members have been replaced. The new leader has never heard from store 3.
+	// The other members have been replaced, and the new leader has no heartbeat from store 3.
 	h.m.rep.members = &ordealpb.PDMembers{Version: 5, LastId: 100, Members: []*ordealpb.PDMember{{Id: 100}}}
 	h.m.addrs = map[uint64]world.Addr{}
 	h.advance(h.cfg.ScheduleEvery)

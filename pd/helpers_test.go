@@ -16,21 +16,23 @@ import (
 	"ordeal/world"
 )
 
-// host is a machine with a member on it, stepped by hand. Nothing is durable before sync, so that tests choose what a
-// crash takes.
+// host runs a single member that the test steps manually. Nothing is durable before sync, so tests
+// control which writes a crash loses.
 type host struct {
 	t    require.TestingT
 	cfg  Config
 	disk *engine.SimDisk
 	m    *Member
 	now  world.Time
-	// life counts boots.
+	// life is the number of boots.
 	life uint64
-	// durable is the position that the last sync reached; barriers are the tokens of those that are open.
+	// durable is the disk position of the last sync. barriers are the tokens of the pending
+	// barriers.
 	durable  uint64
 	barriers []uint64
 	calls    world.CallID
-	// replies by call, and messages by receiver, as they left.
+	// replies holds the member's replies by call, and messages its messages by recipient, in send
+	// order.
 	replies  map[world.CallID]*ordealpb.PDResponse
 	messages map[world.Addr][]*ordealpb.PDResponse
 }
@@ -67,11 +69,11 @@ func (h *host) boot() {
 	h.barriers = nil
 	h.step()
 	for h.m.term == 0 {
-		h.sync() // its own vote, and the first entry of its term
+		h.sync() // persist its own vote and the first entry of its term
 	}
 }
 
-// crash takes the power away, with keep of the commits that were not synced surviving, and boots again.
+// crash simulates a power loss that preserves up to keep unsynced commits, and reboots.
 func (h *host) crash(keep uint64) {
 	h.disk.Crash(min(h.durable+keep, h.disk.Position()), false)
 	h.durable = h.disk.Position()
@@ -99,7 +101,7 @@ func (h *host) step(in ...world.Event) {
 	}
 }
 
-// sync makes everything durable and tells the member so.
+// sync makes all writes durable and notifies the member.
 func (h *host) sync() {
 	require.NoError(h.t, h.disk.Sync())
 	h.durable = h.disk.Position()
@@ -110,7 +112,8 @@ func (h *host) sync() {
 	}
 }
 
-// advance lets time pass in steps of the tick, with the stores alive that are given.
+// advance advances time by d, one scheduling tick at a time, and sends heartbeats from the given
+// stores.
 func (h *host) advance(d time.Duration, alive ...uint64) {
 	for ; d > 0; d -= h.cfg.ScheduleEvery {
 		h.now = h.now.Add(h.cfg.ScheduleEvery)
@@ -122,14 +125,14 @@ func (h *host) advance(d time.Duration, alive ...uint64) {
 	}
 }
 
-// ask makes a call and returns its number; the answer may not be there yet.
+// ask sends a request and returns its call ID without waiting for the response.
 func (h *host) ask(req *ordealpb.PDRequest) world.CallID {
 	h.calls++
 	h.step(world.Event{Kind: world.EventRequest, From: client, Call: h.calls, Payload: marshal(req)})
 	return h.calls
 }
 
-// call makes a call, syncs and returns the answer.
+// call sends a request, syncs the disk and returns the response.
 func (h *host) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	req.Id = 77
 	id := h.ask(req)
@@ -144,7 +147,8 @@ func (h *host) tell(store uint64, req *ordealpb.PDRequest) {
 	h.step(world.Event{Kind: world.EventMessage, From: storeAddr(store), Payload: marshal(req)})
 }
 
-// report sends a region heartbeat from its leader and returns the command that comes back, or nil.
+// report sends a region heartbeat from the region's leader and returns the resulting command, or
+// nil.
 func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
 	req := heartbeat(line)
 	from := req.GetRegionHeartbeat().GetLeader().GetStoreId()
@@ -160,7 +164,7 @@ func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
 	return got[0].GetRegionHeartbeat()
 }
 
-// found makes a cluster of n stores that report, with the first region on store 1.
+// found bootstraps a cluster of n live stores, with the first region on store 1.
 func (h *host) found(n uint64) {
 	h.call(bootstrap(1))
 	for id := uint64(1); id <= n; id++ {

@@ -1,16 +1,18 @@
 package pd
 
-// firstID is the default of Config.FirstID. Lower ones are left to people and tests.
+// firstID is the default for Config.FirstID. Lower IDs are reserved for manual use and tests.
 const firstID = 1001
 
-// allocator gives out ids. Ids up to bound are reserved for this leader in the log; the next leader starts above bound.
-// So no id is allocated twice, provided that none is sent before its bound is committed. The outbox ensures that: it
-// holds all responses until the log entries before them are committed.
+// allocator allocates IDs. IDs up to bound are reserved for this leader in the log, and the next
+// leader starts above bound. No ID is allocated twice, provided that none is sent before its bound
+// is committed. The outbox ensures this by holding each response until the preceding log entries
+// are committed.
 type allocator struct {
 	next, bound, batch uint64
 }
 
-// take gives n ids in a row and returns the first. save is called with a new bound if the old one is too low.
+// take allocates n consecutive IDs and returns the first. It calls save with a new bound if the
+// current one is too low.
 func (a *allocator) take(n uint64, save func(bound uint64)) uint64 {
 	first := a.next
 	a.next += n
@@ -18,7 +20,7 @@ func (a *allocator) take(n uint64, save func(bound uint64)) uint64 {
 	return first
 }
 
-// skip makes sure that id is never allocated: it is in use already.
+// skip ensures that id, which is already in use, is never allocated.
 func (a *allocator) skip(id uint64, save func(bound uint64)) {
 	a.next = max(a.next, id+1)
 	a.cover(save)

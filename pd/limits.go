@@ -4,41 +4,43 @@ import "ordeal/internal/proto/region"
 
 // Limits on single requests and on queues.
 const (
-	// peersMax is the most peers a region may have; one more than the wanted number must fit while one is replaced.
+	// peersMax is the maximum number of peers in a region. It must exceed the replica count, since
+	// replacing a peer temporarily needs one more.
 	peersMax = region.PeersMax
-	// allocCountMax is the most ids that one request is given.
+	// allocCountMax is the maximum number of IDs allocated by one request.
 	allocCountMax = 10_000
-	// scanRegionsMax is the most regions that one scan returns, whatever its limit says, and scanBytesMax about where
-	// it stops, in bytes of the answer: keys may be long. A client that wants all continues after the last one.
+	// scanRegionsMax is the maximum number of regions that one scan returns, regardless of its
+	// limit. Since keys may be long, a scan also stops at about scanBytesMax bytes. Clients
+	// continue after the last region returned.
 	scanRegionsMax, scanBytesMax = 1 << 16, 8 << 20
-	// regionFlushMax is the most regions that one tick puts into the log.
+	// regionFlushMax is the maximum number of regions that one tick writes to the log.
 	regionFlushMax = 1024
-	// heldMax is the most responses that wait for the log and for a quorum. More are dropped, as by a network: the
-	// clients ask again.
+	// heldMax is the maximum number of responses waiting for the log or a quorum. Further responses
+	// are dropped, and their clients retry.
 	heldMax = 1 << 16
 )
 
-// Of the group of members.
+// Limits and timeouts of the Raft group.
 const (
-	// membersMax is how many members there may be.
+	// membersMax is the maximum number of members.
 	membersMax = 7
-	// changesMax is how many requests to change the members wait at a time.
+	// changesMax is the maximum number of pending membership change requests.
 	changesMax = 16
-	// changeTicks is how long a request waits for a majority, in ticks: less than callers wait.
+	// changeTicks is how long a membership change waits for a majority, in ticks. It is shorter
+	// than the client timeout.
 	changeTicks = electionTicks / 2
-	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader that hears from no
-	// quorum for as long steps down.
+	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader
+	// that has no contact with a quorum for that long steps down.
 	electionTicks, heartbeatTicks = 10, 2
-	// loneTicks is how many ticks pass at once for a single member: well below electionTicks, by which it detects a
-	// pause of its process.
+	// loneTicks is the number of ticks per timer event for a single member. It is well below
+	// electionTicks, the gap at which a member detects that its process was paused.
 	loneTicks = 5
-	// diskStallElections is for how many election timeouts a turn may wait for the disk before the member counts as
-	// stalled.
+	// diskStallElections is the number of election timeouts that a write may wait for the disk
+	// before the member counts as stalled.
 	diskStallElections = 4
-	// logBytesMax is how large the log may be in bytes of encoded entries; logCacheBytes is what is kept of it in
-	// memory.
+	// logBytesMax limits the encoded size of the log, and logCacheBytes the part cached in memory.
 	logBytesMax, logCacheBytes = 8 << 20, 256 << 10
-	// snapshotBytesMax is how large a snapshot for a member may be, in bytes of keys and values, before it leaves
-	// regions out.
+	// snapshotBytesMax is the size of keys and values, in bytes, beyond which a snapshot omits
+	// regions.
 	snapshotBytesMax = 32 << 20
 )

@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-// requireRefused checks that a request is refused with a certain type, whatever kind it is of.
+// requireRefused checks that a request of any kind fails with the given error type.
 func requireRefused(t *testing.T, h *host, want pdpb.ErrorType, req *ordealpb.PDRequest) {
 	t.Helper()
 	got := h.call(req)
@@ -39,7 +39,7 @@ func TestBootstrap(t *testing.T) {
 	} {
 		requireRefused(t, h, pdpb.ErrorType_NOT_BOOTSTRAPPED, req)
 	}
-	// What is wrong leaves nothing behind, not even the store.
+	// An invalid bootstrap has no effect; it does not even register the store.
 	bad := bootstrap(1)
 	bad.GetBootstrap().GetRegion().EndKey = []byte("m")
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, bad)
@@ -95,7 +95,7 @@ func TestStores(t *testing.T) {
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE,
 		putStoreAs(&metapb.Store{Id: 3, Address: "3/0", State: metapb.StoreState_Tombstone}))
 
-	// A store can't decide about itself.
+	// A store cannot change its own state.
 	h.call(putStoreAs(&metapb.Store{Id: 2, Address: "2/0", State: metapb.StoreState_Offline, Version: "v2"}))
 	got := h.call(getStore(2)).GetGetStore()
 	require.Equal(t, metapb.StoreState_Up, got.GetStore().GetState())
@@ -251,7 +251,8 @@ func TestOnlyTheLastReportOfATurnCounts(t *testing.T) {
 	require.Equal(t, "r1 v1 c2 to s1:2: AddLearnerNode s3:1001", schedule.FormatCommand(cmd))
 }
 
-// Thousands of leaders and all stores report at the same moment, some twice: it is one turn like any other.
+// TestManyReportsInOneTurn checks a single step in which thousands of regions send duplicated
+// heartbeats and all stores report.
 func TestManyReportsInOneTurn(t *testing.T) {
 	t.Parallel()
 	const regions, stores = 2000, 4
@@ -309,7 +310,8 @@ func TestTickLooksAtAllRegionsInTurn(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.RegionsPerTick, c.Schedulers = 2, nil })
 	h.found(3)
-	// Belief from before the stores were known to be up: only ticks will find what is missing.
+	// Insert the regions directly, bypassing heartbeat handling, so that only ticks find the
+	// missing replicas.
 	for _, line := range []string{
 		"r1 [,c) v2 c1 {s1:2} leader=1 term=5", "r2 [c,f) v2 c1 {s1:3} leader=1 term=5",
 		"r3 [f,m) v2 c1 {s1:4} leader=1 term=5", "r4 [m,t) v2 c1 {s1:5} leader=1 term=5", "r5 [t,) v2 c1 {s1:6} leader=1 term=5",
@@ -372,7 +374,7 @@ func TestConfig(t *testing.T) {
 	}
 }
 
-// Whatever comes in, nothing panics and nothing leaves that is not an answer.
+// FuzzStep checks that no input causes a panic or a malformed response.
 func FuzzStep(f *testing.F) {
 	for _, req := range []*ordealpb.PDRequest{
 		bootstrap(1), putStore(2), storeHeartbeat(1), heartbeat("r1 [,m) v2 c3 {s1:2,s2:3} leader=1 term=5 pending=2"),
@@ -393,7 +395,8 @@ func FuzzStep(f *testing.F) {
 	})
 }
 
-// TestStoreWithAnotherDisk: a store that comes back with another disk than before does not remember what it promised.
+// TestStoreWithAnotherDisk checks that a store is rejected if it returns with a different disk,
+// since it has lost its Raft state.
 func TestStoreWithAnotherDisk(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)

@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-// packets gathers what is for each member, in order of first use.
+// packets collects the outgoing packet for each member, in order of first use.
 type packets []packet
 
 type packet struct {

@@ -72,7 +72,8 @@ func TestPolicyChangesAndIsKept(t *testing.T) {
 	require.Empty(t, h.call(policy(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy().GetPauses())
 }
 
-// What a crash takes back was never told.
+// TestPolicyIsDurableBeforeItIsTold checks that a policy change is not acknowledged while a crash
+// can still undo it.
 func TestPolicyIsDurableBeforeItIsTold(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -105,7 +106,7 @@ func TestOrders(t *testing.T) {
 	h.report(healthy)
 	for _, c := range []struct {
 		req  *ordealpb.OperatorRequest
-		want string // what is begun
+		want string // the resulting operator
 	}{
 		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}}, "r1 ordered (asked for): transfer s1 to s2"},
 		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}}, "r1 ordered (asked for): add s4:1001, then remove s3:4"},

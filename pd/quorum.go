@@ -7,46 +7,53 @@ import (
 	"ordeal/raft"
 )
 
-// Members ask each other which list of members is on their disks, in packets of their own beside those of Raft. Answers
-// serve three purposes:
+// In addition to Raft messages, members exchange quorum queries about the version of the member
+// list on their disks. The responses serve three purposes:
 //
-//   - A leader changes the members only if a majority of those that would be left has answered a question that it asked
-//     after the request for the change. A message that was sent before its sender lost its disk proves nothing.
-//   - A change is complete, and so answered, when a majority of the members has the new list on disk. Until then a removed
-//     member goes on, as its vote may be needed.
-//   - A member without a leader adopts the newest list that any other one has applied. In the library a change takes
-//     effect when it is applied, so members with different lists could otherwise refuse their votes to each other for ever.
+//   - A leader changes the membership only if a majority of the resulting members has responded to
+//     a query sent after the change was requested. A message sent before its sender lost its disk
+//     proves nothing.
+//   - A change is complete, and acknowledged, once a majority of the members has the new list on
+//     disk. Until then a removed member keeps participating, as its vote may be needed.
+//   - A member without a leader adopts the newest list that any other member has applied. In etcd's
+//     raft a change takes effect when it is applied, so members with different lists could
+//     otherwise deny each other their votes forever.
 //
-// docs/decisions/0032-pd-quorum.md has the argument why a majority that has kept its disks always elects a leader.
+// docs/decisions/0032-pd-quorum.md explains why a majority that has kept its disks always elects a
+// leader.
 
-// askElections is for how many election timeouts a member knows no leader before it asks the others.
+// askElections is the number of election timeouts without a leader after which a member queries the
+// others.
 const askElections = 2
 
-// quorum is what a member knows of the lists of the others.
+// quorum tracks the member list versions of the other members.
 type quorum struct {
-	// first is the number of this life's first question, less one, and asked that of the last one.
+	// first is the number that precedes this incarnation's first query, and asked is the number of
+	// the latest query.
 	first, asked uint64
-	// answers are the latest of each other member, since the list has changed.
+	// answers holds each other member's latest response since the list last changed.
 	answers map[uint64]answer
-	// durable is the version of the list on the disk.
+	// durable is the version of the list on this member's disk.
 	durable uint64
-	// heard is a newer list that this turn has brought, and adopted the one that the group goes by already, although this
-	// member has not applied it. Both are nil as a rule.
+	// heard is a newer list received in this step. adopted is a list that the Raft group already
+	// uses although this member has not applied it. Both are normally nil.
 	heard, adopted *ordealpb.PDMembers
-	// ledAt is the last tick at which this member knew a leader, or has asked the others.
+	// ledAt is the last tick at which this member had a leader or queried the others.
 	ledAt uint64
 }
 
-// answer is one to a question: the version of the list on the disk, and the tick at which it came.
+// answer is a response to a quorum query: the query's number, the list version on the sender's
+// disk, and the arrival tick.
 type answer struct{ question, version, at uint64 }
 
-// newQuorum begins with a number that no earlier life has come near, so that late answers to that one count for nothing.
+// newQuorum numbers queries from a random start, so that delayed responses to an earlier
+// incarnation are ignored.
 func newQuorum(nonce, durable uint64) quorum {
 	first := nonce >> 1
 	return quorum{first: first, asked: first, answers: map[uint64]answer{}, durable: durable}
 }
 
-// newestMembers is the newest list that this member knows to be committed.
+// newestMembers returns the newest member list that is known to be committed.
 func (r *replica) newestMembers() *ordealpb.PDMembers {
 	if r.quorum.adopted != nil {
 		return r.quorum.adopted
@@ -64,7 +71,7 @@ func (r *replica) contacts() *ordealpb.PDMembers {
 	return list
 }
 
-// ask queries all other members.
+// ask sends a quorum query to all other members.
 func (r *replica) ask() {
 	list := r.contacts()
 	r.quorum.asked++
@@ -76,8 +83,9 @@ func (r *replica) ask() {
 	}
 }
 
-// answer answers the question in a packet, if there is one. A removed member that takes part in Raft is told the newest
-// list unasked. A member without data says nothing: it may have had a vote, and have lost its disk.
+// answer responds to the query in p, if any. A removed member that still sends Raft messages gets
+// the newest list without a query. A member with an empty disk does not respond, since it may be a
+// voter that has lost its disk.
 func (r *replica) answer(from uint64, p *ordealpb.PDPacket) {
 	if r.isEmpty() || p.GetQuestion() == 0 && (len(p.GetRaft()) == 0 || !r.wasRemoved(from)) {
 		return
@@ -89,16 +97,16 @@ func (r *replica) answer(from uint64, p *ordealpb.PDPacket) {
 	}
 }
 
-// redirect sends a removed member's last list to a member that queries it with an older one. The
-// sender may know no current member. The response has no question number, so it counts toward no
-// quorum.
+// redirect makes a removed member send its last list to a member that queries it with an older one,
+// since the sender may know no current member. The response has no query number, so it does not
+// count toward a quorum.
 func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 	if list := r.newestMembers(); p.GetQuestion() != 0 && list.GetVersion() > p.GetMembersVersion() {
 		r.now.of(from).Members = list
 	}
 }
 
-// learn takes note of an answer.
+// learn records the query response in p.
 func (r *replica) learn(from uint64, p *ordealpb.PDPacket) {
 	if n := p.GetAnswer(); n > r.quorum.first && n <= r.quorum.asked {
 		r.quorum.answers[from] = answer{question: max(n, r.quorum.answers[from].question), version: p.GetMembersVersion(), at: r.ticks}
@@ -108,8 +116,8 @@ func (r *replica) learn(from uint64, p *ordealpb.PDPacket) {
 	}
 }
 
-// hasQuorum says whether a majority of the voters in a list has the newest list on disk, and has said so in answer to
-// question since or a later one.
+// hasQuorum reports whether a majority of the voters in list has confirmed, in response to query
+// since or a later one, that it has the newest list on disk.
 func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
 	has, voters := r.confirmations(list, since)
 	return has > voters/2
@@ -127,9 +135,9 @@ func (r *replica) confirmations(list *ordealpb.PDMembers, since uint64) (has, vo
 	return has, voters
 }
 
-// askWithoutLeader asks the others if this member has known no leader for a while, or was removed. It stops for good when
-// a majority has the removal on disk. Learners always ask: they never campaign, and so never give up a leader that has
-// removed them.
+// askWithoutLeader queries the other members if this member has had no leader for a while or was
+// removed. A removed member stops permanently once a majority has the removal on disk. Learners
+// always query, because they never campaign and so never forget a leader that has removed them.
 func (r *replica) askWithoutLeader() {
 	switch {
 	case r.wasRemoved(r.self):
@@ -146,8 +154,8 @@ func (r *replica) askWithoutLeader() {
 	}
 }
 
-// adoptMembers has the group go by a newer list than this member has applied. It is committed, so whoever wins an election
-// by it has the change in its log.
+// adoptMembers makes the Raft group use a newer list than this member has applied. The list is
+// committed, so any member elected under it has the change in its log.
 func (r *replica) adoptMembers() {
 	list, old := r.quorum.heard, r.newestMembers()
 	r.quorum.heard = nil
@@ -157,9 +165,10 @@ func (r *replica) adoptMembers() {
 	r.quorum.adopted = list
 	clear(r.quorum.answers)
 	if r.isEmpty() {
-		return // it gets its configuration with a snapshot
+		return // the configuration will arrive with a snapshot
 	}
-	for _, one := range list.GetMembers() { // the new ones first, as there has to be a voter at any time
+	for _, one := range list.GetMembers() {
+		// add before removing, since the group must always have a voter
 		change := raft.PeerChange{Change: raft.AddVoter, Peer: one.GetId()}
 		if one.GetLearner() {
 			change.Change = raft.AddLearner
@@ -174,7 +183,8 @@ func (r *replica) adoptMembers() {
 	}
 }
 
-// applyConfChange has the group go by the list that this member has just applied, unless it does so already.
+// applyConfChange updates the Raft group to the list that was just applied, unless the group has
+// already adopted it.
 func (r *replica) applyConfChange(change raft.ConfChange) {
 	if r.quorum.adopted.GetVersion() < r.members.GetVersion() {
 		r.group.ApplyConfChange(change)
@@ -185,7 +195,7 @@ func (r *replica) applyConfChange(change raft.ConfChange) {
 	}
 }
 
-// isSingleMember says whether this member is the only one.
+// isSingleMember reports whether this member is the only one.
 func (r *replica) isSingleMember() bool {
 	list := r.newestMembers().GetMembers()
 	return len(list) == 1 && slices.ContainsFunc(list, func(m *ordealpb.PDMember) bool { return m.GetId() == r.self })

@@ -26,27 +26,29 @@ var (
 	quorumSeed    = flag.Int("quorum-seed", 1, "the seed of the first one")
 )
 
-// quorumScript is a random script of changes of members, lost disks, late messages and restarts.
+// quorumScript is a random sequence of membership changes, disk losses, delayed messages and
+// restarts.
 type quorumScript struct {
 	*pdGroup
 	inv   *invariants.Observer
 	rng   *rand.Rand
 	lines []string
-	// lists are the lists of members that may be in force: the one of the last answered change, and all that were proposed
-	// since.
+	// lists are the member lists that may be in effect: that of the last acknowledged change, and
+	// all proposed since.
 	lists []*ordealpb.PDMembers
-	// lost members have lost their disks. off members were removed, and their machines are gone.
+	// lost is the set of members that have lost their disks. off is the set of removed members
+	// whose machines were shut down.
 	lost, off map[uint64]bool
-	// doubt is until when a leader may handle a request that was not answered.
+	// doubt is the time until which a leader may still handle an unacknowledged request.
 	doubt time.Duration
 }
 
-// lateMax is how late messages are, at most.
+// lateMax is the maximum message delay.
 const lateMax = 1500 * time.Millisecond
 
-// TestMajorityIsKept: whatever members were removed, added, restarted or have lost their disks, and however late messages
-// come, PD elects a leader as long as a majority of its members has kept its disks. While a change is
-// not answered, the lists before it and after it both need such a majority.
+// TestMajorityIsKept checks that PD elects a leader as long as a majority of its members has kept
+// its disks, despite membership changes, restarts, disk losses and delayed messages. Until a change
+// is acknowledged, both the old and the new list need such a majority.
 func TestMajorityIsKept(t *testing.T) {
 	t.Parallel()
 	for seed := *quorumSeed; seed < *quorumSeed+*quorumScripts; seed++ {
@@ -83,7 +85,7 @@ func newQuorumScript(t require.TestingT, seed uint64) *quorumScript {
 	return s
 }
 
-// membersOf is the list of members that groupRegion describes.
+// membersOf is the inverse of groupRegion.
 func membersOf(r *metapb.Region) *ordealpb.PDMembers {
 	list := &ordealpb.PDMembers{Version: r.GetRegionEpoch().GetConfVer() - 1}
 	for _, m := range r.GetPeers() {
@@ -96,14 +98,14 @@ func (s *quorumScript) tell(format string, args ...any) {
 	s.lines = append(s.lines, fmt.Sprintf("%8.3fs  ", time.Duration(s.w.Now()).Seconds())+fmt.Sprintf(format, args...))
 }
 
-// settle takes note of an answered change: the leader's list is in force.
+// settle records that the leader's member list is in effect.
 func (s *quorumScript) settle() {
 	now := s.members[s.await(-1)].Members()
 	s.lists = slices.DeleteFunc(s.lists, func(l *ordealpb.PDMembers) bool { return l.GetVersion() <= now.GetVersion() })
 	s.lists = append(s.lists, now)
 }
 
-// any is a member that was not removed for good.
+// any returns a random member whose machine has not been shut down.
 func (s *quorumScript) any() int {
 	for {
 		if i := s.rng.IntN(len(s.members)); !s.off[memberID(memberAddr(i))] {
@@ -154,7 +156,8 @@ func (s *quorumScript) step() {
 	}
 }
 
-// change asks the leader for a change, and does not always wait for the answer. Who has left may be taken away.
+// change requests a membership change from the leader, without always waiting for the response. The
+// machine of a removed member may be shut down.
 func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 	leader := s.leader()
 	if leader < 0 {
@@ -182,7 +185,8 @@ func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 	}
 }
 
-// possible are all lists that may be in force. Whoever joins may have got its vote.
+// possible returns all lists that may be in effect, including those in which a learner has been
+// promoted.
 func (s *quorumScript) possible() []*ordealpb.PDMembers {
 	all := slices.Clone(s.lists)
 	for _, list := range s.lists {
@@ -195,7 +199,8 @@ func (s *quorumScript) possible() []*ordealpb.PDMembers {
 	return all
 }
 
-// wipe takes the disk of a member if the others are a majority of all lists that may be in force.
+// wipe erases a member's disk, provided that the remaining disks form a majority of every list that
+// may be in effect.
 func (s *quorumScript) wipe(i int) {
 	id := memberID(memberAddr(i))
 	if s.lost[id] || time.Duration(s.w.Now()) < s.doubt {
@@ -221,7 +226,7 @@ func (s *quorumScript) wipe(i int) {
 	s.boot(i)
 }
 
-// boot starts a member that is down, unless its machine is gone.
+// boot restarts a crashed member, unless its machine was shut down.
 func (s *quorumScript) boot(i int) {
 	id := memberID(memberAddr(i))
 	if s.w.Up(memberAddr(i).Node) || s.off[id] {
@@ -234,7 +239,7 @@ func (s *quorumScript) boot(i int) {
 	s.cfg.DiskReplaced = false
 }
 
-// finish ends all faults. Then there has to be a leader.
+// finish heals all faults and requires that a leader is elected.
 func (s *quorumScript) finish() {
 	s.tell("all faults end")
 	s.w.RestoreLinks("script")
@@ -249,8 +254,9 @@ func (s *quorumScript) finish() {
 	require.NotZero(s.t, s.must(allocID(1)).GetAllocId().GetId())
 }
 
-// The member with the latest entry does not know that the removal before it was committed. It would need the vote of the
-// removed member, and refuses its own to the one that knows better: they have to talk about the members.
+// TestMembersSpreadWithoutALeader checks that member lists propagate without a leader. The member
+// with the longest log does not know that a removal was committed, so it needs the removed member's
+// vote, and it denies its own vote to the member that has the newer list.
 func TestMembersSpreadWithoutALeader(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 4)
@@ -271,7 +277,7 @@ func TestMembersSpreadWithoutALeader(t *testing.T) {
 	d.change(removeMember(gone))
 	require.Zero(t, d.members[late].Members().GetVersion())
 
-	// It is elected, and nobody else gets the entry with which it begins.
+	// The lagging member is elected, but the first entry of its term reaches no other member.
 	for _, i := range []int{gone, first, knows, late} {
 		d.crash(i)
 	}
@@ -288,7 +294,7 @@ func TestMembersSpreadWithoutALeader(t *testing.T) {
 	d.pass(100 * time.Millisecond)
 	require.Greater(t, d.members[late].rep.group.LastIndex(), d.members[knows].rep.group.LastIndex())
 
-	d.crash(first) // its disk is lost
+	d.crash(first) // never restarted, as if its disk were lost
 	d.crash(late)
 	d.restart(late)
 	d.w.HealNetwork()

@@ -8,7 +8,8 @@ import (
 	"google.golang.org/protobuf/proto"
 )
 
-// Where keys are long, an answer has fewer regions than anybody allows: a world carries only so much in one piece.
+// TestScanIsBounded checks that a scan of regions with long keys stops early, so that the response
+// stays within the message size limit.
 func TestScanIsBounded(t *testing.T) {
 	t.Parallel()
 	const regions = 700

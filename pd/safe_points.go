@@ -14,9 +14,10 @@ import (
 )
 
 const (
-	// keySafePoints is the key of the safe points. There, ttl_seconds of a barrier is the second at which it ends.
+	// keySafePoints is the key of the safe points. In the stored value, a barrier's ttl_seconds
+	// holds its expiry time in seconds.
 	keySafePoints = "safe-points"
-	// gcBarriersMax is how many barriers there may be.
+	// gcBarriersMax is the maximum number of GC barriers.
 	gcBarriersMax = 1024
 )
 
@@ -30,11 +31,12 @@ func (m *Member) loadSafePoints() error {
 	return nil
 }
 
-// raiseSafePoints returns the safe points after they were raised. That of GC stays behind that of transactions, which may
-// still read what is before it, and no barrier is passed.
+// raiseSafePoints advances the safe points and returns their new values. The GC safe point never
+// exceeds the transaction safe point, since transactions may still read older versions, and neither
+// advances past a barrier.
 func (m *Member) raiseSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	old, second := m.safePoints, int64(time.Duration(m.now.Add(m.cfg.Began))/time.Second)
-	begun := second + 1 // a barrier stands for its whole time, so the current second does not count
+	begun := second + 1 // exclude the current second, so that a barrier lasts its full TTL
 	now := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
 	most := uint64(math.MaxUint64)
 	for _, b := range old.GetGcBarriers() {

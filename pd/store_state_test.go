@@ -29,7 +29,7 @@ func TestStoreIsEmptiedAndBuried(t *testing.T) {
 	require.Nil(t, h.call(emptyStore(1, false)).GetRemoveStore().GetHeader().GetError())
 	require.Equal(t, core.StoreOffline, h.state(1))
 
-	// The decision survives, and so does the store's wish to be up again.
+	// The offline state survives a crash and the store's next registration.
 	h.crash(0)
 	h.call(putStore(1))
 	require.Equal(t, core.StoreOffline, h.state(1))
@@ -39,7 +39,7 @@ func TestStoreIsEmptiedAndBuried(t *testing.T) {
 	h.advance(time.Second, 1, 2, 3, 4)
 	require.Equal(t, core.StoreOffline, h.state(1), "it has a peer")
 
-	// It is empty, but that is known from the disk alone: it may be old news.
+	// Once a heartbeat shows that the store is empty, it becomes a tombstone.
 	h.report("r1 [,) v1 c7 {s4:1004,s2:3,s3:4} leader=2 term=6")
 	h.advance(time.Second, 1, 2, 3, 4)
 	require.Equal(t, core.StoreTombstone, h.state(1))
@@ -71,10 +71,10 @@ func TestStoreIsNotBuriedOnOldNews(t *testing.T) {
 	h.advance(time.Second, 1, 2, 3, 4)
 	require.Equal(t, core.StoreTombstone, h.state(1))
 
-	// Regions need somewhere to live.
+	// Enough stores must remain for all replicas.
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, emptyStore(2, false))
 	requireRefused(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, emptyStore(9, false))
-	// Its address is free for another store, but its id is not.
+	// Another store may reuse the tombstone's address.
 	again := putStore(1)
 	again.GetPutStore().GetStore().Id = 5
 	require.Nil(t, h.call(again).GetPutStore().GetHeader().GetError())
@@ -83,14 +83,15 @@ func TestStoreIsNotBuriedOnOldNews(t *testing.T) {
 	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, twice)
 }
 
-// A PD whose disk stalled has received no heartbeats meanwhile. No store counts as down for that.
+// TestStoresAreNotDeadAfterAStall checks that no store is marked down because PD ignored heartbeats
+// during a disk stall.
 func TestStoresAreNotDeadAfterAStall(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	h.found(4)
 	line := "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
-	h.ask(allocID(1)) // its turn waits for the disk
+	h.ask(allocID(1)) // this write waits for the disk
 	require.NotEmpty(t, h.barriers)
 	for range diskStallElections * electionTicks {
 		h.step(world.Event{Kind: world.EventTimer, Token: groupToken})
@@ -102,15 +103,15 @@ func TestStoresAreNotDeadAfterAStall(t *testing.T) {
 		h.tell(id+1, storeHeartbeat(id+1))
 	}
 	h.sync()
-	for _, id := range []uint64{1, 2, 4} { // the third one reports a moment later
+	for _, id := range []uint64{1, 2, 4} { // store 3 has not reported yet
 		h.tell(id, storeHeartbeat(id))
 	}
 	require.Nil(t, h.report(line))
 	require.Empty(t, h.m.Operators())
 }
 
-// TestStoresAreNotDeadAfterAPause: PD was paused for longer than a store may be silent, and what
-// stores said meanwhile comes to it one after the other.
+// TestStoresAreNotDeadAfterAPause checks that no store is marked down when PD resumes from a pause
+// longer than the store timeout and handles the queued heartbeats one by one.
 func TestStoresAreNotDeadAfterAPause(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
@@ -118,11 +119,11 @@ func TestStoresAreNotDeadAfterAPause(t *testing.T) {
 	line := "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
 	h.now = h.now.Add(h.cfg.StoreDownAfter)
-	for _, id := range []uint64{1, 2, 4} { // the third one is heard a moment later
+	for _, id := range []uint64{1, 2, 4} { // store 3 has not reported yet
 		h.tell(id, storeHeartbeat(id))
 	}
 	require.Nil(t, h.report(line))
 	require.Empty(t, h.m.Operators())
-	h.advance(h.cfg.StoreDownAfter, 1, 2, 4) // and never
+	h.advance(h.cfg.StoreDownAfter, 1, 2, 4) // store 3 never reports again
 	require.NotEmpty(t, h.m.Operators())
 }

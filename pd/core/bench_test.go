@@ -19,7 +19,8 @@ const (
 	benchStores  = 50
 )
 
-// benchRegion is the i-th of n regions that lie side by side, with three peers and the leader on the first of them.
+// benchRegion returns the i-th of n adjacent regions. It has three peers, and the first is the
+// leader.
 func benchRegion(i, n int) *core.RegionInfo {
 	key := func(i int) []byte {
 		if i == 0 || i == n {
@@ -36,7 +37,8 @@ func benchRegion(i, n int) *core.RegionInfo {
 	return &core.RegionInfo{Region: m, Leader: m.Peers[0], Term: 5, ApproximateSize: 96 << 20, ApproximateKeys: 1e6, Reported: 1}
 }
 
-// benchShared is the full cluster that the benchmarks change and share: it takes seconds to fill.
+// benchShared is the cluster that the benchmarks share and modify, because filling it takes
+// seconds.
 var benchShared *core.Cluster
 
 func benchCluster(b *testing.B) *core.Cluster {
@@ -61,8 +63,8 @@ func fullCluster(b *testing.B) *core.Cluster {
 	return c
 }
 
-// benchReports are n reports of different regions, each with memory of its own, as if they had just been read from the
-// wire.
+// benchReports returns heartbeats of n distinct regions. Each is allocated separately, as if it had
+// just been unmarshaled.
 func benchReports(seed, n int) []*core.RegionInfo {
 	rng := rand.New(rand.NewPCG(2, uint64(seed)))
 	var out []*core.RegionInfo
@@ -74,9 +76,8 @@ func benchReports(seed, n int) []*core.RegionInfo {
 	return out
 }
 
-// BenchmarkHeartbeat processes reports at a million regions of three peers on fifty stores. A snapshot is taken every
-// hundred thousand, which is what a PD that decides twice a second is told in between by a million leaders in five
-// seconds.
+// BenchmarkHeartbeat measures heartbeat processing with a million regions of three peers on fifty
+// stores.
 func BenchmarkHeartbeat(b *testing.B) {
 	const reports = 1 << 16
 	c := benchCluster(b)
@@ -113,7 +114,8 @@ func BenchmarkHeartbeat(b *testing.B) {
 	}
 }
 
-// BenchmarkOverlaps splits a region and merges it again: both must look at whom the range overlaps.
+// BenchmarkOverlaps measures heartbeats with a new version, as after a split or merge, which
+// require a search for overlapping regions.
 func BenchmarkOverlaps(b *testing.B) {
 	c := benchCluster(b)
 	rng := rand.New(rand.NewPCG(3, 3))
@@ -160,7 +162,8 @@ func BenchmarkLookup(b *testing.B) {
 	})
 }
 
-// BenchmarkMemory says how much a million regions take, their metadata included. It must be less than 1.5 GiB.
+// BenchmarkMemory measures the memory used by a million regions, including their metadata. It must
+// be less than 1.5 GiB.
 func BenchmarkMemory(b *testing.B) {
 	benchShared = nil
 	for range b.N {

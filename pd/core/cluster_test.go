@@ -35,10 +35,10 @@ func TestScan(t *testing.T) {
 		{"", "", 0, []uint64{1, 2, 4, 5}},
 		{"", "", 2, []uint64{1, 2}},
 		{"b", "", 0, []uint64{1, 2, 4, 5}}, // starts inside a region
-		{"c", "", 0, []uint64{2, 4, 5}},    // starts where one starts
+		{"c", "", 0, []uint64{2, 4, 5}},    // starts at a region boundary
 		{"f", "", 0, []uint64{4, 5}},       // starts in a gap
-		{"f", "h", 0, nil},                 // is the gap
-		{"a", "h", 0, []uint64{1, 2}},      // ends where one starts
+		{"f", "h", 0, nil},                 // covers exactly the gap
+		{"a", "h", 0, []uint64{1, 2}},      // ends at a region boundary
 		{"a", "h\x00", 0, []uint64{1, 2, 4}},
 		{"z", "", 0, []uint64{5}},
 		{"a", "z", 1, []uint64{1}},
@@ -69,8 +69,9 @@ func TestViewShowsTheCurrentState(t *testing.T) {
 	require.Len(t, next.Stores(), 2)
 }
 
-// A model cluster splits, merges, moves and elects; its heartbeats reach PD late, doubled and in any order. Belief must
-// keep its invariants, never go back, and equal the truth once everybody has reported.
+// TestAnyOrderOfNews delivers the heartbeats of a model cluster late, duplicated and reordered
+// while its regions split, merge, move and elect leaders. PD's view must keep its invariants, never
+// regress, and match the model once every region has reported.
 func TestAnyOrderOfNews(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -97,7 +98,7 @@ func TestAnyOrderOfNews(t *testing.T) {
 				}
 			}
 		}
-		// Reports of the final state, in any order, each of which must be believed.
+		// Heartbeats of the final state must be accepted in any order.
 		for _, i := range m.rng.Perm(len(m.regions)) {
 			_, err := c.ProcessHeartbeat(m.regions[i].info())
 			require.NoError(t, err)
@@ -110,7 +111,8 @@ func TestAnyOrderOfNews(t *testing.T) {
 	})
 }
 
-// model is a true cluster with regions in the order of keys; history is all they ever reported.
+// model is the actual state of a cluster. regions is sorted by key, and history holds every
+// heartbeat sent so far.
 type model struct {
 	rng     *rand.Rand
 	regions []*modelRegion
@@ -156,7 +158,7 @@ func (m *model) step() {
 		r.end = key
 		m.regions = append(m.regions[:i+1], append([]*modelRegion{&right}, m.regions[i+1:]...)...)
 		m.history = append(m.history, right.info())
-	case 1: // merge with the right neighbour
+	case 1: // merge with the right neighbor
 		if i+1 == len(m.regions) {
 			return
 		}

@@ -11,26 +11,27 @@ import (
 	"ordeal/world"
 )
 
-// Change is what a heartbeat has changed.
+// Change describes the effect of a heartbeat.
 type Change struct {
-	// Old is the region as known before; nil if it was unknown.
+	// Old is the previous state of the region, or nil if the region was unknown.
 	Old *RegionInfo
-	// Now is the region as known now: Old if the heartbeat said nothing new.
+	// Now is the current state of the region. It equals Old if the heartbeat changed nothing.
 	Now *RegionInfo
-	// Evicted are the other regions that the heartbeat showed to be out of date, in the order of keys.
+	// Evicted are the other regions that the heartbeat superseded, in key order.
 	Evicted []*RegionInfo
 }
 
-// ProcessHeartbeat accepts r unless something newer is known: then it returns ErrStale. It returns ErrInvalid for a
-// region that cannot exist. r must not be modified any more.
+// ProcessHeartbeat applies the heartbeat r. It returns ErrStale if a newer state is known, and
+// ErrInvalid if r is malformed. The caller must not modify r afterward.
 //
-// Epochs order all states of one region. Versions also order overlapping regions, since splits and merges raise them;
-// an evicted region that still exists has a higher version by now. Within one epoch the leader's term decides. A
-// region's term never goes down, so a lower term is refused even with a higher epoch: it comes from a deposed leader,
-// and its successor soon reports the same epoch.
+// Epochs order all states of one region. Versions also order overlapping regions, since splits and
+// merges increase them; an evicted region that still exists has a higher version by now. Within one
+// epoch, the leader's term decides. A region's term never decreases, so a lower term is rejected
+// even with a higher epoch: it comes from a deposed leader, whose successor will soon report the
+// same epoch.
 //
-// Most heartbeats say nothing new, and cost a lookup and a comparison. One that changes only the leader or the
-// statistics needs no check against other regions.
+// Most heartbeats change nothing and cost one lookup and one comparison. A heartbeat that changes
+// only the leader or the statistics needs no overlap check.
 func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (Change, error) {
 	old := c.Region(r.ID())
 	if old != nil && sameShape(old.Region, r.Region) && r.Term >= old.Term &&
@@ -65,7 +66,8 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (Change, error) {
 	return Change{Old: old, Now: r, Evicted: evicted}, nil
 }
 
-// keepSize keeps the last known size of a range if its leader does not know it yet, as after a restart.
+// keepSize retains the last known size of a range if the leader has not computed it yet, for
+// example after a restart.
 func (r *RegionInfo) keepSize(old *RegionInfo) {
 	if r.ApproximateSize == 0 && old != nil && sameRange(old.Region, r.Region) {
 		r.ApproximateSize, r.ApproximateKeys = old.ApproximateSize, old.ApproximateKeys
@@ -101,7 +103,8 @@ func staleError(r, known *RegionInfo) error {
 	return fmt.Errorf("%w: got %s, known %s", ErrStale, r, known)
 }
 
-// Reported is the time of a region's last heartbeat since this leader of PD was elected; 0 if there was none.
+// Reported returns the time of a region's last heartbeat since this PD leader was elected, or 0 if
+// there was none.
 func (c *Cluster) Reported(id uint64) world.Time { return c.reported[id] }
 
 func (c *Cluster) heard(r *RegionInfo) {
@@ -124,14 +127,14 @@ func (c *Cluster) put(old, r *RegionInfo) {
 	c.account(old, r)
 }
 
-// drop forgets a region.
+// drop removes a region.
 func (c *Cluster) drop(r *RegionInfo) {
 	c.remove(r)
 	c.account(r, nil)
 	delete(c.reported, r.ID())
 }
 
-// sameShape says whether two reports of one region agree on its epoch, range and peers.
+// sameShape reports whether two states of a region have the same epoch, range and peers.
 func sameShape(a, b *metapb.Region) bool {
 	return region.SameEpoch(a.GetRegionEpoch(), b.GetRegionEpoch()) && sameRange(a, b) &&
 		slices.EqualFunc(a.GetPeers(), b.GetPeers(), samePeer)
@@ -141,7 +144,7 @@ func sameRange(a, b *metapb.Region) bool {
 	return bytes.Equal(a.GetStartKey(), b.GetStartKey()) && bytes.Equal(a.GetEndKey(), b.GetEndKey())
 }
 
-// sameState says whether two reports of one shape agree on all the rest.
+// sameState reports whether two heartbeats are equal in the fields that sameShape ignores.
 func sameState(a, b *RegionInfo) bool {
 	return a.Term == b.Term && a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil) &&
 		a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys && a.Load == b.Load &&

@@ -16,11 +16,12 @@ func TestLowSpace(t *testing.T) {
 		available, capacity uint64
 		low                 bool
 	}{
-		{regions: 1, available: 51 * gib, capacity: 260 * gib}, // a new cluster on a disk that others have filled
+		// a new cluster on a disk filled by other data
+		{regions: 1, available: 51 * gib, capacity: 260 * gib},
 		{regions: 30, available: 51 * gib, capacity: 260 * gib, low: true},
 		{regions: 1, available: 8 * gib, capacity: 260 * gib, low: true},
 		{regions: 1, available: 2 * gib, capacity: 8 * gib},
-		{regions: 100}, // says nothing
+		{regions: 100}, // no disk statistics
 	} {
 		s := StoreInfo{Counts: Counts{Regions: c.regions}, Stats: &pdpb.StoreStats{Available: c.available, Capacity: c.capacity}}
 		require.Equal(t, c.low, s.LowSpace(), "%+v", c)

@@ -13,35 +13,36 @@ import (
 	"ordeal/world"
 )
 
-// RegionInfo is what one heartbeat said of a region. It is immutable once it has been given to a Cluster: snapshots
-// share it.
+// RegionInfo is the state of a region according to one heartbeat. It must not be modified once it
+// has been passed to a Cluster, because snapshots share it.
 type RegionInfo struct {
 	Region *metapb.Region
-	// Leader sent the heartbeat. It is nil, which means unknown, for a region that was read from disk or bootstrapped
-	// and has not sent a heartbeat yet.
+	// Leader is the peer that sent the heartbeat. It is nil for a region that was loaded from disk
+	// or bootstrapped and has not sent a heartbeat yet.
 	Leader *metapb.Peer
-	// Term is the leader's Raft term, 0 with no leader.
+	// Term is the leader's Raft term, or 0 if the leader is unknown.
 	Term uint64
-	// Down are the peers that the leader has not heard from for a while.
+	// Down are the peers from which the leader has received no recent message.
 	Down []*pdpb.PeerStats
 	// Pending are the peers that lag so far behind that they need a snapshot.
 	Pending []*metapb.Peer
-	// ApproximateSize is in bytes; 0 if nobody knows it.
+	// ApproximateSize is the size in bytes, or 0 if unknown.
 	ApproximateSize uint64
 	ApproximateKeys uint64
-	// Load is what clients do with the region.
+	// Load is the client traffic of the region.
 	Load Load
-	// Reported is when it arrived; 0 if there was none since this leader of PD was elected. Later heartbeats that say
-	// nothing new do not change it; see Cluster.Reported.
+	// Reported is the arrival time of the heartbeat, or 0 if there was none since this PD leader
+	// was elected. Later heartbeats that change nothing do not update it; see Cluster.Reported.
 	Reported world.Time
 }
 
-// Load is how much clients read and write of a region, in bytes and keys a second. 0 if it is not known.
+// Load is a region's read and write traffic in bytes and keys per second. It is zero if unknown.
 type Load struct {
 	ReadBytes, WriteBytes, ReadKeys, WriteKeys uint64
 }
 
-// FromHeartbeat takes what a heartbeat says. It shares the request's messages, which must not be modified any more.
+// FromHeartbeat converts a heartbeat to a RegionInfo. The result shares the messages in req, so the
+// caller must not modify them afterward.
 func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 	return &RegionInfo{
 		Region: req.GetRegion(), Leader: req.GetLeader(), Term: req.GetTerm(),
@@ -50,7 +51,8 @@ func FromHeartbeat(req *pdpb.RegionHeartbeatRequest) *RegionInfo {
 	}
 }
 
-// loadOf divides what was read and written by the time that it took. An interval that is missing or empty says nothing.
+// loadOf returns the traffic rates over the heartbeat's interval, or zero if the interval is
+// missing or empty.
 func loadOf(req *pdpb.RegionHeartbeatRequest) Load {
 	from, to := req.GetInterval().GetStartTimestamp(), req.GetInterval().GetEndTimestamp()
 	if to <= from {
@@ -63,27 +65,28 @@ func loadOf(req *pdpb.RegionHeartbeatRequest) Load {
 	}
 }
 
-// ID returns the region's id.
+// ID returns the region ID.
 func (r *RegionInfo) ID() uint64 { return r.Region.GetId() }
 
-// LeaderStore returns the store of the leader, 0 if it is not known.
+// LeaderStore returns the ID of the leader's store, or 0 if the leader is unknown.
 func (r *RegionInfo) LeaderStore() uint64 { return r.Leader.GetStoreId() }
 
-// IsPending reports whether the peer of that id lags behind.
+// IsPending reports whether the given peer is in r.Pending.
 func (r *RegionInfo) IsPending(peerID uint64) bool {
 	return slices.ContainsFunc(r.Pending, func(p *metapb.Peer) bool { return p.GetId() == peerID })
 }
 
-// IsDown reports whether the leader has not heard from the peer of that id for a while.
+// IsDown reports whether the given peer is in r.Down.
 func (r *RegionInfo) IsDown(peerID uint64) bool {
 	return slices.ContainsFunc(r.Down, func(s *pdpb.PeerStats) bool { return s.GetPeer().GetId() == peerID })
 }
 
-// String prints r in one line, such as
+// String formats r on one line, such as
 //
 //	r1001 [a,m) v2 c3 {s1:1002,s2:1003} leader=1 term=5 pending=2 down=3 size=4096
 //
-// where leader, pending and down name stores, read and write are bytes a second, and what is empty or 0 is left out.
+// where leader, pending and down are store IDs, and read and write are in bytes per second. Empty
+// and zero fields are omitted.
 func (r *RegionInfo) String() string {
 	s := region.Format(r.Region)
 	if r.Leader != nil {
@@ -118,7 +121,8 @@ func (r *RegionInfo) String() string {
 	return s
 }
 
-// validate refuses what no region can be. Whatever passes keeps the invariants of the tree and the counts.
+// validate returns ErrInvalid if r is malformed. A valid region preserves the invariants of the
+// region tree and the store counts.
 func (r *RegionInfo) validate() error {
 	m := r.Region
 	fault := ""

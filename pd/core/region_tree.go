@@ -8,8 +8,9 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// regionTree holds regions that do not overlap, by id, and their ids by start key: the latter changes only where ranges
-// do, so most heartbeats, which change no range, cost no comparison of keys. Ranges without a reported region are gaps.
+// regionTree indexes non-overlapping regions by ID, and their IDs by start key. The key index
+// changes only when a range does, so most heartbeats need no key comparison. Ranges without a
+// reported region are gaps.
 type regionTree struct {
 	byKey keyTree
 	byID  IDMap[*RegionInfo]
@@ -24,16 +25,16 @@ func newRegionTree() regionTree {
 	return regionTree{byKey: newKeyTree(), byID: new(btree.Map[uint64, *RegionInfo])}
 }
 
-// RegionCount returns how many regions are known.
+// RegionCount returns the number of known regions.
 func (t regionTree) RegionCount() int { return t.byKey.Len() }
 
-// Region returns the region of that id, or nil.
+// Region returns the region with the given ID, or nil.
 func (t regionTree) Region(id uint64) *RegionInfo {
 	r, _ := t.byID.Get(id)
 	return r
 }
 
-// RegionByKey returns the region whose range has the key, or nil if nobody has reported one.
+// RegionByKey returns the region that contains key, or nil if key is in a gap.
 func (t regionTree) RegionByKey(key []byte) *RegionInfo {
 	var found *RegionInfo
 	t.byKey.Descend(treeItem{start: key}, func(it treeItem) bool {
@@ -58,8 +59,8 @@ func (t regionTree) LastBefore(key []byte) *RegionInfo {
 	return found
 }
 
-// Ascend calls fn for the regions that overlap [start, end) in the order of keys, until fn returns false. An empty end
-// is the end of the key space.
+// Ascend calls fn in key order for each region that overlaps [start, end), until fn returns false.
+// An empty end means no upper bound.
 func (t regionTree) Ascend(start, end []byte, fn func(*RegionInfo) bool) {
 	first := start
 	if r := t.RegionByKey(start); r != nil {
@@ -73,7 +74,8 @@ func (t regionTree) Ascend(start, end []byte, fn func(*RegionInfo) bool) {
 	})
 }
 
-// Scan returns the first limit of the regions that overlap [start, end), in the order of keys; all with limit 0.
+// Scan returns up to limit regions that overlap [start, end), in key order. A limit of 0 means no
+// limit.
 func (t regionTree) Scan(start, end []byte, limit int) []*RegionInfo {
 	var out []*RegionInfo
 	t.Ascend(start, end, func(r *RegionInfo) bool {
@@ -83,7 +85,7 @@ func (t regionTree) Scan(start, end []byte, limit int) []*RegionInfo {
 	return out
 }
 
-// At returns the i-th region in the order of keys, 0 <= i < RegionCount.
+// At returns the i-th region in key order, for 0 <= i < RegionCount.
 func (t regionTree) At(i int) *RegionInfo {
 	it, _ := t.byKey.GetAt(i)
 	return t.Region(it.id)
@@ -94,7 +96,8 @@ func (t regionTree) insert(r *RegionInfo) {
 	t.byID.Set(r.ID(), r)
 }
 
-// replace puts r in the place of what was known of the same region, which must be there with the same start key.
+// replace overwrites the state of r's region, which must already be present with the same start
+// key.
 func (t regionTree) replace(r *RegionInfo) { t.byID.Set(r.ID(), r) }
 
 func (t regionTree) remove(r *RegionInfo) {

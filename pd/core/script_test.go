@@ -16,14 +16,14 @@ import (
 	"ordeal/world"
 )
 
-// The scripts in testdata/scripts feed news to one Cluster each. Commands:
+// TestScripts runs each script in testdata/scripts against a new Cluster. The commands are:
 //
 //	put-store id=N addr=A [state=Up|Offline|Tombstone] [label=KEY:VALUE]
 //	store-heartbeat id=N [capacity=N] [available=N]
 //	boot
 //	advance by=DURATION
-//	heartbeat          regions below, one a line
-//	lookup             keys below; "-" is the empty key
+//	heartbeat    (input: one region per line)
+//	lookup       (input: keys; "-" is the empty key)
 //	regions | stores
 func TestScripts(t *testing.T) {
 	t.Parallel()
@@ -146,8 +146,9 @@ func lines(regions []*core.RegionInfo) string {
 	return out.String()
 }
 
-// consistent checks the invariants that hold whatever news came: regions are ordered and do not overlap, both indexes
-// agree, and the counts and the regions of each store, which are kept as news comes, equal those of a recount.
+// consistent checks the invariants that must hold after any sequence of heartbeats: regions are
+// ordered and do not overlap, both indexes agree, and the incrementally maintained counts and
+// regions of each store match a recount.
 func consistent(c *core.Cluster, now world.Time) error {
 	all := c.Scan(nil, nil, 0)
 	counts := map[uint64]core.Counts{}

@@ -12,11 +12,12 @@ type Snapshot struct {
 	regionTree
 	now    world.Time
 	stores []StoreInfo
-	// roles are the peers on each store, in the order of stores.
+	// roles holds the peers on each store, indexed like stores.
 	roles []roleTrees
 }
 
-// View returns a Snapshot that shares its regions with c, for decisions within one turn of an actor.
+// View returns a Snapshot that shares its regions with c. It is meant for decisions within one
+// actor step.
 func (c *Cluster) View(now world.Time) *Snapshot {
 	s := &Snapshot{regionTree: c.regionTree, now: now, stores: c.Stores(now)}
 	s.roles = make([]roleTrees, len(s.stores))
@@ -28,13 +29,13 @@ func (c *Cluster) View(now world.Time) *Snapshot {
 	return s
 }
 
-// Now is when the snapshot was taken.
+// Now returns the time at which the snapshot was taken.
 func (s *Snapshot) Now() world.Time { return s.now }
 
-// Stores returns all stores, tombstones included, by id. The slice must not be modified.
+// Stores returns all stores, including tombstones, sorted by ID. The slice must not be modified.
 func (s *Snapshot) Stores() []StoreInfo { return s.stores }
 
-// Store returns the store of that id, or nil.
+// Store returns the store with the given ID, or nil.
 func (s *Snapshot) Store(id uint64) *StoreInfo {
 	if i, found := s.find(id); found {
 		return &s.stores[i]

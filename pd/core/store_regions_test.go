@@ -15,14 +15,16 @@ func TestRegionsOfAStore(t *testing.T) {
 	c := core.NewCluster(core.Liveness{})
 	require.NoError(t, c.PutStore(pdtest.Store(1), 0))
 	require.NoError(t, c.PutStore(pdtest.Store(2), 0))
-	for i := range 9 { // r1 [b,c), r2 [c,d) and so on; the last is r9 [j,k). Odd ones are led from store 1.
+	for i := range 9 {
+		// Create r1 [b,c), r2 [c,d), ..., r9 [j,k). Odd regions have their leader on store 1.
 		_, err := c.ProcessHeartbeat(pdtest.MustRegion(fmt.Sprintf("r%d [%c,%c) v1 c1 {s1:%d,s2:%d} leader=%d term=1",
 			i+1, 'b'+i, 'c'+i, 10*i+10, 10*i+11, 1+i%2)))
 		require.NoError(t, err)
 	}
 	s := c.View(0)
 	var around []uint64
-	s.AscendOf(2, core.RoleLeader, 7, func(r *core.RegionInfo) bool { // 7 of 4 is the last
+	s.AscendOf(2, core.RoleLeader, 7, func(r *core.RegionInfo) bool {
+		// 7 mod 4 selects the last region
 		around = append(around, r.ID())
 		return len(around) < 3
 	})

@@ -9,7 +9,7 @@ import (
 // B-trees are held as interfaces to shorten the build. The compiler instantiates all methods of a
 // generic type in every package that imports a type with such a field, even an unexported one.
 
-// IDMap is a *btree.Map[uint64, V]: a map that iterates in the order of its ids.
+// IDMap is the interface of a *btree.Map[uint64, V], a map that iterates in ID order.
 type IDMap[V any] interface {
 	Get(id uint64) (V, bool)
 	Set(id uint64, value V) (V, bool)

@@ -8,14 +8,15 @@ import (
 	"ordeal/pd/core"
 )
 
-// healthy reports whether a voter is on a live store and keeps up with its leader.
+// healthy reports whether p is a voter on a live store that keeps up with its leader.
 func healthy(s *core.Snapshot, r *core.RegionInfo, p *metapb.Peer) bool {
 	store := s.Store(p.GetStoreId())
 	return p.GetRole() == metapb.PeerRole_Voter && store != nil && store.Alive &&
 		!r.IsPending(p.GetId()) && !r.IsDown(p.GetId())
 }
 
-// allHealthy reports whether every peer is healthy. Regions that are not are left to the checkers.
+// allHealthy reports whether every peer of r is healthy. Schedulers leave other regions to the
+// checkers.
 func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 	for _, p := range r.Region.GetPeers() {
 		if !healthy(s, r, p) {
@@ -27,9 +28,10 @@ func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// quorumHazard says why r must not lose the voters with the ids of without and gain added new ones, which are assumed
-// to be healthy. The healthy voters must be a quorum before the change, or it could not be committed, and after it, or
-// nothing could. It is the one place that decides whether a membership change may cost a region its quorum.
+// quorumHazard returns the reason why it is unsafe for r to lose the voters with the IDs in without
+// and gain added healthy voters, or "" if it is safe. The healthy voters must form a quorum both
+// before the change, so that it can commit, and after it. All quorum safety checks for membership
+// changes go through this function.
 func quorumHazard(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {
 	voters, up, votersAfter, upAfter := 0, 0, added, added
 	for _, p := range r.Region.GetPeers() {

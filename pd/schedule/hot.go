@@ -8,9 +8,10 @@ import (
 	"ordeal/pd/core"
 )
 
-// BalanceHot moves load. Reads are served by leaders, so a region that is read much is led from elsewhere; writes go to
-// all peers, so of one that is written much a peer moves. As in all balance, two stores must differ by at least twice
-// what moves and a tolerance.
+// BalanceHot returns an operator that moves load off the busiest store, or nil. Leaders serve
+// reads, so it transfers the leader of a read-hot region. All peers apply writes, so it moves a
+// peer of a write-hot region. As with other balancing, the stores must differ by at least twice the
+// moved load plus the tolerance.
 func BalanceHot(in Input) *Operator {
 	if in.Rules.HotBytes == 0 {
 		return nil
@@ -29,7 +30,8 @@ func (in Input) writeOn(s *core.StoreInfo) int64 {
 	return int64(s.Counts.WriteLoad) + in.Running.stores[s.ID()].write
 }
 
-// hottest sorts regions of a store by load, the hottest first, and leaves out those that are not hot.
+// hottest returns hot regions with a peer in one of the given roles on the store, sorted by
+// descending load.
 func (in Input) hottest(store uint64, roles []core.Role, load func(*core.RegionInfo) uint64) []*core.RegionInfo {
 	var out []*core.RegionInfo
 	for _, role := range roles {

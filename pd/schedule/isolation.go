@@ -6,12 +6,13 @@ import (
 	"ordeal/pd/core"
 )
 
-// isolationBase is the weight of a label relative to the next narrower one. It is so large that a difference in one
-// label outweighs differences in all narrower ones, for all peers of a region together.
+// isolationBase is the weight of a label relative to the next narrower one. It is large enough that
+// a difference in one label outweighs differences in all narrower labels, summed over all peers of
+// a region.
 const isolationBase = 100
 
-// isolation says how far a store is from those that have the other peers of r, except for the peer on without (0 for
-// none). A store without a label does not differ in it from any other.
+// isolation returns a score for the distance between a store and the stores of r's other peers,
+// ignoring the peer on without (0 for none). A missing label counts as equal to any value.
 func (in Input) isolation(r *core.RegionInfo, store, without uint64) int {
 	labels := in.Rules.LocationLabels
 	s := in.Snapshot.Store(store)
@@ -37,7 +38,8 @@ func (in Input) isolation(r *core.RegionInfo, store, without uint64) int {
 	return sum
 }
 
-// CheckIsolation moves one peer of a healthy region to a store that is farther from the other ones, if there is one.
+// CheckIsolation returns an operator that moves one peer of a healthy region to a store more
+// isolated from the other peers, or nil.
 func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	if len(in.Rules.LocationLabels) == 0 || in.Running.Has(r.ID()) || !in.hasLiveLeader(r) ||
 		len(r.Region.GetPeers()) != in.Replicas || !allHealthy(in.Snapshot, r) {
@@ -50,7 +52,7 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 			continue
 		}
 		more := in.isolation(r, best, p.GetStoreId()) - in.isolation(r, p.GetStoreId(), p.GetStoreId())
-		// Of several, one that does not lead is preferred.
+		// On a tie, prefer a peer that is not the leader.
 		if more > gain || (more == gain && more > 0 && from == r.LeaderStore()) {
 			from, to, gain = p.GetStoreId(), best, more
 		}

@@ -6,7 +6,8 @@ import (
 	"ordeal/pd/core"
 )
 
-// EvictLeader transfers one leader away from a store. Rules.NoLeaders keeps others from moving there.
+// EvictLeader returns an operator that transfers one leader off a store, or nil. Rules.NoLeaders
+// prevents other leaders from moving there.
 func EvictLeader(in Input, store uint64) *Operator {
 	for _, r := range in.candidates(store, core.RoleLeader, func(*core.RegionInfo) bool { return true }) {
 		to := in.bestFollower(r)
@@ -20,7 +21,8 @@ func EvictLeader(in Input, store uint64) *Operator {
 	return nil
 }
 
-// GrantLeader transfers the leadership of one region to a store that has a follower of it.
+// GrantLeader returns an operator that transfers one region's leadership to its follower on the
+// given store, or nil.
 func GrantLeader(in Input, store uint64) *Operator {
 	s := in.Snapshot.Store(store)
 	if s == nil || reject(in, s, notUp, busyHandovers, noLeaders) != "" {

@@ -10,7 +10,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// interfere lets somebody else than PD change the members of a region: remove or add a peer, or give one its vote.
+// interfere changes a region's membership outside of PD: it removes, adds or promotes a peer.
 func (m *model) interfere() {
 	i := m.rng.IntN(len(m.regions))
 	r := copyOf(m.regions[i])
@@ -38,8 +38,8 @@ func (m *model) interfere() {
 	m.regions[i] = r
 }
 
-// Others change members while PD moves several peers at once. It never asks for one again that they have removed, and
-// in the end every region is whole.
+// TestOthersInterfere changes membership externally while PD moves several peers at once. PD must
+// never add back a removed peer, and every region must end up fully replicated.
 func TestOthersInterfere(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(100) {

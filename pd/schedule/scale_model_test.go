@@ -15,28 +15,29 @@ import (
 )
 
 const (
-	// replicas is how many peers each region has. Regions can be spread over three times as many stores, or more.
+	// replicas is the number of peers per region. The model needs at least three times as many
+	// stores.
 	replicas = 3
-	// catchUpTicks is how long a new peer lags.
+	// catchUpTicks is the number of ticks that a new peer needs to catch up.
 	catchUpTicks = 3
-	// operatorsEach is how many operators, and how many handovers beside them, may touch a store.
+	// operatorsEach is the per-store limit for operators and, separately, for leader transfers.
 	operatorsEach = 32
-	// roundMax is how many operators a scheduler may start in a tick, and operatorTimeout when one is given up.
+	// roundMax is the number of operators that a scheduler may start per tick.
 	roundMax        = 64
 	operatorTimeout = time.Minute
-	// regionMiBMax is the size of the largest region: the one at which stores split.
+	// regionMiBMax is the maximum region size, at which stores would split it.
 	regionMiBMax = 96
 )
 
-// scale is the size of a model: of its stores the last empty ones have no region when it begins.
+// scale configures the size of a model. The last empty stores start without regions.
 type scale struct {
 	seed                   uint64
 	stores, empty, regions int
 }
 
-// model puts the real schedulers and controller over a modelled cluster of any size, in virtual time: groups do what they
-// are told at once, a new peer needs some ticks to catch up, and only what changes is reported. There are no clients and
-// no faults; those are the affair of package workloads. A tick is a second.
+// model runs the real schedulers and controller on a simulated cluster of any size, in virtual
+// time. Regions execute commands immediately, a new peer needs a few ticks to catch up, and only
+// changes are reported. There are no clients or faults. One tick is one second.
 type model struct {
 	rng     *rand.Rand
 	now     world.Time
@@ -45,17 +46,18 @@ type model struct {
 	plan    *schedule.SchedulerSet
 	stores  uint64
 	lastID  uint64
-	// catchUp is when peers that were added will have caught up, by region.
+	// catchUp maps a region to the tick at which its new peer will have caught up.
 	catchUp map[uint64]int
 	ticks   int
-	// left are the stores that each region has left; to come back to one is a swing.
+	// left is the set of (region, store) pairs for which the region has left the store. A return
+	// counts as a swing.
 	left          map[[2]uint64]bool
 	moves, swings int
 	transfers     int
 }
 
-// newModel puts regions of 1 to regionMiBMax MiB on all stores but the last empty ones. Each region is led from the
-// first of its stores.
+// newModel places regions of 1 to regionMiBMax MiB on all stores except the empty ones. The first
+// peer of each region is its leader.
 func newModel(o scale) (*model, error) {
 	m := &model{
 		rng:     rand.New(rand.NewPCG(o.seed, 5)),
@@ -85,7 +87,8 @@ func newModel(o scale) (*model, error) {
 		at := m.rng.IntN(full)
 		for p := range replicas {
 			r.Peers = append(r.Peers, &metapb.Peer{Id: uint64(replicas*i + p + 1), StoreId: uint64(at + 1)})
-			at = (at + 1 + m.rng.IntN(full/replicas)) % full // so many such steps never come round
+			// these steps are too short to reach a store twice
+			at = (at + 1 + m.rng.IntN(full/replicas)) % full
 		}
 		size := uint64(1+m.rng.IntN(regionMiBMax)) << 20
 		if err := m.report(&core.RegionInfo{Region: r, Leader: r.Peers[0], Term: 1, ApproximateSize: size}); err != nil {
@@ -95,7 +98,7 @@ func newModel(o scale) (*model, error) {
 	return m, nil
 }
 
-// limits are moves and handovers alike.
+// limits returns equal limits for moves and leader transfers.
 func limits(stores int) schedule.Limits {
 	return schedule.Limits{
 		OperatorsMax: operatorsEach * stores / 2, OperatorsPerStoreMax: operatorsEach,
@@ -126,7 +129,7 @@ func (m *model) input() schedule.Input {
 	}
 }
 
-// tick lets a second pass and returns how many operators were started.
+// tick advances time by one second and returns the number of operators started.
 func (m *model) tick() (started int, err error) {
 	m.ticks++
 	m.now = m.now.Add(time.Second)
@@ -150,11 +153,11 @@ func (m *model) tick() (started int, err error) {
 	return started, nil
 }
 
-// advance reports a region that has an operator, and does what it is told.
+// advance sends a heartbeat for a region that has an operator, and executes the resulting command.
 func (m *model) advance(id uint64) error {
 	r := m.cluster.Region(id)
 	if at, lags := m.catchUp[id]; lags && m.ticks >= at {
-		r = copyOf(r) // without what is pending
+		r = copyOf(r) // clears the pending peers
 		delete(m.catchUp, id)
 		if err := m.report(r); err != nil {
 			return err
@@ -196,12 +199,13 @@ func (m *model) execute(old *core.RegionInfo, cmd *pdpb.RegionHeartbeatResponse)
 	return m.report(r)
 }
 
-// copyOf is the region as it would be reported anew, with nothing pending.
+// copyOf returns a copy of r without pending peers.
 func copyOf(r *core.RegionInfo) *core.RegionInfo {
 	return &core.RegionInfo{Region: region.Clone(r.Region), Leader: r.Leader, Term: r.Term, ApproximateSize: r.ApproximateSize}
 }
 
-// worst is the largest distance of any store from the mean, in percent of it: of weight and of leaders.
+// worst returns the largest deviation of any store from the mean weight and the mean leader count,
+// in percent.
 func (m *model) worst() (weights, leaders float64) {
 	stores := m.cluster.Stores(m.now)
 	var w, l float64
@@ -216,8 +220,8 @@ func (m *model) worst() (weights, leaders float64) {
 	return weights, leaders
 }
 
-// necessary is about how many peers must move at least, if all weigh the same: what stores above the mean have too
-// much.
+// necessary estimates the minimum number of peer moves from the excess weight of the stores above
+// the mean, assuming equal region weights.
 func (m *model) necessary() float64 {
 	var sum, over float64
 	stores := m.cluster.Stores(m.now)

@@ -7,14 +7,14 @@ import (
 )
 
 const (
-	// restTicks is how long nothing must happen before a cluster is at rest, and evenPercent how far from the mean a
-	// store may be that counts as even.
+	// restTicks is the number of idle ticks after which a cluster is quiescent. evenPercent is the
+	// largest deviation from the mean that counts as balanced.
 	restTicks   = 20
 	evenPercent = 5
 )
 
-// rest lets the schedulers work until nothing has been started for a while, and returns the tick from which on all stores
-// were even. No region may come back to a store that it had left.
+// rest runs the schedulers until the cluster is quiescent, and returns the tick from which all
+// stores were balanced. No region may return to a store that it has left.
 func (m *model) rest(t testing.TB, ticksMax int) (evenAfter int) {
 	for quiet := 0; quiet < restTicks; quiet++ {
 		started, err := m.tick()
@@ -32,7 +32,7 @@ func (m *model) rest(t testing.TB, ticksMax int) (evenAfter int) {
 	return evenAfter
 }
 
-// redundantPercent is how many moves there were beyond the necessary ones, in percent of these.
+// redundantPercent returns the number of excess moves as a percentage of the necessary ones.
 func (m *model) redundantPercent(necessary float64) float64 {
 	return (float64(m.moves)/necessary - 1) * 100
 }
@@ -62,7 +62,7 @@ func TestEveryRegionKeepsItsPeers(t *testing.T) {
 	}
 }
 
-// BenchmarkBalance lets ten empty stores join ninety that have 100,000 regions.
+// BenchmarkBalance adds ten empty stores to ninety stores that hold 100,000 regions.
 func BenchmarkBalance(b *testing.B) {
 	for range b.N {
 		m, err := newModel(scale{seed: 1, stores: 100, empty: 10, regions: 100_000})

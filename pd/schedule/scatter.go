@@ -6,8 +6,8 @@ import (
 	"ordeal/pd/core"
 )
 
-// ScatterAny scatters random regions, one after the other, as long as it runs. It is for tests: with it the cluster
-// never settles.
+// ScatterAny returns an operator that scatters a random region, or nil. It is meant for tests,
+// since a cluster never settles while it runs.
 func ScatterAny(in Input) *Operator {
 	n := in.Snapshot.RegionCount()
 	if n == 0 {
@@ -16,15 +16,16 @@ func ScatterAny(in Input) *Operator {
 	return Scatter(in, in.Snapshot.At(in.Rand.IntN(n)))
 }
 
-// Scatter spreads the peers of one region over stores at random, without reducing their isolation, and transfers
-// leadership to a random peer of those that stay. It is for regions that were just split and are all on the same
-// stores.
+// Scatter returns an operator that moves the peers of r to random stores without reducing their
+// isolation, and transfers leadership to a random peer that stays. It returns nil if r cannot move
+// or nothing would change. It is meant for freshly split regions, which all share the same stores.
 func Scatter(in Input, r *core.RegionInfo) *Operator {
 	if in.Running.Has(r.ID()) || !in.hasLiveLeader(r) || !in.mergeable(r) {
 		return nil
 	}
 	var from, to, stay []uint64
-	anchor := in.Rand.IntN(len(r.Region.GetPeers())) // always stays, so that there is a leader meanwhile
+	// this peer stays, so that it can be the leader during the change
+	anchor := in.Rand.IntN(len(r.Region.GetPeers()))
 	for n, p := range r.Region.GetPeers() {
 		open := []uint64{p.GetStoreId()}
 		stores := in.Snapshot.Stores()
@@ -34,7 +35,8 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 				open = append(open, id)
 			}
 		}
-		// Where labels count, one peer moves at a time: whether they fit is judged against where the others are now.
+		// With location labels, move one peer at a time, since isolation is checked against the
+		// current stores of the other peers.
 		next := open[in.Rand.IntN(len(open))]
 		if n == anchor || next == p.GetStoreId() || (len(in.Rules.LocationLabels) > 0 && len(to) > 0) {
 			stay = append(stay, p.GetStoreId())

@@ -11,23 +11,25 @@ import (
 	"ordeal/pd/core"
 )
 
-// reshapes is a step that changes the range of its region: with it, a version other than the planned one is no sign
-// that the plan is out of date.
+// reshapes marks steps that change their region's range. For these, a higher version does not mean
+// that the operator is stale.
 type reshapes interface{ reshapes() }
 
-// SplitRegion splits a region at Keys, or where its leader chooses. It is done when the version has risen.
+// SplitRegion is a step that splits a region at Keys or, if Keys is empty, at a key chosen by its
+// leader. It is done when the version has increased.
 type SplitRegion struct {
-	// Version is the region's when the plan was made.
+	// Version is the region's version when the operator was created.
 	Version uint64
 	Keys    [][]byte
-	// BytesMin and KeysMin are the bounds that the region has outgrown, 0 if it is split for another reason or has no such
-	// bound. Its leader may have estimated its size, and find less: then there is nothing to split.
+	// BytesMin and KeysMin are the split thresholds. They are 0 if disabled or if the region is
+	// split for another reason. The reported size may be an overestimate; the step is canceled if
+	// the region turns out to be below the thresholds.
 	BytesMin, KeysMin uint64
 }
 
 func (SplitRegion) reshapes() {}
 
-// String prints the step.
+// String returns a description of the step.
 func (c SplitRegion) String() string {
 	if len(c.Keys) == 0 {
 		return "split in the middle"
@@ -36,13 +38,13 @@ func (c SplitRegion) String() string {
 	return "split at " + strings.Join(keys, ", ")
 }
 
-// Done reports whether the region's range has changed since.
+// Done reports whether the region's version has increased.
 func (c SplitRegion) Done(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() > c.Version
 }
 
-// CheckInProgress refuses a region in a joint configuration: no operator would leave it for the new regions. And it refuses one
-// that is not as large as it was taken for.
+// CheckInProgress implements Step. It rejects a region in a joint configuration, which no operator
+// would leave for the new regions, and a region that turns out to be below the split thresholds.
 func (c SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) string {
 	if region.Joint(r.Region) {
 		return "the region is in a joint configuration"
@@ -64,24 +66,25 @@ func (c SplitRegion) writeCommand(_ *core.RegionInfo, cmd *pdpb.RegionHeartbeatR
 	return true
 }
 
-// MergeInto makes a region part of its neighbour Target. It is done when the region is gone and Target has its keys,
-// which Controller.Sweep notices.
+// MergeInto is a step that merges a region into its neighbor Target. It is done when the region no
+// longer exists and Target covers its keys, which Controller.Sweep detects.
 type MergeInto struct {
-	// Version is the region's when the plan was made. It rises when the region is frozen for the merge (PrepareMerge),
-	// and again if the merge is rolled back.
+	// Version is the region's version when the operator was created. The version increases when the
+	// region is frozen for the merge (PrepareMerge), and again if the merge is rolled back.
 	Version uint64
 	Target  *metapb.Region
 }
 
 func (MergeInto) reshapes() {}
 
-// String prints the step.
+// String returns a description of the step.
 func (m MergeInto) String() string { return fmt.Sprintf("merge into r%d", m.Target.GetId()) }
 
-// Done is never seen in the region itself.
+// Done always returns false, since a merged region sends no more heartbeats.
 func (MergeInto) Done(*core.RegionInfo) bool { return false }
 
-// CheckInProgress refuses a target that has changed, or has its peers elsewhere, or cannot be counted on.
+// CheckInProgress implements Step. It rejects a merge that was rolled back, a target that has
+// changed or has its peers on other stores, and unhealthy peers.
 func (m MergeInto) CheckInProgress(s *core.Snapshot, r *core.RegionInfo) string {
 	if m.rolledBack(r) {
 		return "the merge was rolled back"
@@ -105,8 +108,8 @@ func (m MergeInto) begun(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() != m.Version
 }
 
-// rolledBack says whether the stores have started the merge and rolled it back: each of the two raises the version by
-// one.
+// rolledBack reports whether the stores started the merge and rolled it back. Each of the two
+// increments the version.
 func (m MergeInto) rolledBack(r *core.RegionInfo) bool {
 	return r.Region.GetRegionEpoch().GetVersion() > m.Version+1
 }
@@ -118,7 +121,7 @@ func (m MergeInto) writeCommand(r *core.RegionInfo, cmd *pdpb.RegionHeartbeatRes
 	return !m.begun(r)
 }
 
-// sameStores says whether two regions have peers of the same kind on the same stores.
+// sameStores reports whether two regions have peers with the same roles on the same stores.
 func sameStores(a, b *metapb.Region) bool {
 	if len(a.GetPeers()) != len(b.GetPeers()) {
 		return false

@@ -6,22 +6,22 @@ import (
 	"ordeal/world"
 )
 
-// Rate is how often something may happen to one store. The zero value is without a bound.
+// Rate is a per-store token bucket rate limit. The zero value means no limit.
 type Rate struct {
-	// Every is the time after which one more may happen; 0 for no bound.
+	// Every is the interval at which tokens are added. Zero means no limit.
 	Every time.Duration
-	// Burst is how many may happen at once after a time without any; at least 1 is meant.
+	// Burst is the capacity of the bucket. Values below 1 are treated as 1.
 	Burst int
 }
 
 // bucket holds a store's tokens for one kind of change.
 type bucket struct {
-	// full is when the bucket will be full again. Each token that is taken puts it off.
+	// full is the time at which the bucket will be full again. Taking a token postpones it.
 	full world.Time
 }
 
-// has says whether n tokens can be taken at now. A full bucket can always be taken from, or what is bigger than a burst
-// could never happen.
+// has reports whether n tokens are available at now. A full bucket always allows the request;
+// otherwise a request larger than the burst could never proceed.
 func (b bucket) has(r Rate, n int, now world.Time) bool {
 	if r.Every == 0 || n == 0 {
 		return true
@@ -35,8 +35,8 @@ func (b bucket) take(r Rate, n int, now world.Time) bucket {
 	return b
 }
 
-// tokens limit the rate at which peers are added to and removed from each store: the load on its disk and network may
-// outlast the operator.
+// tokens limits the rate at which peers are added to and removed from each store, since the
+// resulting disk and network load may outlast the operator.
 type tokens struct {
 	add, remove Rate
 	adds        map[uint64]bucket
@@ -47,7 +47,7 @@ func newTokens(add, remove Rate) tokens {
 	return tokens{add: add, remove: remove, adds: map[uint64]bucket{}, removes: map[uint64]bucket{}}
 }
 
-// costs is what an operator needs of each store, in the order of its steps.
+// costs calls fn with the tokens that each of o's steps needs, in step order.
 func (o *Operator) costs(fn func(store uint64, adds, removes int)) {
 	for _, step := range o.Steps {
 		switch s := step.(type) {
@@ -61,7 +61,8 @@ func (o *Operator) costs(fn func(store uint64, adds, removes int)) {
 	}
 }
 
-// lacks names the first store that has no tokens for o, and of which kind; 0 if all have. Repair needs none.
+// lacks returns the first store that has too few tokens for o and the kind of token, or 0 if all
+// have enough. Repairs need no tokens.
 func (t *tokens) lacks(o *Operator) (store uint64, what string) {
 	if o.Kind.Priority() == PriorityRepair {
 		return 0, ""
@@ -78,7 +79,7 @@ func (t *tokens) lacks(o *Operator) (store uint64, what string) {
 	return store, what
 }
 
-// pay takes what o needs. Repair takes its tokens too, and more of them than there are.
+// pay takes the tokens for o. Repairs also pay, and may overdraw a bucket.
 func (t *tokens) pay(o *Operator) {
 	o.costs(func(id uint64, adds, removes int) {
 		if adds > 0 && t.add.Every > 0 {

@@ -1,5 +1,5 @@
-// Package pdtest describes clusters for tests of PD. It reads regions from the one-line form that
-// they print in, so that golden scripts and tables go in as they come out.
+// Package pdtest provides helpers for PD tests. It parses regions from the one-line format in which
+// they are printed, so that scripts and tables use the same notation for input and output.
 package pdtest
 
 import (
@@ -16,7 +16,7 @@ import (
 
 var regionLine = regexp.MustCompile(`^r(\d+) \[([^,]*),([^)]*)\) v(\d+) c(\d+) \{([^}]*)\}(.*)$`)
 
-// Region reads what core.RegionInfo.String prints, for plain keys only.
+// Region parses the output of core.RegionInfo.String. Keys that need escaping are not supported.
 func Region(line string) (*core.RegionInfo, error) {
 	m := regionLine.FindStringSubmatch(strings.TrimSpace(line))
 	if m == nil {
@@ -76,7 +76,8 @@ func set(r *core.RegionInfo, attr string) error {
 	return nil
 }
 
-// peerOn invents a peer where there is none: tests want to send nonsense as well.
+// peerOn returns r's peer on a store. If there is none, it fabricates one, so that tests can send
+// invalid input.
 func peerOn(r *core.RegionInfo, store string) *metapb.Peer {
 	if p := region.FindPeer(r.Region, number(store)); p != nil {
 		return p
@@ -84,13 +85,13 @@ func peerOn(r *core.RegionInfo, store string) *metapb.Peer {
 	return &metapb.Peer{Id: 9999, StoreId: number(store)}
 }
 
-// number reads what the expressions above have found to be digits, or nonsense as 0.
+// number parses a decimal number. It returns 0 for malformed input.
 func number(s string) uint64 {
 	n, _ := strconv.ParseUint(s, 10, 64)
 	return n
 }
 
-// MustRegion is Region for lines that are part of a test's source.
+// MustRegion is like Region but panics on error.
 func MustRegion(line string) *core.RegionInfo {
 	r, err := Region(line)
 	if err != nil {
@@ -99,7 +100,7 @@ func MustRegion(line string) *core.RegionInfo {
 	return r
 }
 
-// Store returns the store of that id at its customary address.
+// Store returns the metadata of a store with the given ID and its default address.
 func Store(id uint64) *metapb.Store {
 	return &metapb.Store{Id: id, Address: fmt.Sprintf("%d/0", id)}
 }
