@@ -19,38 +19,41 @@ import (
 )
 
 const (
-	// fileBytesMax is about where a file ends, in bytes of keys and values. What was interrupted goes on at the file that
-	// was not complete.
+	// fileBytesMax is the default approximate size of a file, in bytes of keys and values. An
+	// interrupted job resumes at the first incomplete file.
 	fileBytesMax = 256 << 20
-	// patience is how long a cluster may answer nothing before a backup or a restore gives up.
+	// patience is how long a backup or restore retries without progress before it fails.
 	patience = time.Minute
-	// pause is that between two attempts, each of which the client has made something of already.
+	// pause is the delay between two attempts, each of which includes the client's own retries.
 	pause = 100 * time.Millisecond
-	// tellEvery is how often people hear how far it is.
+	// tellEvery is the interval between progress reports.
 	tellEvery = 2 * time.Second
 )
 
-// Client is what a backup needs of a cluster: the calls of client.Client, or of client.TxnClient.
+// Client is the subset of the methods of client.Client and client.TxnClient that backup and restore
+// use.
 type Client interface {
 	ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error)
 	BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error)
 	DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error)
 }
 
-// Job is a backup or a restore. It belongs to the function that Proc was given to.
+// Job is a backup or a restore. It must be used only from the function that runs Proc.
 type Job struct {
 	Proc   world.Proc
 	Client Client
-	// Cluster is the id of Client's cluster. ClusterNamed says that the caller has chosen the cluster by that id.
+	// Cluster is the ID of Client's cluster. ClusterNamed indicates that the user selected the
+	// cluster explicitly by that ID.
 	Cluster      uint64
 	ClusterNamed bool
-	// Dir is the folder of the backup.
+	// Dir is the backup directory.
 	Dir string
-	// Tell hears now and then how far it is, and at which key.
+	// Tell, if not nil, is called periodically with the totals so far and the current key.
 	Tell func(Total, []byte)
-	// Now is the time of day, which the manifest has for people.
+	// Now returns the wall-clock time, which the manifest records for information only.
 	Now func() time.Time
-	// FileBytesMax is about where a file ends; 0 is for people.
+	// FileBytesMax is the approximate size of a file, in bytes of keys and values. Zero means 256
+	// MiB.
 	FileBytesMax int64
 
 	told world.Time
@@ -63,8 +66,8 @@ func (j *Job) tell(t Total, at []byte) {
 	}
 }
 
-// insist does f until it succeeds, ctx ends, or the cluster has not answered for too long. f must be such that it may be
-// done twice.
+// insist calls f until it succeeds, fails with ErrInvalid, ctx is done, or the retry timeout
+// expires. f must be idempotent.
 func (j *Job) insist(ctx context.Context, f func() error) error {
 	for began := j.Proc.Now(); ; {
 		if ctx.Err() != nil {
@@ -78,7 +81,7 @@ func (j *Job) insist(ctx context.Context, f func() error) error {
 	}
 }
 
-// read returns a page of the cluster, as client.Client.ScanPart does.
+// read returns one page of a scan; see client.Client.ScanPart.
 func (j *Job) read(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	err = j.insist(ctx, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)
@@ -87,7 +90,8 @@ func (j *Job) read(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPai
 	return pairs, next, last, err
 }
 
-// Backup writes the pairs of [from, to) into the folder. A backup of the same range that was interrupted there goes on.
+// Backup writes the key-value pairs in [from, to) to j.Dir, which must be empty or missing. If
+// j.Dir holds an interrupted backup of the same range and cluster, Backup resumes it.
 func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	if err := region.CheckRange(from, to); err != nil {
 		return Manifest{}, err
@@ -101,7 +105,7 @@ func (j *Job) Backup(ctx context.Context, from, to []byte) (Manifest, error) {
 	return m, err
 }
 
-// begin makes the folder ready, and returns the manifest to go on with.
+// begin prepares the directory and returns the manifest from which to continue.
 func (j *Job) begin(from, to []byte) (Manifest, error) {
 	fresh := Manifest{
 		Kind: kind, Version: version, Consistency: consistency, From: from, To: to, Began: j.Now().UTC(), Unfinished: true, Next: from,
@@ -135,10 +139,10 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	return m, sweep(j.Dir)
 }
 
-// isOtherCluster says whether a backup was made of another cluster than the job's.
+// isOtherCluster reports whether m describes a backup of a cluster other than the job's.
 func (j *Job) isOtherCluster(m Manifest) bool { return m.Cluster != 0 && m.Cluster != j.Cluster }
 
-// sweep removes what an interrupted backup has left.
+// sweep removes the temporary files of an interrupted backup.
 func sweep(dir string) error {
 	left, err := filepath.Glob(filepath.Join(strings.NewReplacer("*", `\*`, "?", `\?`, "[", `\[`).Replace(dir), "*.new"))
 	for _, path := range left {
@@ -147,7 +151,7 @@ func sweep(dir string) error {
 	return err
 }
 
-// rangeText is a range for people.
+// rangeText formats a key range for messages.
 func rangeText(from, to []byte) string {
 	begin, end := "the beginning", "the end"
 	if len(from) > 0 {
@@ -159,7 +163,7 @@ func rangeText(from, to []byte) string {
 	return begin + " to " + end
 }
 
-// nextFile writes the next file, and notes it in m.
+// nextFile writes the next file and adds it to m.
 func (j *Job) nextFile(ctx context.Context, m *Manifest) (err error) {
 	w, err := create(j.Dir, len(m.Files))
 	if err != nil {

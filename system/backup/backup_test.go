@@ -41,7 +41,7 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	return c
 }
 
-// within runs f as the only client of a cluster.
+// within runs f as the only client of c.
 func within(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
 	t.Helper()
 	done := false
@@ -78,7 +78,7 @@ func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
 	}
 }
 
-// busyCaller refuses nine of ten requests to stores with ServerIsBusy.
+// busyCaller rejects 90% of the requests to stores with ServerIsBusy.
 type busyCaller struct{ kvclient.Caller }
 
 func (c busyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Duration) (*ordealpb.Response, error) {
@@ -88,7 +88,7 @@ func (c busyCaller) CallStore(to world.Addr, call wire.Call, timeout time.Durati
 	return c.Caller.CallStore(to, call, timeout)
 }
 
-// fill writes every key, and returns what is there.
+// fill writes every key and returns the written data.
 func fill(t *testing.T, j *backup.Job) map[string]string {
 	all := map[string]string{}
 	var rest []*kvrpcpb.KvPair
@@ -104,7 +104,7 @@ func fill(t *testing.T, j *backup.Job) map[string]string {
 	return all
 }
 
-// held is what a cluster holds.
+// held returns the cluster's contents.
 func held(t *testing.T, j *backup.Job) map[string]string {
 	found, _, err := j.Client.(*kvclient.Client).Scan(nil, nil, 10*keys)
 	require.NoError(t, err)
@@ -115,7 +115,8 @@ func held(t *testing.T, j *backup.Job) map[string]string {
 	return all
 }
 
-// TestThereAndBack backs up and restores while regions split, merge and move, stores crash, and messages get lost or come late.
+// TestThereAndBack checks backup and restore while regions split, merge and move, stores crash, and
+// messages are lost or delayed.
 func TestThereAndBack(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](3, 12) {
@@ -148,7 +149,7 @@ func TestThereAndBack(t *testing.T) {
 	}
 }
 
-// TestInterrupted: both go on where they were.
+// TestInterrupted checks that an interrupted backup or restore resumes where it stopped.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
 	within(t, newCluster(t, 1, 3, key(100), key(500)), func(j *backup.Job) {
@@ -156,7 +157,7 @@ func TestInterrupted(t *testing.T) {
 		tells := 0
 		interrupted := func() context.Context {
 			ctx, cancel := context.WithCancel(t.Context())
-			j.Proc.Sleep(5 * time.Second) // something is told at once
+			j.Proc.Sleep(5 * time.Second) // makes the first progress report immediate
 			j.Tell = func(backup.Total, []byte) { tells++; cancel() }
 			return ctx
 		}
@@ -187,7 +188,8 @@ func TestInterrupted(t *testing.T) {
 	})
 }
 
-// TestSlowDeletion: a cluster that is slow, but goes on, may take as long as it needs to delete what is there.
+// TestSlowDeletion checks that deleting the existing data does not time out as long as a slow
+// cluster makes progress.
 func TestSlowDeletion(t *testing.T) {
 	t.Parallel()
 	var borders [][]byte
@@ -206,7 +208,8 @@ func TestSlowDeletion(t *testing.T) {
 	})
 }
 
-// TestOtherCluster: a backup does not go on in another cluster, and replaces data there only if the caller names it.
+// TestOtherCluster checks that a backup cannot be resumed on another cluster, and that a restore
+// replaces another cluster's data only if the user names that cluster.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	within(t, newCluster(t, 1, 3), func(j *backup.Job) {

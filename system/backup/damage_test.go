@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// made writes a backup of two files into a new folder.
+// made writes a backup with two files to a new directory and returns its path.
 func made(t testing.TB, value string) string {
 	dir := t.TempDir()
 	m := Manifest{Kind: kind, Version: version, To: []byte("z")}
@@ -31,7 +31,8 @@ func made(t testing.TB, value string) string {
 	return dir
 }
 
-// TestDamage: whatever happened to a backup, it is refused before anybody writes. The job has no client to do so with.
+// TestDamage checks that a corrupt backup is rejected before any write. The job has no client, so a
+// write would panic.
 func TestDamage(t *testing.T) {
 	t.Parallel()
 	_, err := Verify(made(t, "x"))
@@ -80,7 +81,8 @@ func TestDamage(t *testing.T) {
 	}
 }
 
-// FuzzPairs: any file gives pairs that a store takes, or an error. Pairs that were read are written and read again alike.
+// FuzzPairs checks that any input yields either an error or pairs that a store accepts, and that
+// the pairs survive a round trip.
 func FuzzPairs(f *testing.F) {
 	f.Add([]byte(`{"key":"YQ==","value":"MQ=="}` + "\n"))
 	f.Add([]byte(`{"key":"YQ==","value":null} {}`))
@@ -109,7 +111,7 @@ func FuzzPairs(f *testing.F) {
 	})
 }
 
-// FuzzFile has strangers write a whole file and its manifest: an answer or an error, and no panic.
+// FuzzFile checks that an arbitrary data file and manifest never cause a panic.
 func FuzzFile(f *testing.F) {
 	dir := made(f, "x")
 	packed, err := os.ReadFile(filepath.Join(dir, fileName(0)))

@@ -1,17 +1,18 @@
-// Package backup writes a range of keys into a folder, and a folder back into a cluster.
+// Package backup backs up a key range to a directory and restores it into a cluster.
 //
-// A backup is a manifest and files of pairs. A file is lines of JSON, a pair each, with key and value in base64, packed by
-// zstd: `zstd -dc 000001.jsonl.zst` shows it. The files follow each other in the order of keys, and the manifest says of
-// each how many pairs it has, and its SHA-256.
+// A backup consists of a manifest and data files. Each data file is zstd-compressed JSON Lines with
+// one base64-encoded key-value pair per line; `zstd -dc 000001.jsonl.zst` prints it. The files are
+// in key order, and the manifest records the pair count and SHA-256 of each.
 //
-// # What a backup shows
+// # Backup consistency
 //
-// The range is read in pages of up to 4 MiB. A page is what one region held at one moment, read as any client reads, so
-// a write that was acknowledged before the backup began is in it. Between two pages others may write. A backup made while
-// nobody writes is therefore exact; otherwise each pair is one that the cluster held at some moment between the
-// beginning and the end.
+// The range is read in pages of up to 4 MiB. Each page is a linearizable read of one region, so the
+// backup reflects every write acknowledged before it began. Other clients may write between two
+// pages. A backup is therefore exact if there are no concurrent writes; otherwise, each pair
+// existed at some time between the start and the end of the backup.
 //
-// # What a restore promises
+// # Restore guarantees
 //
-// All files are checked before anything is written. A restore that was interrupted goes on when it is done again.
+// All files are verified before anything is written. Running an interrupted restore again resumes
+// it.
 package backup

@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// ValueIn is what a backup has for a key.
+// ValueIn returns the value of key in the backup in dir, or nil.
 func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 	m, err := Read(dir)
 	require.NoError(t, err)
@@ -23,5 +23,5 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 	return value
 }
 
-// Empty is the first part of a restore that replaces what is there.
+// Empty runs the deletion phase of a restore with replace.
 func (j *Job) Empty(ctx context.Context) error { return j.empty(ctx, Manifest{}) }

@@ -20,14 +20,15 @@ import (
 )
 
 const (
-	// lineBytesMax bounds a line of a file. The longest key and value take 1.4 MiB in base64.
+	// lineBytesMax is the maximum length of a line in a data file. The longest key and value take
+	// 1.4 MiB in base64.
 	lineBytesMax = 2 << 20
-	// windowBytesMax bounds what a packed file has a reader remember.
+	// windowBytesMax limits the zstd window size, and thus the reader's memory use.
 	windowBytesMax = 8 << 20
 	fileBuffer     = 256 << 10
 )
 
-// pair is one line.
+// pair is one line of a data file.
 type pair struct {
 	Key   []byte `json:"key"`
 	Value []byte `json:"value"`
@@ -35,7 +36,7 @@ type pair struct {
 
 func (p pair) bytes() int64 { return int64(len(p.Key) + len(p.Value)) }
 
-// fileWriter writes one file. It gets its name when it is complete.
+// fileWriter writes one data file under a temporary name, and renames it when it is complete.
 type fileWriter struct {
 	dir  string
 	file File
@@ -58,7 +59,7 @@ func create(dir string, number int) (*fileWriter, error) {
 	return w, err
 }
 
-// write adds pairs. What json.Marshal makes of a pair is the same, at a fraction of the speed.
+// write appends pairs. The output equals that of json.Marshal, which is much slower.
 func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 	for _, p := range pairs {
 		w.line = append(w.line[:0], `{"key":"`...)
@@ -74,7 +75,7 @@ func (w *fileWriter) write(pairs []*kvrpcpb.KvPair) error {
 	return nil
 }
 
-// finish completes the file.
+// finish completes the file and makes it durable.
 func (w *fileWriter) finish() (File, error) {
 	err := errors.Join(w.pack.Close(), w.out.Flush())
 	if info, errInfo := w.f.Stat(); errInfo == nil {
@@ -84,14 +85,15 @@ func (w *fileWriter) finish() (File, error) {
 	return w.file, keep(w.f, filepath.Join(w.dir, w.file.Name), err)
 }
 
-// abandon closes a file that is not complete.
+// abandon closes and removes an incomplete file.
 func (w *fileWriter) abandon() {
 	w.pack.Close()
 	w.f.Close()
 	os.Remove(w.f.Name())
 }
 
-// read gives each pair of a file to f. It fails with the error of f, or if the file is not the one that the manifest means.
+// read calls f for each pair in the file. It returns f's error, or an error if the file does not
+// match the manifest.
 func (want File) read(dir string, f func(pair) error) error {
 	path := filepath.Join(dir, want.Name)
 	file, err := os.Open(path)
@@ -124,12 +126,13 @@ func (want File) read(dir string, f func(pair) error) error {
 	return nil
 }
 
-// damage is something that no file of a backup holds.
+// damage is the error for malformed file contents.
 type damage struct{ text string }
 
 func (d *damage) Error() string { return d.text }
 
-// readPairs gives each pair to f. It fails with damage, or with the error of f.
+// readPairs calls f for each pair in r. It returns f's error, or a *damage if the input is
+// malformed.
 func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 	lines := bufio.NewScanner(r)
 	lines.Buffer(nil, lineBytesMax)

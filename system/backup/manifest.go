@@ -13,38 +13,40 @@ import (
 )
 
 const (
-	// kind and version begin every manifest. The version rises when an older program could not read a backup any more.
+	// kind and version identify the manifest format. The version increases whenever older programs
+	// can no longer read a backup.
 	kind, version = "ordeal backup", 2
 	manifestFile  = "manifest.json"
-	// manifestBytesMax bounds the manifest: 4 MiB have room for some 10,000 files, of 256 MiB each.
+	// manifestBytesMax is the maximum size of a manifest. 4 MiB describe about 10,000 files of 256
+	// MiB each.
 	manifestBytesMax = 4 << 20
-	// consistency is what the manifest says of what is in the files.
+	// consistency is the description of the backup's consistency that is stored in the manifest.
 	consistency = "Each page of up to 4 MiB is what one region held at one moment between began and ended; writes may lie " +
 		"between two pages."
 )
 
-// Manifest says what a backup consists of.
+// Manifest describes the contents of a backup.
 type Manifest struct {
 	Kind        string `json:"kind"`
 	Version     int    `json:"version"`
 	Consistency string `json:"consistency"`
-	// Cluster is the id of the cluster that the backup was made of. Version 1 has none.
+	// Cluster is the ID of the source cluster. It is 0 in version 1.
 	Cluster uint64 `json:"cluster_id,omitempty,string"`
-	// From and To are the range, in base64; an empty To is the end of the key space.
+	// From and To delimit the key range [From, To). An empty To means no upper bound.
 	From  []byte    `json:"from"`
 	To    []byte    `json:"to"`
 	Began time.Time `json:"began"`
 	Ended time.Time `json:"ended"`
-	// Unfinished says that the backup was interrupted. Next is where it goes on.
+	// Unfinished is set while the backup is incomplete. Next is the key at which it resumes.
 	Unfinished bool   `json:"unfinished,omitempty"`
 	Next       []byte `json:"next,omitempty"`
 	Total
 	Files []File `json:"files"`
-	// Sum is the SHA-256 of the manifest without it.
+	// Sum is the SHA-256 of the manifest without this field.
 	Sum string `json:"sum,omitempty"`
 }
 
-// Total is how much there is: pairs, and the bytes of their keys and values.
+// Total counts key-value pairs and the bytes of their keys and values.
 type Total struct {
 	Pairs int64 `json:"pairs"`
 	Bytes int64 `json:"bytes"`
@@ -55,30 +57,31 @@ func (t *Total) add(o Total) {
 	t.Bytes += o.Bytes
 }
 
-// File is one file of pairs.
+// File describes one data file.
 type File struct {
 	Name string `json:"name"`
 	Total
-	// Size is that of the file, in bytes, and SHA256 is its sum.
+	// Size is the size of the compressed file in bytes, and SHA256 is its checksum.
 	Size   int64  `json:"size"`
 	SHA256 string `json:"sha256"`
 }
 
-// fileName is the name of a backup's i-th file.
+// fileName returns the name of a backup's i-th data file.
 func fileName(i int) string { return fmt.Sprintf("%06d.jsonl.zst", i+1) }
 
-// sum is the checksum that belongs into the manifest.
+// sum returns the checksum of the manifest.
 func (m Manifest) sum() string {
 	m.Sum = ""
 	text, err := json.Marshal(m)
 	if err != nil {
-		panic(fmt.Sprintf("backup: marshal a manifest: %v", err)) // it has nothing that can't be
+		// unreachable: all fields can be marshaled
+		panic(fmt.Sprintf("backup: marshal a manifest: %v", err))
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
 }
 
-// write replaces the manifest in dir, whole or not at all.
+// write atomically replaces the manifest in dir.
 func (m Manifest) write(dir string) error {
 	m.Sum = m.sum()
 	text, err := json.MarshalIndent(m, "", "  ")
@@ -93,8 +96,8 @@ func (m Manifest) write(dir string) error {
 	return keep(f, filepath.Join(dir, manifestFile), err)
 }
 
-// keep gives a file that was written its name, so that neither name nor content is lost when the power fails. err is
-// what went wrong before.
+// keep syncs and closes f and renames it to path, so that both name and contents survive a power
+// loss. If err, an earlier write error, is not nil, keep skips the rename and returns it.
 func keep(f *os.File, path string, err error) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
@@ -109,10 +112,11 @@ func keep(f *os.File, path string, err error) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// ErrNone says that there is no backup in a folder.
+// ErrNone indicates that a directory contains no backup.
 var ErrNone = errors.New("there is no backup")
 
-// Read returns the manifest in a folder, which may be unfinished.
+// Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNone if
+// there is no manifest.
 func Read(dir string) (Manifest, error) {
 	path := filepath.Join(dir, manifestFile)
 	info, err := os.Stat(path)
@@ -136,7 +140,7 @@ func Read(dir string) (Manifest, error) {
 	return m, nil
 }
 
-// parse reads a manifest. Its errors go on after the name of the file.
+// parse decodes and validates a manifest. Its error messages are meant to follow the file name.
 func parse(text []byte) (m Manifest, err error) {
 	var begin struct {
 		Kind    string `json:"kind"`

@@ -16,8 +16,8 @@ import (
 	"ordeal/world"
 )
 
-// TestRealCluster backs up while regions split, merge and change leaders, and others write. What nobody wrote meanwhile is
-// there as it was, and a counter is between its values at the beginning and at the end.
+// TestRealCluster runs backups during concurrent writes, splits and merges. Unmodified keys must be
+// intact, and a counter must lie between its values at the start and the end of the backup.
 func TestRealCluster(t *testing.T) {
 	t.Parallel()
 	const (
@@ -93,7 +93,7 @@ func TestRealCluster(t *testing.T) {
 			m, err = job(p, dir).Backup(t.Context(), nil, nil)
 			return err
 		}))
-		after := written.Load() + 1 // one may be under way
+		after := written.Load() + 1 // one write may be in flight
 		require.EqualValues(t, still+1, m.Pairs)
 		require.EqualValues(t, still*(5+value+5)+len(counter)+8, m.Bytes)
 		_, err := backup.Verify(dir)

@@ -12,10 +12,11 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// errFound ends a search.
+// errFound stops an iteration early.
 var errFound = errors.New("found")
 
-// Verify reads a whole backup, and fails with what is wrong with it.
+// Verify reads the whole backup in dir and returns its manifest. It returns an error if the backup
+// is unfinished or corrupt.
 func Verify(dir string) (Manifest, error) {
 	m, err := Read(dir)
 	if err != nil {
@@ -47,7 +48,7 @@ func Verify(dir string) (Manifest, error) {
 	return m, nil
 }
 
-// strangers fails if there are files of pairs that the manifest does not name.
+// strangers returns an error if dir contains a file that the manifest does not list.
 func (m Manifest) strangers(dir string) error {
 	found, err := os.ReadDir(dir)
 	if err != nil {
@@ -61,14 +62,15 @@ func (m Manifest) strangers(dir string) error {
 	return nil
 }
 
-// roundsMax is how often a restore looks whether all is there, and writes what is not.
+// roundsMax is the number of times that a restore checks the cluster and writes the missing pairs.
 const roundsMax = 5
 
-// Restore writes a backup into the cluster, once all of it has been checked. The range must hold nothing else, unless
-// replace says that it is to be emptied before. What an interrupted restore has written is not written again. In the end
-// all is read back, as a deletion whose answer was lost may take effect late.
+// Restore verifies the backup in j.Dir and writes it to the cluster. The range must contain no
+// other data, unless replace is true, in which case it is deleted first. Pairs written by an
+// interrupted restore are skipped. Finally, Restore reads the range back, since a deletion whose
+// response was lost may take effect late.
 //
-// Nobody else should write to the range meanwhile.
+// No other client should write to the range during the restore.
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	m, err := Verify(j.Dir)
 	if err == nil && replace && j.isOtherCluster(m) && !j.ClusterNamed {
@@ -91,7 +93,7 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	return m, errors.Join(err, errors.New("what was restored is gone again: somebody deletes keys of this range. Have that end first"))
 }
 
-// write writes all pairs but the first ones.
+// write writes all pairs except the first from.
 func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 	b := &batch{job: j, ctx: ctx}
 	for _, f := range m.Files {
@@ -112,7 +114,7 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 	return b.flush()
 }
 
-// empty deletes what is in the range. Each step forwards shows that the cluster answers, so patience begins anew.
+// empty deletes all keys in the backup's range. Any progress resets the retry timeout.
 func (j *Job) empty(ctx context.Context, m Manifest) error {
 	for next, further := m.From, true; further; {
 		if err := j.insist(ctx, func() error {
@@ -129,8 +131,8 @@ func (j *Job) empty(ctx context.Context, m Manifest) error {
 	return nil
 }
 
-// there returns how many pairs, from the first one on, are in the cluster already. It fails if the cluster has anything in
-// the range that the backup does not have.
+// there returns the length of the prefix of the backup that the cluster already contains, in pairs.
+// It returns an error if the range contains data that is not in the backup.
 func (j *Job) there(ctx context.Context, m Manifest) (int64, error) {
 	c := &cursor{job: j, ctx: ctx, next: m.From, to: m.To}
 	var count, prefix int64
@@ -142,7 +144,7 @@ func (j *Job) there(ctx context.Context, m Manifest) (int64, error) {
 			case err != nil:
 				return err
 			case has == nil:
-				return errFound // the cluster has no more
+				return errFound // the cluster has no more keys
 			case bytes.Compare(has.GetKey(), p.Key) > 0:
 				gap = true
 			case !bytes.Equal(has.GetKey(), p.Key) || !bytes.Equal(has.GetValue(), p.Value):
@@ -174,7 +176,7 @@ func occupied(m Manifest, key []byte) error {
 		"is there, or restore into an empty cluster", rangeText(m.From, m.To), region.FormatKey(key))
 }
 
-// cursor reads what the cluster holds, pair by pair.
+// cursor iterates over the cluster's pairs.
 type cursor struct {
 	job      *Job
 	ctx      context.Context
@@ -183,7 +185,7 @@ type cursor struct {
 	last     bool
 }
 
-// peek returns the next pair, or nil.
+// peek returns the next pair without consuming it, or nil at the end.
 func (c *cursor) peek() (*kvrpcpb.KvPair, error) {
 	for len(c.pairs) == 0 && !c.last {
 		var err error
@@ -206,7 +208,7 @@ type batch struct {
 	done  Total
 }
 
-// batchBytesMax leaves others room between two batches.
+// batchBytesMax keeps batches small, so that other clients' requests can run between them.
 const batchBytesMax = region.BatchBytesMax / 4
 
 func (b *batch) add(p pair) error {
@@ -220,7 +222,7 @@ func (b *batch) add(p pair) error {
 	return nil
 }
 
-// flush writes all of it. That a batch may be written twice changes nothing.
+// flush writes the batch. Retries are safe because the write is idempotent.
 func (b *batch) flush() error {
 	for rest := b.pairs; len(rest) > 0; {
 		if err := b.job.insist(b.ctx, func() error {

@@ -9,7 +9,7 @@ import (
 	"ordeal/system/client"
 )
 
-// BenchmarkPut is a put through gRPC to three stores in this process.
+// BenchmarkPut measures puts over gRPC to three in-process stores.
 func BenchmarkPut(b *testing.B) {
 	c, err := client.New(servertest.Start(b, nil).PDs, client.Options{})
 	require.NoError(b, err)

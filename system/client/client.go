@@ -1,24 +1,26 @@
-// Package client is how applications use a cluster. A Client finds the store that has a key, goes on when another one
-// takes over, and is safe for concurrent use.
+// Package client is the Go client for applications. A [Client] routes each request to the store
+// that serves the key, follows leader changes, and is safe for concurrent use.
 //
 //	c, err := client.New([]string{"127.0.0.1:7401"}, client.Options{})
 //	if err != nil { … }
 //	defer c.Close()
 //	if err := c.Put(ctx, []byte("a"), []byte("1")); errors.Is(err, client.ErrUnknown) { … }
 //
-// # What an error says
+// # Errors
 //
-// Every call ends in one of three ways:
+// Every call has one of three outcomes:
 //
-//   - without an error: it was done, once;
-//   - with ErrUnknown: it was sent, and nobody can say whether it took effect, or still will. Read the key to find out.
-//     It was not sent again;
-//   - with any other error: it had no effect and never will.
+//   - No error: the call took effect exactly once.
+//   - [ErrUnknown]: the request was sent, and may have taken effect or may still do so. It was not
+//     retried. Read the key to find out.
+//   - Any other error: the call had no effect and never will.
 //
-// A compare-and-swap that was applied is therefore never reported as "not swapped". TiKV's own client, which works with
-// the same cluster, can do that: it sends a call again if the answer is lost, and then sees its own value.
+// A compare-and-swap that was applied is therefore never reported as "not swapped". TiKV's client,
+// which works with the same cluster, can report that: it retries a call whose response was lost,
+// and then sees its own value.
 //
-// The context bounds a call. If it ends while a write is under way, the outcome is unknown.
+// The context limits the duration of a call. If it ends while a write is in flight, the outcome is
+// unknown.
 package client
 
 import (
@@ -33,55 +35,59 @@ import (
 )
 
 var (
-	// ErrUnknown: the write may have taken effect, once, or may yet do so.
+	// ErrUnknown indicates that a write may have taken effect, at most once, or may still do so.
 	ErrUnknown = kvclient.ErrOutcomeUnknown
-	// ErrNotDone: the call had no effect and never will, or a read got no answer. The error says why.
+	// ErrNotDone indicates that a call had no effect and never will, or that a read got no
+	// response. The message includes the cause.
 	ErrNotDone = kvclient.ErrNotExecuted
-	// ErrInvalid: no store would accept such a key, value or range.
+	// ErrInvalid indicates an invalid key, value or range.
 	ErrInvalid = kvclient.ErrInvalid
-	// ErrConflict: the transaction had no effect, because of another one.
+	// ErrConflict indicates that a transaction had no effect because it conflicted with another.
 	ErrConflict = kvclient.ErrConflict
 )
 
 const (
-	// TimeoutDefault bounds a call whose context has no deadline.
+	// TimeoutDefault is the default for Options.Timeout.
 	TimeoutDefault = 10 * time.Second
-	// CallsMaxDefault is how many calls are under way at a time; more wait.
+	// CallsMaxDefault is the default for Options.CallsMax.
 	CallsMaxDefault = 1024
 )
 
-// Options may be left empty.
+// Options configures a Client. The zero value selects the defaults.
 type Options struct {
-	// ClusterID is the id of the cluster, as `ordeal ctl doctor` prints it. With 0 it is that of the first member of PD that
-	// answers. Nodes of other clusters refuse the client.
+	// ClusterID is the cluster ID, as printed by `ordeal ctl doctor`. If it is 0, the client adopts
+	// the ID of the first PD member that responds. Nodes of other clusters reject the client.
 	ClusterID uint64
-	// TLS is for a cluster that wants it. Without it, everybody on the way can read and change what is sent.
+	// TLS is the configuration for a cluster that requires TLS. If it is nil, traffic is neither
+	// encrypted nor authenticated.
 	TLS *tls.Config
-	// Timeout bounds a call whose context has no deadline. 0 stands for TimeoutDefault.
+	// Timeout limits a call whose context has no deadline. Zero means TimeoutDefault.
 	Timeout time.Duration
-	// CallsMax is how many calls are under way at a time. 0 stands for CallsMaxDefault.
+	// CallsMax is the maximum number of concurrent calls; further calls wait. Zero means
+	// CallsMaxDefault.
 	CallsMax int
 }
 
-// Client is a client of one cluster.
+// Client is a client of one cluster. It is safe for concurrent use.
 type Client struct {
 	net     *transport.Network
 	timeout time.Duration
-	// idle are sessions that nobody uses; open has an element for each that somebody does.
+	// idle holds the unused sessions. open is a semaphore with one element per session in use.
 	idle chan *session
 	open chan struct{}
 }
 
-// session is one call at a time, with what it has learnt about regions.
+// session runs one call at a time and has its own region cache.
 type session struct {
 	kv     *kvclient.Client
 	caller *transport.Caller
-	// pdMembers is the version of the list of PD's members that kv has.
+	// pdMembers is the version of the PD member list that kv uses.
 	pdMembers int
 }
 
-// New returns a client of the cluster whose PD has members at these addresses, as host:port. One is enough
-// if it is up: the others are learned. It connects with the first call.
+// New returns a client for the cluster with the given PD member addresses (host:port). One
+// reachable member is enough, since the client discovers the others. The client connects on its
+// first call. New returns an error if pdMembers is empty.
 func New(pdMembers []string, o Options) (*Client, error) {
 	if len(pdMembers) == 0 {
 		return nil, errors.New("client: want the address of a member of the placement driver, as host:port")
@@ -98,10 +104,10 @@ func New(pdMembers []string, o Options) (*Client, error) {
 	}, nil
 }
 
-// Close ends all calls and connections.
+// Close closes all connections, which aborts the calls in progress.
 func (c *Client) Close() error { return c.net.Close() }
 
-// do runs f with a session of its own.
+// do runs f with exclusive use of a session.
 func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 	if _, own := ctx.Deadline(); !own {
 		var cancel context.CancelFunc
@@ -128,7 +134,7 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 		s.pdMembers = version
 	}
 	err := s.run(ctx, f)
-	c.idle <- s // there is room for all that are open
+	c.idle <- s // never blocks: the capacity equals that of open
 	return err
 }
 
@@ -147,7 +153,8 @@ func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error
 	return err
 }
 
-// Get reads a key. found is false if it is absent; an empty value is a value.
+// Get returns the value of key. found is false if the key does not exist; an empty value counts as
+// found.
 func (c *Client) Get(ctx context.Context, key []byte) (value []byte, found bool, err error) {
 	err = c.do(ctx, func(kv *kvclient.Client) (err error) {
 		value, found, _, err = kv.Get(key)
@@ -156,7 +163,7 @@ func (c *Client) Get(ctx context.Context, key []byte) (value []byte, found bool,
 	return value, found, err
 }
 
-// Put writes a key.
+// Put sets the value of key.
 func (c *Client) Put(ctx context.Context, key, value []byte) error {
 	return c.do(ctx, func(kv *kvclient.Client) error {
 		_, err := kv.Put(key, value)
@@ -164,7 +171,7 @@ func (c *Client) Put(ctx context.Context, key, value []byte) error {
 	})
 }
 
-// Delete removes a key. That it is absent is no error.
+// Delete removes key. Deleting a missing key is not an error.
 func (c *Client) Delete(ctx context.Context, key []byte) error {
 	return c.do(ctx, func(kv *kvclient.Client) error {
 		_, err := kv.Delete(key)
@@ -172,13 +179,14 @@ func (c *Client) Delete(ctx context.Context, key []byte) error {
 	})
 }
 
-// Value is what a key holds, or that it holds nothing.
+// Value is the state of a key. Found is false if the key does not exist.
 type Value struct {
 	Value []byte
 	Found bool
 }
 
-// CompareAndSwap writes value if the key holds what old says. seen is what it held before.
+// CompareAndSwap sets key to value if its current state equals old. seen is the state before the
+// call.
 func (c *Client) CompareAndSwap(ctx context.Context, key []byte, old Value, value []byte) (swapped bool, seen Value, err error) {
 	err = c.do(ctx, func(kv *kvclient.Client) (err error) {
 		swapped, seen.Value, seen.Found, _, err = kv.CompareAndSwap(key, old.Value, !old.Found, value)
@@ -187,11 +195,11 @@ func (c *Client) CompareAndSwap(ctx context.Context, key []byte, old Value, valu
 	return swapped, seen, err
 }
 
-// Pair is a key and what it holds.
+// Pair is a key-value pair.
 type Pair struct{ Key, Value []byte }
 
-// Scan reads up to limit pairs of [start, end) in ascending order; an empty end is the end of the key space. The pairs
-// of one region are read at one moment, up to 4 MiB of them.
+// Scan returns up to limit pairs in [start, end) in ascending key order. An empty end means no
+// upper bound. The pairs of one region are read atomically, up to 4 MiB at a time.
 func (c *Client) Scan(ctx context.Context, start, end []byte, limit int) ([]Pair, error) {
 	var pairs []Pair
 	err := c.do(ctx, func(kv *kvclient.Client) error {
@@ -204,8 +212,8 @@ func (c *Client) Scan(ctx context.Context, start, end []byte, limit int) ([]Pair
 	return pairs, err
 }
 
-// DeleteRange removes the keys of [start, end), region by region; an empty end is the end of the key space. After
-// ErrUnknown some of them may be gone.
+// DeleteRange removes the keys in [start, end), one region at a time. An empty end means no upper
+// bound. After ErrUnknown, some of the keys may have been deleted.
 func (c *Client) DeleteRange(ctx context.Context, start, end []byte) error {
 	return c.do(ctx, func(kv *kvclient.Client) error {
 		_, _, err := kv.DeleteRange(start, end)

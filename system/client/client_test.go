@@ -71,8 +71,9 @@ func TestNobodyThere(t *testing.T) {
 	require.ErrorContains(t, err, "connection refused")
 }
 
-// TestSwapsAreCountedOnce has clients count up a key by compare-and-swap while stores crash and connections break. A swap that was applied but
-// reported as "not swapped" would make the sum larger than what anybody answers for.
+// TestSwapsAreCountedOnce increments a counter with compare-and-swap while stores crash and
+// connections break. A swap that was applied but reported as "not swapped" would push the counter
+// above the number of successful and indeterminate calls.
 func TestSwapsAreCountedOnce(t *testing.T) {
 	t.Parallel()
 	const clients, crashes = 8, 3
@@ -118,7 +119,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 		for range 3 {
 			require.Eventually(t, func() bool { return swaps.Load() > before+10 }, time.Minute, time.Millisecond)
 			before = swaps.Load()
-			cluster.Break() // in the middle of calls
+			cluster.Break() // interrupt calls in flight
 		}
 		store := world.NodeID(1 + i%3)
 		require.NoError(t, cluster.World.Crash(store))
@@ -126,7 +127,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 	}
 	close(done)
 	work.Wait()
-	require.Eventually(t, func() bool { // what is unknown may yet take effect
+	require.Eventually(t, func() bool { // indeterminate swaps may still take effect
 		value, _, err := c.Get(t.Context(), key)
 		if err != nil {
 			return false
@@ -140,7 +141,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 	t.Logf("%d swaps, %d with an unknown outcome", swaps.Load(), unknown.Load())
 }
 
-// TestTransactions: clients move units between two keys at the same time, and none is lost.
+// TestTransactions checks that concurrent transfers between two keys lose no update.
 func TestTransactions(t *testing.T) {
 	t.Parallel()
 	const clients, moves = 4, 5
@@ -176,7 +177,7 @@ func TestTransactions(t *testing.T) {
 	require.ErrorContains(t, c.Put(t.Context(), keys[0], nil), "started with -api=txn")
 }
 
-// TestOtherCluster: PD refuses a client of another cluster for good, and so do stores at addresses that the client knows.
+// TestOtherCluster checks that PD and the stores permanently reject a client of another cluster.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
 	cluster := servertest.Start(t, nil)
@@ -186,7 +187,7 @@ func TestOtherCluster(t *testing.T) {
 
 	c := connect(t, cluster.PDs, client.Options{})
 	require.NoError(t, c.Put(t.Context(), []byte("a"), []byte("1")))
-	cluster.World.SetClusterID(2) // only the servers of stores look at this
+	cluster.World.SetClusterID(2) // only the store servers check this ID
 	require.Eventually(t, func() bool {
 		ctx, cancel := context.WithTimeout(t.Context(), 100*time.Millisecond)
 		defer cancel()

@@ -7,15 +7,17 @@ import (
 	"ordeal/system/kvclient"
 )
 
-// Write gives a key a value in a transaction, or deletes it.
+// Write is a transaction's mutation of one key. It sets Key to Value, or removes Key if Delete is
+// set.
 type Write struct {
 	Key, Value []byte
 	Delete     bool
 }
 
-// Transact runs a transaction with snapshot isolation, in a cluster that was started with -api=txn. It reads keys, which
-// may be none, and gives their values to change. Then it makes all writes that change returns, or none. It fails with
-// ErrConflict if another transaction has written one of their keys meanwhile; the caller may then try again.
+// Transact runs a transaction with snapshot isolation on a cluster started with -api=txn. It reads
+// keys, which may be empty, passes their values to change, and atomically applies the writes that
+// change returns. It returns ErrConflict if a concurrent transaction wrote one of the same keys;
+// the caller may then retry.
 func (c *Client) Transact(ctx context.Context, keys [][]byte, change func([]Value) []Write) error {
 	return c.do(ctx, func(kv *kvclient.Client) error {
 		t, err := kv.Begin(kvclient.TxnOptions{})

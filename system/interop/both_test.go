@@ -8,8 +8,8 @@ import (
 	"ordeal/system/client"
 )
 
-// TestBothClientsInOneProgram: Ordeal's own client and TiKV's register protobuf messages of different names, else this
-// program would end before its first test.
+// TestBothClientsInOneProgram checks that Ordeal's client and TiKV's client can be linked together.
+// Conflicting protobuf message names would cause a panic at startup.
 func TestBothClientsInOneProgram(t *testing.T) {
 	t.Parallel()
 	theirs := connect(t)

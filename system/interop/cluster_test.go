@@ -21,21 +21,21 @@ import (
 
 const (
 	stores = 3
-	// readyMax is how long the cluster may take to serve, on a machine that has other things to do.
+	// readyMax is the timeout for the cluster to start on a loaded machine.
 	readyMax = 30 * time.Second
 	stopMax  = 10 * time.Second
 )
 
-// program is what the tests start.
+// program is the path of the ordeal binary.
 var program string
 
-// running is the cluster that all tests of raw calls use; each has keys of its own.
+// running is the cluster shared by all raw API tests. Each test uses its own keys.
 var running *cluster
 
 func TestMain(m *testing.M) { os.Exit(runAll(m)) }
 
 func runAll(m *testing.M) int {
-	conf := &log.Config{Level: "fatal"} // the clients tell of every error that they get over
+	conf := &log.Config{Level: "fatal"} // the clients log every error that they retry
 	if logger, properties, err := log.InitLogger(conf); err == nil {
 		log.ReplaceGlobals(logger, properties)
 	}
@@ -65,10 +65,10 @@ func runAll(m *testing.M) int {
 	return code
 }
 
-// cluster is six processes, and the one that has started them.
+// cluster is an `ordeal up` process with its six nodes.
 type cluster struct {
 	up *exec.Cmd
-	// pdMembers is where clients reach PD, as host:port.
+	// pdMembers are the client addresses of PD, as host:port.
 	pdMembers []string
 	stores    []string
 }
@@ -79,7 +79,7 @@ func start(data string, args ...string) (*cluster, error) {
 	if err != nil {
 		return nil, err
 	}
-	defer said.Close() // the process has its own
+	defer said.Close() // the child process has its own descriptor
 	c.up.Stdout, c.up.Stderr = said, os.Stderr
 	if err := c.up.Start(); err != nil {
 		return nil, err
@@ -87,7 +87,7 @@ func start(data string, args ...string) (*cluster, error) {
 	return c, c.await(filepath.Join(data, "cluster.json"))
 }
 
-// find learns where clients reach the nodes.
+// find reads the nodes' client addresses from file.
 func (c *cluster) find(file string) error {
 	text, err := os.ReadFile(file)
 	if err != nil {
@@ -108,7 +108,8 @@ func (c *cluster) find(file string) error {
 	return nil
 }
 
-// await waits until the first region has all its replicas. file says where the nodes are, once they are started.
+// await waits until the first region has all its replicas. file lists the nodes' addresses once
+// they have started.
 func (c *cluster) await(file string) error {
 	end := time.Now().Add(readyMax)
 	for {
@@ -131,12 +132,12 @@ func (c *cluster) stop() error {
 	if err := c.up.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	late := time.AfterFunc(stopMax, func() { _ = c.up.Process.Kill() }) // then Wait tells of it
+	late := time.AfterFunc(stopMax, func() { _ = c.up.Process.Kill() }) // Wait reports the kill
 	defer late.Stop()
 	return c.up.Wait()
 }
 
-// region is what PD shows of a region; keys are in hexadecimal.
+// region is a region in PD's HTTP API. Keys are hexadecimal.
 type region struct {
 	ID       uint64 `json:"id"`
 	StartKey string `json:"start_key"`
@@ -160,12 +161,12 @@ func (c *cluster) regions() ([]region, error) {
 	return all.Regions, err
 }
 
-// order asks PD for an operator.
+// order submits an operator to PD.
 func (c *cluster) order(what map[string]any) error {
 	return c.http(http.MethodPost, "operators", what, nil)
 }
 
-// http asks PD over HTTP, whichever member answers.
+// http sends an HTTP request to the first PD member that responds.
 func (c *cluster) http(method, path string, body, answer any) error {
 	sent, err := json.Marshal(body)
 	if err != nil {
@@ -195,7 +196,7 @@ func (c *cluster) http(method, path string, body, answer any) error {
 	return fmt.Errorf("%s %s: nobody answers", method, path)
 }
 
-// connect returns one of TiKV's own clients.
+// connect returns a raw client of TiKV's client-go.
 func connect(t *testing.T, opts ...rawkv.ClientOpt) *rawkv.Client {
 	t.Helper()
 	c, err := rawkv.NewClientWithOpts(context.Background(), running.pdMembers, opts...)

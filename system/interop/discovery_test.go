@@ -13,8 +13,8 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestRegionsAreFoundByStream: clients of 2026 find regions by QueryRegion, and give up if there is none. Here the older
-// one is told to do so as well.
+// TestRegionsAreFoundByStream checks region lookup through QueryRegion, which clients from 2026 on
+// require. The test enables it in the older pinned client.
 func TestRegionsAreFoundByStream(t *testing.T) {
 	t.Parallel()
 	c := connect(t, rawkv.WithPDOptions(opt.WithEnableRouterClient(true)))
@@ -47,7 +47,8 @@ func TestQueryRegion(t *testing.T) {
 	}
 }
 
-// TestEtcdBesideTheDriver: new clients ask PD's port for etcd's members, and for settings that are kept there.
+// TestEtcdBesideTheDriver checks the etcd member list and metadata storage that newer clients query
+// on PD's port.
 func TestEtcdBesideTheDriver(t *testing.T) {
 	t.Parallel()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: running.pdMembers, DialTimeout: opMax})

@@ -1,7 +1,8 @@
-// Package interop drives Ordeal with the clients that people use for TiKV, unmodified: its Go client, with raw calls and with
-// transactions, and go-ycsb.
+// Package interop tests Ordeal with unmodified TiKV clients: client-go, with both the raw and the
+// transactional API, and go-ycsb.
 //
-// It is a module of its own, since those clients need an older gRPC than Ordeal. Its tests build the program, start a
-// cluster of six processes and talk to that. The versions in go.mod are pinned: newer ones of TiKV's client cannot be had
-// as modules, or do not build. Package seaweedfs has an old one.
+// It is a separate module because those clients need an older gRPC than Ordeal. The tests build the
+// ordeal binary and run against a cluster of six processes. The versions in go.mod are pinned,
+// since newer versions of client-go are unavailable as modules or do not build. Package seaweedfs
+// covers an older version.
 package interop

@@ -64,5 +64,5 @@ require (
 
 replace ordeal => ../../
 
-// The newest of TiKV's clients that is to be had uses what later versions have not.
+// The newest available client-go uses APIs that later versions of these modules have removed.
 replace google.golang.org/grpc => google.golang.org/grpc v1.65.0

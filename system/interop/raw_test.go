@@ -15,10 +15,10 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// opMax is how long one operation may take. TiKV's client pauses for seconds after some errors.
+// opMax is the timeout for one operation. TiKV's client backs off for seconds after some errors.
 const opMax = 20 * time.Second
 
-// changesMax is how long PD may take until it has accepted some changes of each kind.
+// changesMax is the timeout for PD to accept several changes of each kind.
 const changesMax = 60 * time.Second
 
 func TestRawCallsOneByOne(t *testing.T) {
@@ -70,7 +70,8 @@ func TestRawCallsOneByOne(t *testing.T) {
 	require.Equal(t, "1", string(seen))
 }
 
-// TestScanIsCompleteBeyondTheStoresBound: clients take a short answer for the end of the region.
+// TestScanIsCompleteBeyondTheStoresBound checks that a scan is not cut short at a store's response
+// size limit, since clients treat a short response as the end of the region.
 func TestScanIsCompleteBeyondTheStoresBound(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
@@ -79,7 +80,7 @@ func TestScanIsCompleteBeyondTheStoresBound(t *testing.T) {
 		defer cancel()
 		require.NoError(t, do(ctx))
 	}
-	const n = 12 // 6 MB: more than a store puts into one answer
+	const n = 12 // 6 MB, which exceeds a store's response size limit
 	var keys, values, found, read [][]byte
 	for i := range n {
 		keys = append(keys, fmt.Appendf(nil, "large/%02d", i))
@@ -104,8 +105,8 @@ func TestScanIsCompleteBeyondTheStoresBound(t *testing.T) {
 	require.True(t, reflect.DeepEqual(values, read))
 }
 
-// TestRawCallsWhileRegionsChange has every worker compare what it reads with what it wrote, while PD
-// splits, merges and moves the regions under it. The workers go on until each kind of change has succeeded.
+// TestRawCallsWhileRegionsChange checks that workers read their own writes while PD splits, merges
+// and moves regions. The workers run until each kind of change has succeeded.
 func TestRawCallsWhileRegionsChange(t *testing.T) {
 	t.Parallel()
 	const workers, rounds = 8, 6
@@ -140,8 +141,8 @@ func closed(c <-chan struct{}) bool {
 	}
 }
 
-// changeRegions orders changes of the regions with keys of a prefix until each kind was accepted several times.
-// It returns how many of each kind were still missing when the context ended.
+// changeRegions submits operators, splitting at keys with the given prefix, until each kind has
+// been accepted several times. It returns the number of each kind still missing when ctx ended.
 func changeRegions(ctx context.Context, prefix string) map[string]int {
 	missing := map[string]int{"split-region": 3, "transfer-leader": 3, "merge-region": 3}
 	for len(missing) > 0 {
@@ -178,7 +179,7 @@ func changeRegions(ctx context.Context, prefix string) map[string]int {
 	return missing
 }
 
-// allCalls makes every raw call on keys that nobody else has.
+// allCalls exercises every raw call on keys with the given prefix, which no other caller may use.
 func allCalls(t *testing.T, c *rawkv.Client, prefix string) {
 	ctx, cancel := context.WithTimeout(t.Context(), opMax)
 	defer cancel()
@@ -205,7 +206,7 @@ func allCalls(t *testing.T, c *rawkv.Client, prefix string) {
 	require.NoError(t, c.Put(ctx, keys[0], []byte("new")))
 	seen, swapped, err := c.CompareAndSwap(ctx, keys[0], []byte("new"), []byte("newer"))
 	require.NoError(t, err)
-	// The client repeats a call whose answer it has lost, and then sees its own value.
+	// The client retries a call whose response was lost, and then sees its own value.
 	require.True(t, swapped || string(seen) == "newer", "not swapped, because of %q", seen)
 	one, err := c.Get(ctx, keys[0])
 	require.NoError(t, err)

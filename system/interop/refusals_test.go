@@ -17,17 +17,17 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestStoresRefuseInTiKVsWords makes calls that name the wrong region, epoch, peer or store, and reads the answers with
-// TiKV's own messages.
+// TestStoresRefuseInTiKVsWords sends requests with a wrong region, epoch, peer or store, and checks
+// the region errors using TiKV's protobuf types.
 func TestStoresRefuseInTiKVsWords(t *testing.T) {
 	t.Parallel()
 	border := []byte("refused/m")
 	split := map[string]any{"name": "split-region", "policy": "usekey", "keys": []string{hex.EncodeToString(border)}}
 	for _, row := range []struct {
 		name string
-		// change makes a good call a bad one.
+		// change makes a valid request invalid.
 		change func(*kvrpcpb.RawPutRequest)
-		// elsewhere sends it to a store that does not lead the region.
+		// elsewhere sends the request to a follower.
 		elsewhere bool
 		want      func(*errorpb.Error) bool
 	}{
@@ -52,9 +52,10 @@ func TestStoresRefuseInTiKVsWords(t *testing.T) {
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
-			// Other tests split, merge and move regions meanwhile, so that an answer may be about that.
+			// Retry, since concurrent tests split, merge and move regions, which causes other
+			// errors.
 			require.Eventually(t, func() bool {
-				_ = running.order(split) // refused while the border is there
+				_ = running.order(split) // fails if the split key is already a region boundary
 				resp, err := badPut(t, row.change, row.elsewhere)
 				return err == nil && row.want(resp.GetRegionError())
 			}, opMax, 10*time.Millisecond)
@@ -62,7 +63,8 @@ func TestStoresRefuseInTiKVsWords(t *testing.T) {
 	}
 }
 
-// badPut changes a put of refused/a and sends it to the region's leader, or to another store.
+// badPut applies change to a put of refused/a, and sends it to the region's leader or to a
+// follower.
 func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), elsewhere bool) (*kvrpcpb.RawPutResponse, error) {
 	var r region
 	key := []byte("refused/a")
@@ -88,15 +90,16 @@ func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), elsewhere bool) (
 	return tikvpb.NewTikvClient(conn).RawPut(t.Context(), req)
 }
 
-// TestClientGetsOverEveryRefusal gives TiKV's client each reason of the protocol once, instead of the answer to a put
-// that was done. The rows are all that a store can say.
+// TestClientGetsOverEveryRefusal replaces the response to a successful put with each region error
+// that a store can return, and checks how TiKV's client handles it.
 func TestClientGetsOverEveryRefusal(t *testing.T) {
 	t.Parallel()
 	peer := &metapb.Peer{Id: 1 << 40, StoreId: 1 << 40}
 	for _, row := range []struct {
 		name string
 		err  *errorpb.Error
-		// within is how long the client may take; refused is what it tells its caller, if it gives up.
+		// within is the time limit for the client. refused is the expected error if the client
+		// gives up.
 		within  time.Duration
 		refused string
 	}{
@@ -124,7 +127,7 @@ func TestClientGetsOverEveryRefusal(t *testing.T) {
 			ctx, cancel := context.WithTimeout(t.Context(), opMax)
 			defer cancel()
 			key := []byte("refusals/" + row.name)
-			require.NoError(t, c.Put(ctx, key, []byte("1"))) // so that it is connected and knows the region
+			require.NoError(t, c.Put(ctx, key, []byte("1"))) // connect and fill the region cache
 
 			next.Store(row.err)
 			begin := time.Now()
@@ -143,10 +146,11 @@ func TestClientGetsOverEveryRefusal(t *testing.T) {
 	}
 }
 
-// The client repeats most calls within milliseconds, and pauses for up to 2 s after some; a busy machine takes longer.
+// The client retries most calls within milliseconds, and backs off for up to 2 s after some errors.
+// These limits allow for a loaded machine.
 const soon, afterPause = 5 * time.Second, 15 * time.Second
 
-// answerWith replaces the next answer to a put by an error.
+// answerWith returns an interceptor that replaces the next put response with the error in next.
 func answerWith(next *atomic.Pointer[errorpb.Error]) grpc.StreamClientInterceptor {
 	return func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		s, err := open(ctx, d, cc, method, opts...)
@@ -166,7 +170,7 @@ func (r *refusing) RecvMsg(m any) error {
 		return err
 	}
 	for _, one := range batch.Responses {
-		if put := one.GetRawPut(); put != nil && put.RegionError == nil { // a refusal of the store's own stays
+		if put := one.GetRawPut(); put != nil && put.RegionError == nil { // keep a real region error
 			put.RegionError = r.next.Swap(nil)
 		}
 	}

@@ -9,7 +9,7 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestPDSplitsRegions asks as tools of TiKV do before they load data.
+// TestPDSplitsRegions checks the SplitRegions call that TiKV's tools make before loading data.
 func TestPDSplitsRegions(t *testing.T) {
 	t.Parallel()
 	conn, err := grpc.NewClient(running.pdMembers[0], grpc.WithTransportCredentials(insecure.NewCredentials()))

@@ -28,12 +28,12 @@ import (
 
 const (
 	folders = 4
-	// kills is how often a store is killed, and killPause the time between two.
+	// kills is the number of store kills, and killPause the interval between them.
 	kills, killPause = 3, 2 * time.Second
 )
 
-// TestNoFileIsLost keeps files as SeaweedFS' filer does, each under its folder and its name. Files are made, listed, renamed
-// and deleted while stores are killed.
+// TestNoFileIsLost stores files keyed by directory and name, as SeaweedFS's filer does. It creates,
+// lists, renames and deletes them while stores are killed.
 func TestNoFileIsLost(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
@@ -67,7 +67,8 @@ func TestNoFileIsLost(t *testing.T) {
 	require.NoError(t, work.Wait())
 }
 
-// TestOperatorOfTransactions: ctl sees what clients write, and the reverse; backups are of one moment; old versions go.
+// TestOperatorOfTransactions checks ctl on a transactional cluster: ctl and clients see each
+// other's writes, backups are snapshots, and old versions are garbage collected.
 func TestOperatorOfTransactions(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
@@ -100,14 +101,14 @@ func TestOperatorOfTransactions(t *testing.T) {
 
 	ctl("put", "a", "4")
 	require.Eventually(t, func() bool {
-		// The client's own check of the safe point is behind that of the stores.
+		// The client's cached safe point lags behind that of the stores.
 		_, err := client.GetSnapshot(txn.StartTS()).Get(t.Context(), []byte("a"))
 		return err != nil && strings.Contains(err.Error(), "safe point")
 	}, readyMax, 100*time.Millisecond)
 	require.Equal(t, "4\n", ctl("get", "a"))
 }
 
-// killAndRestart kills a store of a cluster, and starts it again.
+// killAndRestart kills a store and restarts it.
 func killAndRestart(t *testing.T, data string, id int) {
 	t.Helper()
 	said, err := os.ReadFile(data + ".txt")
@@ -125,20 +126,21 @@ func killAndRestart(t *testing.T, data string, id int) {
 	})
 }
 
-// folder is a client with the files that it has made.
+// folder is a client with the expected files of its directory.
 type folder struct {
 	client *txnkv.Client
 	name   string
-	// files has the content of each file.
+	// files maps file names to contents.
 	files            map[string]string
 	changes, unknown int
 }
 
-// lastChange is the file that every transaction writes the number of the change to: it tells whether one was committed whose
-// answer was lost.
+// lastChange is the file to which every transaction writes its change number. It reveals whether a
+// transaction committed when the response was lost.
 const lastChange = "last"
 
-// change makes, renames or deletes a file in one transaction, and lists the folder now and then.
+// change creates, renames or deletes a file in one transaction, or occasionally lists the
+// directory.
 func (f *folder) change(ctx context.Context) error {
 	f.changes++
 	after := maps.Clone(f.files)
@@ -148,7 +150,7 @@ func (f *folder) change(ctx context.Context) error {
 	case n == 0:
 		return f.compare(ctx)
 	case n < 3 && len(names) > 1:
-		delete(after, names[rand.IntN(len(names)-1)]) // lastChange is no file, and sorts last
+		delete(after, names[rand.IntN(len(names)-1)]) // never pick lastChange, which sorts last
 	case n < 6 && len(names) > 1:
 		old := names[rand.IntN(len(names)-1)]
 		after[fmt.Sprintf("file%05d", f.changes)] = after[old]
@@ -157,7 +159,7 @@ func (f *folder) change(ctx context.Context) error {
 		after[fmt.Sprintf("file%05d", f.changes)] = strings.Repeat("x", rand.IntN(4000)) + "."
 	}
 	failed := f.commit(ctx, after)
-	for failed != nil { // it may have been committed all the same
+	for failed != nil { // the transaction may have committed anyway
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
@@ -174,7 +176,7 @@ func (f *folder) change(ctx context.Context) error {
 	return nil
 }
 
-// commit makes the folder what it should be after a change.
+// commit updates the directory to match after.
 func (f *folder) commit(ctx context.Context, after map[string]string) error {
 	ctx, cancel := context.WithTimeout(ctx, opMax)
 	defer cancel()
@@ -209,7 +211,7 @@ func (f *folder) read(ctx context.Context, name string) (string, error) {
 	return string(got), err
 }
 
-// compare lists the folder: everything is there that was committed, and nothing else.
+// compare lists the directory and checks that it contains exactly the committed files.
 func (f *folder) compare(ctx context.Context) error {
 	for ctx.Err() == nil {
 		txn, err := f.client.Begin()

@@ -20,8 +20,8 @@ import (
 
 const records, operations = 1000, 2000
 
-// TestYCSB runs workloads A (half reads, half updates) and E (scans and inserts). go-ycsb keeps what it measures in
-// globals, so that one runs at a time.
+// TestYCSB runs workloads A (half reads, half updates) and E (scans and inserts). They run
+// sequentially, because go-ycsb keeps its measurements in globals.
 func TestYCSB(t *testing.T) {
 	for name, shares := range map[string]map[string]string{
 		"A": {"readproportion": "0.5", "updateproportion": "0.5", "scanproportion": "0", "insertproportion": "0"},
@@ -52,7 +52,7 @@ func TestYCSB(t *testing.T) {
 			run(t, p, db)
 			require.EqualValues(t, operations, db.done.Load(), "operations that were done")
 			db.inserted.Range(func(key, _ any) bool {
-				_, _ = db.Read(db.InitThread(t.Context(), 0, 1), "ycsb"+name, key.(string), nil) // it counts what fails
+				_, _ = db.Read(db.InitThread(t.Context(), 0, 1), "ycsb"+name, key.(string), nil) // db records any failure
 				return true
 			})
 			require.Nil(t, db.failure.Load(), "the first operation that failed")
@@ -68,13 +68,13 @@ func run(t *testing.T, p *properties.Properties, db ycsb.DB) {
 	client.NewClient(p, w, db).Run(t.Context())
 }
 
-// counted counts what go-ycsb does, since it only prints errors. It looks at the rows too: go-ycsb's integrity check passes
-// a row that is missing.
+// counted counts go-ycsb's operations and records the first failure, since go-ycsb only prints
+// errors. It also checks the rows, because go-ycsb's integrity check accepts a missing row.
 type counted struct {
 	ycsb.DB
 	done    atomic.Int64
 	failure atomic.Value
-	// inserted has the keys of all rows.
+	// inserted is the set of all row keys.
 	inserted sync.Map
 }
 
@@ -88,7 +88,8 @@ func (c *counted) count(err error) {
 // fieldCount is go-ycsb's default.
 const fieldCount = 10
 
-// checkRow wants all fields of a key. With dataintegrity, each begins with its key and its name.
+// checkRow checks that row has all fields. With dataintegrity, each value starts with the key and
+// the field name.
 func checkRow(key string, row map[string][]byte) error {
 	for i := range fieldCount {
 		if field := fmt.Sprint("field", i); !strings.HasPrefix(string(row[field]), key+":"+field) {
@@ -106,7 +107,7 @@ func (c *counted) Read(ctx context.Context, table, key string, fields []string) 
 
 func (c *counted) Scan(ctx context.Context, table, start string, n int, fields []string) ([]map[string][]byte, error) {
 	rows, err := c.DB.Scan(ctx, table, start, n, fields)
-	var first map[string][]byte // scans start at keys that are there
+	var first map[string][]byte // scans start at existing keys
 	if len(rows) > 0 {
 		first = rows[0]
 	}

@@ -11,19 +11,19 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// Split cuts the region that holds key in two at key and returns both halves, the left one first. It ends with
-// ErrNotExecuted where a region begins already.
+// Split splits the region that contains key at that key and returns both halves, left first. It
+// returns ErrNotExecuted if key is already a region boundary.
 //
-// Like all changes of regions it ends with ErrOutcomeUnknown if an answer was lost: the caller must look at the regions
-// to learn what became of it.
+// Like all region changes, it returns ErrOutcomeUnknown if the response was lost. The caller must
+// then inspect the regions to determine the outcome.
 func (c *Client) Split(key []byte) ([]*metapb.Region, error) {
 	return c.BatchSplit([][]byte{key}, false)
 }
 
-// BatchSplit cuts one region at several keys, all at once or not at all, and returns the parts in order of keys. The
-// region goes on under its id as the first part, or as the last one with rightDerive. The keys, 1 to
-// region.SplitKeysMax, must ascend. It ends with ErrNotExecuted where a region begins at one of the keys already, or
-// where they lie in several regions.
+// BatchSplit atomically splits one region at several keys and returns the parts in key order. The
+// first part keeps the region's ID, or the last part if rightDerive is set. There must be 1 to
+// region.SplitKeysMax keys, in ascending order. BatchSplit returns ErrNotExecuted if a key is
+// already a region boundary, or if the keys span several regions.
 func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, error) {
 	if err := checkSplitKeys(keys); err != nil {
 		return nil, fmt.Errorf("split: %w", err)
@@ -39,7 +39,7 @@ func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, 
 			Split: &ordealpb.SplitRequest{SplitKeys: keys, RightDerive: rightDerive},
 		}})
 		if f != nil && f.cause == keyNotInRegion && !cuts(e.region, keys) {
-			// The store knows the region at the same epoch, so trying again would find no other region.
+			// The store has the region at the same epoch, so a retry would find the same region.
 			f.cause = rejected
 		}
 		return f
@@ -63,7 +63,7 @@ func checkSplitKeys(keys [][]byte) error {
 	return nil
 }
 
-// cuts says whether each key lies inside of r and not at its start.
+// cuts reports whether every key is inside r and differs from its start key.
 func cuts(r *metapb.Region, keys [][]byte) bool {
 	for _, k := range keys {
 		if !region.Contains(r, k) || bytes.Equal(k, r.GetStartKey()) {
@@ -73,17 +73,17 @@ func cuts(r *metapb.Region, keys [][]byte) bool {
 	return true
 }
 
-// ChangePeer adds or removes one peer of r, which must still be at the given epoch, and returns the changed region, or
-// nil if the leader did not return it.
+// ChangePeer adds or removes one peer of r, which must still be at r's epoch. It returns the
+// changed region, or nil if the leader did not return it.
 func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) (*metapb.Region, error) {
 	body := &ordealpb.AdminRequest_ChangePeer{ChangePeer: &ordealpb.ChangePeerRequest{ChangeType: change, Peer: peer}}
 	what := fmt.Sprintf("%s of %s to or from %s", change, region.FormatPeer(peer), region.Format(r))
 	return c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
 }
 
-// Merge makes source part of target, a neighbour with its peers on the same stores; both must still be at the epochs
-// that they have here. No error means that source is frozen for the merge. If target changes first, the merge is rolled
-// back. The regions that PD knows show the outcome.
+// Merge merges source into target, which must be adjacent and have its peers on the same stores.
+// Both must still be at the given epochs. A nil error means that source is frozen for the merge. If
+// target changes first, the merge is rolled back. PD's regions show the final outcome.
 func (c *Client) Merge(source, target *metapb.Region) error {
 	body := &ordealpb.AdminRequest_Merge{Merge: &ordealpb.MergeRequest{Target: target}}
 	what := fmt.Sprintf("merge of %s into %s", region.Format(source), region.Format(target))
@@ -91,10 +91,11 @@ func (c *Client) Merge(source, target *metapb.Region) error {
 	return err
 }
 
-// ChangePeers makes several changes of r's peers at once, through a joint configuration: every decision meanwhile needs
-// a majority of the old voters and one of the new ones. With explicitLeave the region stays in it until LeaveJoint;
-// otherwise the leader leaves it as soon as it can, after the answer. A voter can't be removed so, only demoted, by
-// adding it as a learner, and be removed afterwards. See ChangePeer for the rest.
+// ChangePeers makes several changes to r's peers at once through a joint configuration, in which
+// every decision needs a majority of both the old and the new voters. With explicitLeave, the
+// region stays in that configuration until LeaveJoint; otherwise, the leader leaves it as soon as
+// possible after responding. A voter cannot be removed directly: demote it by adding it as a
+// learner, and remove it afterward. See ChangePeer for the result.
 func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, explicitLeave bool) (*metapb.Region, error) {
 	body := &ordealpb.ChangePeerV2Request{ExplicitLeave: explicitLeave}
 	var what []string
@@ -108,7 +109,7 @@ func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, expli
 	return c.changePeers(r, body, strings.Join(what, ", "))
 }
 
-// LeaveJoint ends the joint configuration that r is in.
+// LeaveJoint makes r leave its joint configuration.
 func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
 	return c.changePeers(r, &ordealpb.ChangePeerV2Request{}, "end of the joint configuration")
 }
@@ -118,8 +119,8 @@ func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Reques
 	return c.changeRegion(r, what+" in "+region.Format(r), req)
 }
 
-// TransferLeader asks the leader of r to hand over to another of its peers. No error means that the leader has started
-// the transfer; Status shows whether it succeeds.
+// TransferLeader requests that the leader of r transfer leadership to another peer. A nil error
+// means that the transfer has started; Status shows whether it succeeded.
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
 	what := fmt.Sprintf("leadership of %s to %s", region.Format(r), region.FormatPeer(to))
@@ -127,16 +128,17 @@ func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	return err
 }
 
-// CheckConsistency has r's replicas compare their data. No error means that they have started; a replica with wrong
-// data is replaced.
+// CheckConsistency makes r's replicas compare their data. A nil error means that the check has
+// started. A replica with divergent data is replaced.
 func (c *Client) CheckConsistency(r *metapb.Region) error {
 	body := &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: &ordealpb.ConsistencyCheckRequest{}}
 	_, err := c.changeRegion(r, "comparison of the replicas of "+region.Format(r), &ordealpb.AdminRequest{Body: body})
 	return err
 }
 
-// Status asks one peer of r, leader or not, for its state and its region; the returned region is nil if the peer did
-// not return one. It asks once and does not retry: ErrNotExecuted means that there is no answer.
+// Status returns the state and the region of one peer of r, which need not be the leader. The
+// region is nil if the peer did not return one. Status does not retry; it returns ErrNotExecuted if
+// the request fails.
 func (c *Client) Status(r *metapb.Region, peer *metapb.Peer) (*ordealpb.RegionStatus, *metapb.Region, error) {
 	o := c.begin(read, "status", nil)
 	o.attempts = 1
@@ -158,8 +160,8 @@ func firstRegion(resp *ordealpb.Response) *metapb.Region {
 	return nil
 }
 
-// changeRegion sends a change meant for r and no other region, trying its peers until one of them
-// leads. It returns the changed region if the response has it. Errors are prefixed with what.
+// changeRegion sends an admin request for exactly r, trying its peers until it finds the leader. It
+// returns the changed region if the response includes it. The label argument prefixes errors.
 func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.AdminRequest) (*metapb.Region, error) {
 	if len(r.GetPeers()) == 0 {
 		return nil, fmt.Errorf("%s: %w: the region has no peers", what, ErrInvalid)
@@ -181,7 +183,7 @@ func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.Admin
 	return firstRegion(resp), nil
 }
 
-// change asks e's leader for a change of its region and remembers what it has become.
+// change sends an admin request to e's leader and caches the resulting regions.
 func (o *op) change(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	resp, f := o.askAdmin(e, req)
 	if f == nil {

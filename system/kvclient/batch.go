@@ -12,19 +12,19 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// ErrSpansRegions: the pairs of a batch to write do not lie in one region, so they cannot be written together. It comes
-// with ErrNotExecuted.
+// ErrSpansRegions indicates that a batch cannot be written atomically because its keys span several
+// regions. Errors that wrap it also wrap ErrNotExecuted.
 var ErrSpansRegions = errors.New("the batch lies in more than one region")
 
-// Value is what a key holds; Found is false for an absent key.
+// Value is the state of a key. Found is false if the key does not exist.
 type Value struct {
 	Value []byte
 	Found bool
 }
 
-// BatchGet reads up to region.BatchKeysMax keys and returns what they hold, in their order. The keys of one region are
-// read at one moment. There is one log position for each region. It ends with ErrNotExecuted if what the keys of one
-// region hold is more than region.BatchBytesMax.
+// BatchGet reads up to region.BatchKeysMax keys and returns their values in the same order, along
+// with one log position per region. The keys of one region are read atomically. It returns
+// ErrNotExecuted if the values in one region exceed region.BatchBytesMax.
 func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) {
 	if err := invalid(region.CheckBatchGet(keys)); err != nil {
 		return nil, nil, fmt.Errorf("batch get: %w", err)
@@ -62,9 +62,9 @@ func (c *Client) BatchGet(keys [][]byte) ([]Value, []*ordealpb.ServedAt, error) 
 	return values, positions, nil
 }
 
-// BatchPut writes all pairs, up to region.BatchKeysMax and region.BatchBytesMax, at one moment, or none; of two with
-// the same key the later one counts. They must lie in one region: else nothing is written, and the error, which is
-// ErrSpansRegions, names the border.
+// BatchPut atomically writes up to region.BatchKeysMax pairs totaling at most region.BatchBytesMax.
+// If a key is repeated, the last value wins. All keys must be in one region; otherwise nothing is
+// written, and the error wraps ErrSpansRegions and names the region's range.
 func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 	if err := invalid(region.CheckBatchPut(pairs)); err != nil {
 		return nil, fmt.Errorf("batch put: %w", err)
@@ -86,7 +86,7 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			if looked {
 				f.cause = rejected
 			}
-			looked = true // the cache may be out of date, so ask PD once
+			looked = true // the cache may be stale, so query PD once
 			return f
 		}
 		resp, f = o.ask(e, &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs})
@@ -95,8 +95,8 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 	return resp.GetServedAt(), err
 }
 
-// BatchPutPart is BatchPut for pairs that may lie in several regions: it writes the first ones, as far as they lie in the
-// region of the first, and returns how many that were.
+// BatchPutPart is like BatchPut, but accepts pairs that span regions. It writes the longest prefix
+// of pairs that lies in one region, and returns the length of that prefix.
 func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 	if err := invalid(region.CheckBatchPut(pairs)); err != nil {
 		return 0, fmt.Errorf("batch put: %w", err)
@@ -115,12 +115,12 @@ func (c *Client) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) {
 	return done, nil
 }
 
-// DeleteRange deletes the keys of [start, end); an empty start is the beginning of the key space and an empty end its
-// end. Each region deletes its part at one moment, one after the other in the order of keys: it is a sequence of
-// deletions. done is how far it came: all keys of [start, done) were deleted. Without an error that is everything.
+// DeleteRange deletes the keys in [start, end); an empty start or end means no bound. The deletion
+// is not atomic: each region deletes its part atomically, in key order. All keys in [start, done)
+// were deleted, which covers the whole range if err is nil.
 //
-// ErrOutcomeUnknown means that some keys at or behind done may have been deleted, or that nothing happened to those,
-// but some in front of done are gone. ErrNotExecuted means that no key was deleted.
+// ErrOutcomeUnknown means that keys at or after done may have been deleted, or that only the keys
+// before done were. ErrNotExecuted means that no key was deleted.
 func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	if err := invalid(region.CheckRange(start, end)); err != nil {
 		return nil, nil, fmt.Errorf("delete range: %w", err)

@@ -88,7 +88,8 @@ func TestInvalidArguments(t *testing.T) {
 	})
 }
 
-// TestReverseScan reads downwards across borders that move while it does, from leaders and from any replica.
+// TestReverseScan checks reverse scans across moving region boundaries, from both leaders and
+// followers.
 func TestReverseScan(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](8, 20) {
@@ -120,7 +121,8 @@ func TestReverseScan(t *testing.T) {
 	}
 }
 
-// TestDeleteRange deletes across borders, and says how far it came.
+// TestDeleteRange checks that DeleteRange works across region boundaries and reports its progress
+// correctly.
 func TestDeleteRange(t *testing.T) {
 	t.Parallel()
 	told := map[string]int{}

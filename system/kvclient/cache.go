@@ -13,15 +13,16 @@ import (
 // entry is a cached region. The region is never modified.
 type entry struct {
 	region *metapb.Region
-	// leader is the peer to ask.
+	// leader is the peer to which requests are sent.
 	leader *metapb.Peer
-	// asked counts the failed peers since the last answer.
+	// asked counts the peers that have failed since the last successful response.
 	asked int
-	// busy counts how often in a row the current peer was busy, over all operations.
+	// busy counts the current peer's consecutive busy errors, across all operations.
 	busy int
 }
 
-// newEntry returns an entry with the given leader, or with the region's first peer if that is unknown.
+// newEntry returns an entry with the given leader, or with the region's first peer if that is
+// unknown.
 func newEntry(r *metapb.Region, leader *metapb.Peer) *entry {
 	if leader.GetStoreId() == 0 && len(r.GetPeers()) > 0 {
 		leader = r.GetPeers()[0]
@@ -29,12 +30,12 @@ func newEntry(r *metapb.Region, leader *metapb.Peer) *entry {
 	return &entry{region: r, leader: leader}
 }
 
-// context names the region, its epoch and the peer in a request.
+// context returns the request context with the region's ID, epoch and leader.
 func (e *entry) context() *kvrpcpb.Context {
 	return &kvrpcpb.Context{RegionId: e.region.GetId(), RegionEpoch: e.region.GetRegionEpoch(), Peer: e.leader}
 }
 
-// next turns to another peer and reports false once all of them have been asked.
+// next switches to the next peer. It returns false once all peers have been tried.
 func (e *entry) next() bool {
 	peers := e.region.GetPeers()
 	if len(peers) == 0 {
@@ -47,15 +48,15 @@ func (e *entry) next() bool {
 	return e.asked < len(peers)
 }
 
-// cache holds regions that do not overlap, in the order of their keys. A region is replaced only by a newer one. The
-// PD is asked for uncovered ranges.
+// cache holds non-overlapping regions in key order. A region is replaced only by a newer one.
+// Ranges that it does not cover are looked up in PD.
 type cache struct {
 	entries []*entry
 }
 
-// find returns the entry whose region holds key, or nil.
+// find returns the entry whose region contains key, or nil.
 func (c *cache) find(key []byte) *entry {
-	// i is the first region that begins behind key.
+	// i is the index of the first region that starts after key.
 	i := sort.Search(len(c.entries), func(i int) bool {
 		return bytes.Compare(c.entries[i].region.GetStartKey(), key) > 0
 	})
@@ -65,8 +66,8 @@ func (c *cache) find(key []byte) *entry {
 	return c.entries[i-1]
 }
 
-// insert takes e in place of all that it overlaps, unless any of that is newer than e or known in the same epoch. It
-// reports whether it took e.
+// insert replaces all overlapping entries with e, unless one of them is as new as e or newer. It
+// reports whether e was inserted.
 func (c *cache) insert(e *entry) bool {
 	start, end := e.region.GetStartKey(), e.region.GetEndKey()
 	from := sort.Search(len(c.entries), func(i int) bool {
@@ -84,8 +85,9 @@ func (c *cache) insert(e *entry) bool {
 	return true
 }
 
-// replaces reports whether r is newer than old, which it overlaps. Two regions that share keys descend from each other,
-// and a change of range raises the version, so versions are comparable even between two regions; conf_ver is not.
+// replaces reports whether r is newer than old, which it overlaps. Overlapping regions descend from
+// one another, and every range change increases the version, so versions are comparable even across
+// regions; conf_ver is not.
 func replaces(r, old *metapb.Region) bool {
 	if r.GetId() == old.GetId() {
 		e, o := r.GetRegionEpoch(), old.GetRegionEpoch()
@@ -94,7 +96,7 @@ func replaces(r, old *metapb.Region) bool {
 	return r.GetRegionEpoch().GetVersion() > old.GetRegionEpoch().GetVersion()
 }
 
-// forget drops e, if it is still there.
+// forget removes e if it is still cached.
 func (c *cache) forget(e *entry) {
 	if i := slices.Index(c.entries, e); i >= 0 {
 		c.entries = slices.Delete(c.entries, i, i+1)

@@ -53,7 +53,7 @@ func TestCacheReplacement(t *testing.T) {
 	}
 }
 
-// TestCacheNeverOverlaps throws regions of all sizes and epochs at a cache.
+// TestCacheNeverOverlaps inserts random regions and checks that the cached ones never overlap.
 func TestCacheNeverOverlaps(t *testing.T) {
 	t.Parallel()
 	rnd := rand.New(rand.NewPCG(1, 1))

@@ -13,7 +13,8 @@ import (
 )
 
 // Caller provides a client's clock, randomness and transport. It takes messages rather than bytes,
-// so that each transport encodes a call once, in its own format. Its errors are those of world.Proc.
+// so that each transport encodes a call once, in its own format. Its errors are those of
+// world.Proc.
 type Caller interface {
 	Now() world.Time
 	Rand() *rand.Rand
@@ -22,7 +23,7 @@ type Caller interface {
 	CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 }
 
-// ProcCaller returns the Caller of a world that carries bytes.
+// ProcCaller returns a Caller that sends encoded messages through p.
 func ProcCaller(p world.Proc) Caller { return procCaller{p} }
 
 type procCaller struct{ world.Proc }

@@ -1,21 +1,22 @@
-// Package kvclient is the client of a cluster: it finds the region of a key, sends requests to the region's leader, and
-// handles refusals and timeouts.
+// Package kvclient implements the cluster client: it locates the region of a key, sends requests to
+// the region's leader, and handles errors and timeouts.
 //
-// A Client is blocking code over a world.Proc or a Caller, so the same client runs in the simulated world and in the real one. It
-// keeps a cache of regions, filled by PD and corrected by the stores' own refusals, and decides about
-// every failure by one table (retry.go).
+// A [Client] is blocking code on top of a world.Proc or a [Caller], so the same client runs in
+// simulation and in production. It caches regions from PD, corrects the cache from the stores'
+// region errors, and handles every failure according to one table (retry.go).
 //
-// # What an error says
+// # Errors
 //
-// The table's first rule is that a write is sent again only if it certainly had no effect. Callers can therefore rely
-// on the three ways in which an operation ends:
+// A write is retried only if it certainly had no effect. Every operation therefore has one of three
+// outcomes:
 //
-//   - no error: it was done, exactly once;
-//   - ErrOutcomeUnknown: a request was sent and nobody knows what became of it. It may have taken effect, or may still
-//     do so later. It was not sent a second time;
-//   - any other error (ErrNotExecuted, ErrInvalid): it had no effect and never will.
+//   - No error: the operation took effect exactly once.
+//   - [ErrOutcomeUnknown]: a request was sent, and may have taken effect or may still do so. It was
+//     not retried.
+//   - Any other error ([ErrNotExecuted], [ErrInvalid]): the operation had no effect and never will.
 //
-// A Client belongs to the one function that its world was given to; it is not safe for concurrent use.
+// A Client must be used only from the function that runs its Proc; it is not safe for concurrent
+// use.
 package kvclient
 
 import (
@@ -32,52 +33,58 @@ import (
 )
 
 var (
-	// ErrOutcomeUnknown: the operation may have taken effect, once, or may yet do so.
+	// ErrOutcomeUnknown indicates that an operation may have taken effect, at most once, or may
+	// still do so.
 	ErrOutcomeUnknown = errors.New("outcome unknown")
-	// ErrNotExecuted: the operation had no effect; it was refused for good, or until its time was up.
+	// ErrNotExecuted indicates that an operation had no effect. It was rejected permanently, or
+	// retried until it timed out.
 	ErrNotExecuted = errors.New("not executed")
-	// ErrInvalid: the operation was not even sent, since no store would accept it.
+	// ErrInvalid indicates that an operation was not sent because its arguments are invalid.
 	ErrInvalid = errors.New("invalid argument")
 )
 
-// Options are a client's timeouts and retry limits. A zero field has the default.
+// Options configures a client's timeouts and retries. Zero fields take their default values.
 type Options struct {
-	// CallTimeout is how long one request waits for its answer. Default 1 s.
+	// CallTimeout is the timeout for a single request. The default is 1s.
 	CallTimeout time.Duration
-	// WriteTimeout is how long a write or another change waits for its answer once it is sent, if that is more than
-	// CallTimeout. Whoever gives up earlier learns no more, since neither is sent again.
+	// WriteTimeout is the timeout for the response to a write or admin request, if it exceeds
+	// CallTimeout. Such requests are not retried, so giving up earlier only makes the outcome
+	// unknown.
 	WriteTimeout time.Duration
-	// OpTimeout is how long an operation takes at most, with everything it has to ask on the way. Default 5 s.
+	// OpTimeout is the timeout for a whole operation, including lookups and retries. The default is
+	// 5s.
 	OpTimeout time.Duration
-	// AttemptMin is the least time worth beginning an attempt with: with less left the operation ends as not
-	// executed, rather than with an answer that could only come too late. Default a 20th of CallTimeout or
-	// OpTimeout, whichever is less, and never more than either.
+	// AttemptMin is the minimum remaining time needed to start an attempt. With less time left, the
+	// operation fails with ErrNotExecuted instead of risking an unknown outcome. The default is
+	// 1/20 of the smaller of CallTimeout and OpTimeout, and it never exceeds either.
 	AttemptMin time.Duration
-	// BackoffMin and BackoffMax are the first and the longest wait before another attempt. Waits double from the
-	// one to the other, and a random half of each is taken off. Defaults 2 ms and 200 ms.
+	// BackoffMin and BackoffMax are the initial and maximum delay between attempts. The delay
+	// doubles each time, and is randomly reduced by up to half. The defaults are 2ms and 200ms.
 	BackoffMin, BackoffMax time.Duration
-	// AtOnceMax is how many times an operation goes on without a wait because it has just learned something. It
-	// keeps two stores that point at each other from making the client run in circles. Default 3.
+	// AtOnceMax is the number of times that an operation retries without backoff after receiving
+	// new routing information. It keeps two stores that redirect to each other from causing a busy
+	// loop. The default is 3.
 	AtOnceMax int
-	// ReadFrom says who answers reads. Default Leader.
+	// ReadFrom selects the peers that serve reads. The default is Leader.
 	ReadFrom ReadFrom
-	// PDChanged, if not nil, hears of new PD members before the client asks any of them. Where nodes
-	// are reached by addresses, it makes theirs known.
+	// PDChanged, if not nil, is called with a new PD member list before the client contacts any
+	// member on it. Transports use it to register the members' addresses.
 	PDChanged func(*ordealpb.PDMembers)
 }
 
-// ReadFrom says which peers of a region may answer a read. Reads are linearizable in either case.
+// ReadFrom selects the peers of a region that may serve a read. Reads are linearizable in either
+// case.
 type ReadFrom int
 
 const (
-	// Leader: the leader alone.
+	// Leader sends reads only to the leader.
 	Leader ReadFrom = iota
-	// AnyReplica: each attempt goes to a peer drawn at random, until replicaTriesMax of them were asked in vain; then
-	// it is the leader's turn. A follower asks its leader for no more than how far the log is committed.
+	// AnyReplica sends each attempt to a random peer, and falls back to the leader after three
+	// failures. A follower only obtains the read index from its leader.
 	AnyReplica
 )
 
-// replicaTriesMax is how many peers are asked for a read that any replica may answer before the leader is.
+// replicaTriesMax is the number of random peers that an AnyReplica read tries before the leader.
 const replicaTriesMax = 3
 
 func (o Options) withDefaults() Options {
@@ -109,18 +116,18 @@ type Client struct {
 
 	cache  cache
 	stores map[uint64]storeAddr
-	// answeredBy is the store that has answered a request last.
+	// answeredBy is the store that sent the last successful response.
 	answeredBy uint64
-	// last is the operation that was begun last.
+	// last is the most recently started operation.
 	last *op
 }
 
-// New returns a client that asks PD's members pd, of which there must be one at least.
+// New returns a client that runs on p and uses the given PD members. It panics if pd is empty.
 func New(p world.Proc, pd []world.Addr, opts Options) *Client {
 	return NewCaller(ProcCaller(p), pd, opts)
 }
 
-// NewCaller is New for a world that takes messages.
+// NewCaller is like New, but sends requests through a Caller.
 func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	if len(pd) == 0 {
 		panic("client: no address of the placement driver")
@@ -128,16 +135,19 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), stores: map[uint64]storeAddr{}}
 }
 
-// AnsweredBy is the store that gave the last answer which was no refusal, 0 if none has.
+// AnsweredBy returns the ID of the store that sent the last successful response, or 0 if there was
+// none.
 func (c *Client) AnsweredBy() uint64 { return c.answeredBy }
 
-// Within sets how long each operation from now on may take, in place of Options.OpTimeout; d must be above 0.
+// Within sets the timeout of subsequent operations, overriding Options.OpTimeout. d must be
+// positive.
 func (c *Client) Within(d time.Duration) {
 	c.opts.OpTimeout = d
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / 20
 }
 
-// Get reads a key. found is false for an absent key. w is the log position at which the read was served.
+// Get returns the value of key. found is false if the key does not exist. w is the log position at
+// which the read was served.
 func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
 	if err := invalid(region.CheckKey(key)); err != nil {
 		return nil, false, nil, fmt.Errorf("get: %w", err)
@@ -153,7 +163,7 @@ func (c *Client) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt
 	return got.GetValue(), !got.GetNotFound(), resp.GetServedAt(), nil
 }
 
-// Put writes a key.
+// Put sets the value of key and returns the log position of the write.
 func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 	if err := invalid(region.CheckKey(key), region.CheckValue(value)); err != nil {
 		return nil, fmt.Errorf("put: %w", err)
@@ -165,7 +175,8 @@ func (c *Client) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 	return resp.GetServedAt(), err
 }
 
-// Delete removes a key, whatever it holds. Deleting an absent key is no error.
+// Delete removes key and returns the log position of the write. Deleting a missing key is not an
+// error.
 func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 	if err := invalid(region.CheckKey(key)); err != nil {
 		return nil, fmt.Errorf("delete: %w", err)
@@ -177,8 +188,9 @@ func (c *Client) Delete(key []byte) (*ordealpb.ServedAt, error) {
 	return resp.GetServedAt(), err
 }
 
-// CompareAndSwap writes value if the key holds expect, or is absent if expectAbsent is set; then swapped is true.
-// seen is what the key held before, seenFound is false if it was absent.
+// CompareAndSwap sets key to value if its current value equals expect or, with expectAbsent, if it
+// does not exist. swapped reports whether it did. seen is the previous value, and seenFound reports
+// whether the key existed.
 func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
@@ -190,8 +202,7 @@ func (c *Client) CompareAndSwap(key, expect []byte, expectAbsent bool, value []b
 	})
 }
 
-// CompareAndDelete removes the key if it holds expect; then swapped is true. seen and seenFound are as for
-// CompareAndSwap.
+// CompareAndDelete removes key if its value equals expect. The results are as for CompareAndSwap.
 func (c *Client) CompareAndDelete(key, expect []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
@@ -216,7 +227,7 @@ func (c *Client) compare(what string, req *kvrpcpb.RawCASRequest) (
 	return cas.GetSucceed(), cas.GetPreviousValue(), !cas.GetPreviousNotExist(), resp.GetServedAt(), nil
 }
 
-// invalid makes one error of what is wrong with arguments, or nil.
+// invalid joins argument errors and wraps them in ErrInvalid. It returns nil if all are nil.
 func invalid(errs ...error) error {
 	if err := errors.Join(errs...); err != nil {
 		return fmt.Errorf("%w: %w", ErrInvalid, err)

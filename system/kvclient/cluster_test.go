@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-// patient gives an operation enough time to outlast any number of disturbances.
+// patient gives an operation enough time to outlast all injected faults.
 var patient = kvclient.Options{OpTimeout: time.Minute}
 
 // putEvery writes every step-th of the 1,000 keys, and returns the keys written.
@@ -82,7 +82,7 @@ func TestAdmin(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 4, key(500))
 	c.run(kvclient.Options{}, func(p world.Proc, cl *kvclient.Client) {
-		// settle is enough for a change to complete and to be reported to PD.
+		// settle is long enough for a change to complete and be reported to PD.
 		const settle = 300 * time.Millisecond
 		stores, err := cl.Stores()
 		require.NoError(t, err)
@@ -134,7 +134,7 @@ func TestAdmin(t *testing.T) {
 	})
 }
 
-// TestScan reads across borders that move while it does.
+// TestScan checks scans across moving region boundaries.
 func TestScan(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](8, 30) {
@@ -154,7 +154,7 @@ func TestScan(t *testing.T) {
 				require.NotEmpty(t, positions)
 			}
 			c.faults = faults{}
-			p.Sleep(5 * time.Second) // merges complete
+			p.Sleep(5 * time.Second) // let merges complete
 			pairs, positions, err := cl.Scan(nil, nil, len(want)+1)
 			require.NoError(t, err)
 			require.Equal(t, want, keysOf(pairs))
@@ -163,7 +163,8 @@ func TestScan(t *testing.T) {
 	}
 }
 
-// TestManyPiecesOfStaleCache: what a scan had to learn of one region does not make it wait longer at the next one.
+// TestManyPiecesOfStaleCache checks that a scan's retries in one region do not increase its backoff
+// in the next.
 func TestManyPiecesOfStaleCache(t *testing.T) {
 	t.Parallel()
 	const regions = 80
@@ -187,7 +188,8 @@ func TestManyPiecesOfStaleCache(t *testing.T) {
 	})
 }
 
-// TestScanOfLargeValues: a store stops at its bound in bytes, in the middle of the region.
+// TestScanOfLargeValues checks that a scan continues when a store reaches its response size limit
+// in the middle of a region.
 func TestScanOfLargeValues(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3, key(5))
@@ -227,8 +229,8 @@ func keysOf(pairs []*kvrpcpb.KvPair) []string {
 	return keys
 }
 
-// TestOutcomes holds what clients are told against what happened: done is exactly once, not executed is never, and
-// unknown at most once.
+// TestOutcomes compares reported outcomes with the applied writes: a success was applied exactly
+// once, ErrNotExecuted never, and ErrOutcomeUnknown at most once.
 func TestOutcomes(t *testing.T) {
 	t.Parallel()
 	told := map[string]int{}
@@ -273,7 +275,8 @@ func TestOutcomes(t *testing.T) {
 func TestSlowPD(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 1, 3)
-	c.faults = faults{pdDelay: 490 * time.Millisecond} // for the region, and again for the store
+	// applies to both the region and the store lookup
+	c.faults = faults{pdDelay: 490 * time.Millisecond}
 	c.run(kvclient.Options{OpTimeout: time.Second}, func(_ world.Proc, cl *kvclient.Client) {
 		_, err := cl.Put(key(1), []byte("v"))
 		require.ErrorIs(t, err, kvclient.ErrNotExecuted)
@@ -282,7 +285,7 @@ func TestSlowPD(t *testing.T) {
 	})
 }
 
-// TestSameSeedSameRun: nothing in a client depends on chance other than its Proc's.
+// TestSameSeedSameRun checks that a client uses no randomness other than its Proc's.
 func TestSameSeedSameRun(t *testing.T) {
 	t.Parallel()
 	run := func() (results []string) {

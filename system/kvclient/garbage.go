@@ -12,17 +12,20 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// SafePoints raises PD's safe points as far as its barriers allow, and returns them. A barrier is set with ttl_seconds, else
-// deleted. Both may be nil.
+// SafePoints advances PD's safe points toward raise, as far as the GC barriers allow, and returns
+// their new values. barrier is set if its ttl_seconds is positive, and deleted otherwise. Both
+// arguments may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
 	resp, err := askPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
 	return resp.GetGcState(), err
 }
 
-// CollectGarbage removes what no transaction needs from PD's safe point on, in all regions, one after the other.
+// CollectGarbage removes, one region at a time, the versions that no transaction at or after PD's
+// GC safe point can read.
 //
-// With keep above 0 it then raises the safe point for the next time, to what is older than that. It ends all transactions that
-// began before: the locks that they have left are resolved first.
+// If keep is positive, it also advances the safe points to keep before now, which takes effect in
+// the next run. This ends all transactions that started earlier, whose remaining locks are resolved
+// first.
 func (c *Client) CollectGarbage(keep time.Duration) error {
 	var raise *pdpb.GCState
 	if keep > 0 {
@@ -48,7 +51,7 @@ func (c *Client) CollectGarbage(keep time.Duration) error {
 	return err
 }
 
-// collectPart collects the garbage of a part of a region, which begins at a key as regions have it.
+// collectPart collects garbage in part of a region, starting at the encoded key from.
 func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (next []byte, more bool, err error) {
 	req := &ordealpb.CollectGarbageRequest{SafePoint: points.GetGcSafePoint(), StartKey: from}
 	if resolve {
@@ -74,7 +77,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	return next, len(next) > 0, nil
 }
 
-// endAll ends the transactions that have locks, and these locks.
+// endAll ends the transactions that own the given locks, and resolves the locks.
 func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
 	keys := map[uint64][][]byte{}
 	for _, l := range locks {
@@ -83,7 +86,7 @@ func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
 	for _, l := range locks {
 		start := l.GetLockVersion()
 		if keys[start] == nil {
-			continue // its locks have ended with the first of them
+			continue // already resolved with the transaction's first lock
 		}
 		t := &Txn{o: c.begin(read, "resolve the lock of", l.GetKey())}
 		is, err := t.status(l, 0, latest)

@@ -15,18 +15,18 @@ import (
 	"ordeal/world"
 )
 
-// failure is why an attempt failed.
+// failure describes a failed attempt.
 type failure struct {
 	cause cause
 	err   error
-	// entry is the region that was asked; nil if none was.
+	// entry is the region to which the request was sent, or nil.
 	entry *entry
-	// waitMin is the backoff that the store asks for.
+	// waitMin is the backoff that the store requested.
 	waitMin time.Duration
-	// deposed says that a PD member lost its leadership during the request, so the outcome is
+	// deposed is set if a PD member lost its leadership during the request, so the outcome is
 	// unknown.
 	deposed bool
-	// notFound says that PD does not know the store or the member.
+	// notFound is set if PD does not know the store or member.
 	notFound bool
 }
 
@@ -41,24 +41,26 @@ type op struct {
 	attempts, parts int
 	timeouts        int
 	atOnce          int
-	// notFound counts the refusals by stores that have no peer of the region.
+	// notFound counts RegionNotFound errors.
 	notFound int
 	backoff  time.Duration
-	// replica is the peer that the attempt goes to instead of the leader, or nil; replicas counts such attempts.
+	// replica is the peer that this attempt uses instead of the leader, or nil. replicas counts
+	// such attempts.
 	replica  *metapb.Peer
 	replicas int
-	// unsure says that an earlier attempt of a repeated request may have taken effect, or may yet do so.
+	// unsure is set if an earlier attempt of a retried request may have taken effect, or may still
+	// do so.
 	unsure bool
 }
 
-// busyTriesMax is how often in a row a store may be busy before another peer is asked: a store with a stalled disk
-// stays busy, and does not learn that another peer leads. All operations count together, since a single one may time
-// out before.
+// busyTriesMax is the number of consecutive busy errors after which another peer is tried. A store
+// with a stalled disk stays busy and never learns of a new leader. The count spans operations,
+// since a single one may time out first.
 const busyTriesMax = 8
 
-// notFoundMax is how often an operation asks PD again after a store had no peer of the region. It
-// then tries the other peers: a new PD leader may name a removed peer until the region reports
-// again, which a hibernating region does only once a minute.
+// notFoundMax is the number of times that an operation queries PD again after RegionNotFound. It
+// then tries the other peers, because a new PD leader may return a removed peer until the region's
+// next heartbeat, which a hibernating region sends only once a minute.
 const notFoundMax = 3
 
 func (c *Client) begin(cl class, what string, key []byte) *op {
@@ -70,8 +72,8 @@ func (c *Client) begin(cl class, what string, key []byte) *op {
 	return c.last
 }
 
-// atKey sends a call to the region that holds key, until it succeeds or the operation fails. build
-// creates the call of each attempt, for the region as it is known by then.
+// atKey sends a call to the region that contains key until it succeeds or the operation fails.
+// build creates the call for each attempt from the current cache entry.
 func (o *op) atKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response, error) {
 	var resp *ordealpb.Response
 	err := o.run(func() *failure {
@@ -85,22 +87,23 @@ func (o *op) atKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response
 	return resp, err
 }
 
-// run attempts until an attempt succeeds, the table says to give up, or the time is up. It is the only loop that sends
-// anything more than once.
+// run calls attempt until it succeeds, the retry policy gives up, or the operation times out. It is
+// the client's only retry loop.
 func (o *op) run(attempt func() *failure) error {
 	var last *failure
 	o.parts++
 	for {
 		if left := o.remaining(); left < o.c.opts.AttemptMin {
 			if last == nil && o.attempts > 0 {
-				last = outOfTimeFailure(left) // an earlier part of the operation took it
+				last = outOfTimeFailure(left) // an earlier part of the operation used up the time
 			}
 			return o.failed(ErrNotExecuted, last)
 		}
 		o.attempts++
 		f := attempt()
 		if f == nil {
-			// The next part of the operation, if there is one, goes to another region and starts without a backoff.
+			// The next part of the operation, if there is one, goes to another region and starts
+			// without a backoff.
 			o.atOnce, o.replicas, o.notFound, o.backoff = 0, 0, 0, o.c.opts.BackoffMin
 			return nil
 		}
@@ -134,7 +137,7 @@ func (o *op) run(attempt func() *failure) error {
 	}
 }
 
-// countBusy switches to another peer when one was busy too often in a row.
+// countBusy switches to another peer after too many consecutive busy errors.
 func (o *op) countBusy(f *failure) {
 	if f.cause != serverIsBusy {
 		f.entry.busy = 0
@@ -152,12 +155,12 @@ func (o *op) learn(act action, e *entry) {
 	case refresh:
 		o.c.cache.forget(e)
 	case nextPeer, unknown:
-		// The operation may end here, but the next one should not ask the same silent store.
+		// Even if this operation ends here, the next one should avoid the unresponsive store.
 		if !e.next() {
 			o.c.cache.forget(e)
 			e.asked = 0
-			// PD is asked for the region, and so for stores that may have come back at another
-			// address.
+			// Look up unresponsive stores again along with the region, since they may have
+			// restarted at another address.
 			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.silent })
 		}
 	}
@@ -165,14 +168,15 @@ func (o *op) learn(act action, e *entry) {
 
 func (o *op) remaining() time.Duration { return o.deadline.Sub(o.c.p.Now()) }
 
-// pause waits before the next attempt.
+// pause backs off before the next attempt.
 func (o *op) pause(least time.Duration) {
 	d := o.backoff - time.Duration(o.c.p.Rand().Int64N(int64(o.backoff/2)+1))
 	o.backoff = min(2*o.backoff, o.c.opts.BackoffMax)
 	o.c.p.Sleep(min(max(d, least), o.c.opts.BackoffMax, max(o.remaining(), 0)))
 }
 
-// callTimeout is how long the next request may take; the requests before it in the same attempt may have left no time.
+// callTimeout returns the timeout for the next request, or a failure if earlier requests of the
+// attempt have left too little time.
 func (o *op) callTimeout() (time.Duration, *failure) {
 	d := min(o.c.opts.CallTimeout, o.remaining())
 	if d < o.c.opts.AttemptMin {
@@ -204,7 +208,8 @@ func (o *op) failed(as error, last *failure) error {
 		o.c.p.Now().Sub(o.start), last.err)
 }
 
-// context names the region of e and the peer to ask for it: the leader, or for some reads another one.
+// context returns the request context for e. It addresses the leader or, for an AnyReplica read, a
+// random peer.
 func (o *op) context(e *entry) *kvrpcpb.Context {
 	ctx := e.context()
 	peers := e.region.GetPeers()
@@ -217,7 +222,7 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 	return ctx
 }
 
-// ask sends one request to the leader as e knows it, or to the replica that context chose.
+// ask sends one request to e's leader, or to the replica that context chose.
 func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	storeID := e.leader.GetStoreId()
 	if o.replica != nil {
@@ -262,8 +267,8 @@ func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	return resp, nil
 }
 
-// learnFrom updates the cache with the regions and the leader in a refusal by store storeID. It reports whether the
-// next attempt will use another peer or another epoch.
+// learnFrom updates the cache with the regions and the leader in a region error from storeID. It
+// reports whether the next attempt will use another peer or epoch.
 func (c *Client) learnFrom(e *entry, storeID uint64, refusal *errorpb.Error) bool {
 	if hint := refusal.GetNotLeader().GetLeader(); hint.GetStoreId() != 0 && hint.GetId() != e.leader.GetId() {
 		e.leader, e.busy = hint, 0
@@ -275,7 +280,7 @@ func (c *Client) learnFrom(e *entry, storeID uint64, refusal *errorpb.Error) boo
 	return c.remember(refusal.GetEpochNotMatch().GetCurrentRegions(), e.leader.GetStoreId())
 }
 
-// remember caches regions that a store has returned as their leader. It reports whether any was new.
+// remember caches regions returned by their leader on storeID. It reports whether any was new.
 func (c *Client) remember(regions []*metapb.Region, storeID uint64) bool {
 	news := false
 	for _, r := range regions {
@@ -286,11 +291,11 @@ func (c *Client) remember(regions []*metapb.Region, storeID uint64) bool {
 	return news
 }
 
-// reasonOf makes an error of a refusal.
+// reasonOf converts a region error to an error.
 func reasonOf(e *errorpb.Error) error {
 	if e.GetMessage() != "" {
 		return fmt.Errorf("refused: %s", e.GetMessage())
 	}
-	// The text form of a message would differ from build to build.
+	// Do not format e: the protobuf text format differs between builds.
 	return errors.New("refused without a word")
 }

@@ -2,16 +2,18 @@ package kvclient
 
 import "time"
 
-// OpStats is how much an operation has asked for.
+// OpStats describes the requests made by one operation.
 type OpStats struct {
-	// Attempts is how many there were, for so many Parts, each of which goes to a region of its own.
+	// Attempts is the total number of attempts, and Parts is the number of sub-operations, such as
+	// the regions of a scan.
 	Attempts, Parts int
-	// Timeouts is how many of them a store did not answer in time.
+	// Timeouts is the number of attempts to which a store did not respond in time.
 	Timeouts int
 	Took     time.Duration
 }
 
-// LastOpStats is about the last operation, which has ended just now.
+// LastOpStats returns the statistics of the most recent operation. Took is measured up to now, so
+// call it right after the operation.
 func (c *Client) LastOpStats() OpStats {
 	o := c.last
 	if o == nil {
@@ -20,9 +22,10 @@ func (c *Client) LastOpStats() OpStats {
 	return OpStats{Attempts: o.attempts, Parts: o.parts, Timeouts: o.timeouts, Took: c.p.Now().Sub(o.start)}
 }
 
-// TriesMax is how many attempts an operation makes at most, whatever it meets: a client that is sent from one store to the
-// next and back must not keep them busy. Each part may go on AtOnceMax times without a wait; then waits double up to
-// BackoffMax, and half of each may be taken off.
+// TriesMax returns an upper bound on the attempts of an operation with the given number of parts
+// and duration, regardless of the errors it gets. A client that is redirected back and forth must
+// not overload the stores. Each part may retry AtOnceMax times without backoff; the delay then
+// doubles up to BackoffMax, less up to half in jitter.
 func (o Options) TriesMax(parts int, took time.Duration) int {
 	o = o.withDefaults()
 	each := 1 + o.AtOnceMax

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTriesMax: a bound that follows from the waits alone.
+// TestTriesMax checks the bound that follows from the backoff schedule.
 func TestTriesMax(t *testing.T) {
 	t.Parallel()
 	o := Options{BackoffMin: 10 * time.Millisecond, BackoffMax: 40 * time.Millisecond, AtOnceMax: 2}

@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// LocateRegion asks PD, not the cache, for the region that holds key and for its leader, which is nil
-// if it is unknown. The answer may be out of date.
+// LocateRegion queries PD, bypassing the cache, for the region that contains key and its leader.
+// The leader is nil if unknown. The result may be stale.
 func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) {
 	var got *pdpb.GetRegionResponse
 	o := c.begin(read, "locate", key)
@@ -25,8 +25,8 @@ func (c *Client) LocateRegion(key []byte) (*metapb.Region, *metapb.Peer, error) 
 	return got.GetRegion(), got.GetLeader(), err
 }
 
-// Regions returns all regions in the order of their keys, as PD knows them. It reads them in several
-// parts if there are very many.
+// Regions returns all regions known to PD, in key order. It uses several requests if there are
+// many.
 func (c *Client) Regions() ([]*pdpb.Region, error) {
 	var all []*pdpb.Region
 	for next := []byte(nil); ; {
@@ -44,23 +44,22 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 	}
 }
 
-// Stores returns all stores that PD knows.
+// Stores returns all stores known to PD, including tombstones.
 func (c *Client) Stores() ([]*metapb.Store, error) {
 	req := &pdpb.GetAllStoresRequest{}
 	resp, err := askPD[*pdpb.GetAllStoresResponse](c, "list stores", req)
 	return resp.GetStores(), err
 }
 
-// AllocID returns a unique id from PD. It repeats the request if an answer is lost, which only wastes
-// an id.
+// AllocID allocates a unique ID from PD. It retries if a response is lost, which only wastes an ID.
 func (c *Client) AllocID() (uint64, error) {
 	req := &pdpb.AllocIDRequest{Count: 1}
 	resp, err := askPD[*pdpb.AllocIDResponse](c, "allocate an id", req)
 	return resp.GetId(), err
 }
 
-// PDMembers returns the ids of PD's members and of its leader, which is 0 if the member that was
-// asked does not know it. Every member answers this.
+// PDMembers returns the IDs of PD's members and of its leader. leader is 0 if the responding
+// member, which may be a follower, does not know it.
 func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 	req := &pdpb.GetMembersRequest{}
 	resp, err := askPD[*pdpb.GetMembersResponse](c, "list the members of the placement driver", req)
@@ -70,23 +69,23 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 	return members, resp.GetLeader().GetMemberId(), err
 }
 
-// TransferPDLeader asks PD's leader to transfer leadership to another member. No error means that the
-// transfer has started.
+// TransferPDLeader requests that the PD leader transfer leadership to another member. A nil error
+// means that the transfer has started.
 func (c *Client) TransferPDLeader(member uint64) error {
 	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
 	_, err := askPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("make member %d lead the placement driver", member), req)
 	return err
 }
 
-// AddPDMember adds a member to PD, which is reached at these addresses: by other nodes and by clients.
-// It gets a vote as soon as it has caught up. Ids of members only rise.
+// AddPDMember adds a PD member with the given peer and client addresses. The member becomes a voter
+// once it has caught up. id must be higher than every member ID used before.
 func (c *Client) AddPDMember(id uint64, peers, clients string) error {
 	add := &ordealpb.PDMember{Id: id, Peers: peers, Clients: clients}
 	return c.changePD("add a member to the placement driver",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: add}})
 }
 
-// RemovePDMember removes a member from PD, for good.
+// RemovePDMember permanently removes a PD member.
 func (c *Client) RemovePDMember(id uint64) error {
 	return c.changePD("remove a member from the placement driver",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: id}})
@@ -97,17 +96,17 @@ func (c *Client) changePD(what string, req *ordealpb.ChangePDMemberRequest) erro
 	return err
 }
 
-// ClusterID is the id of the cluster in PD's last answer, 0 before the first one.
+// ClusterID returns the cluster ID from PD's last response, or 0 before the first.
 func (c *Client) ClusterID() uint64 { return c.clusterID }
 
-// ChangedPD returns the newest list of PD's members that any answer has brought, nil if they never
+// ChangedPD returns the newest PD member list from any response, or nil if the membership never
 // changed.
 func (c *Client) ChangedPD() *ordealpb.PDMembers { return c.pd.Changed() }
 
-// UsePD replaces the PD members that the client asks; there must be one at least.
+// UsePD replaces the PD members that the client calls. pd must not be empty.
 func (c *Client) UsePD(pd []world.Addr) { c.pd.Use(pd) }
 
-// locate returns the entry of the region that holds key, from the cache or else from PD.
+// locate returns the entry of the region that contains key, from the cache or else from PD.
 func (o *op) locate(key []byte) (*entry, *failure) {
 	if e := o.c.cache.find(key); e != nil {
 		return e, nil
@@ -116,8 +115,9 @@ func (o *op) locate(key []byte) (*entry, *failure) {
 	if f != nil {
 		return nil, f
 	}
-	// The cache may refuse the entry because it has a newer region for a part of the range. It is used for key all the
-	// same: if it is out of date, the store refuses the request and returns the current regions.
+	// The cache may reject the entry because it has a newer region for part of the range. Use the
+	// entry for key anyway: if it is stale, the store rejects the request and returns the current
+	// regions.
 	e := newEntry(got.GetRegion(), got.GetLeader())
 	o.c.cache.insert(e)
 	return e, nil
@@ -137,14 +137,14 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	return got, nil
 }
 
-// storeAddr is where a store is reached.
+// storeAddr is the cached address of a store.
 type storeAddr struct {
 	addr world.Addr
-	// silent says that the store did not answer there when it was asked last.
+	// silent is set if the last request to this address got no response.
 	silent bool
 }
 
-// heard records whether a store has answered at its known address.
+// heard records whether a store responded at its cached address.
 func (c *Client) heard(storeID uint64, answered bool) {
 	if a := c.stores[storeID]; a.silent == answered {
 		a.silent = !answered
@@ -173,13 +173,13 @@ func (o *op) address(storeID uint64) (world.Addr, *failure) {
 	return addr, nil
 }
 
-// pdBody is one of the answers of PD.
+// pdBody is the constraint for PD response bodies.
 type pdBody interface {
 	comparable
 	GetHeader() *pdpb.ResponseHeader
 }
 
-// askPD is an operation with a single request to PD, whose response has the type B.
+// askPD runs an operation that consists of a single PD request, whose response has type B.
 func askPD[B pdBody](c *Client, what string, body proto.Message) (B, error) {
 	var got B
 	o := c.begin(read, what, nil)
@@ -191,14 +191,14 @@ func askPD[B pdBody](c *Client, what string, body proto.Message) (B, error) {
 	return got, err
 }
 
-// changesPD says whether a request changes the state of PD, apart from allocating ids.
+// changesPD reports whether req changes PD's state, other than by allocating IDs.
 func changesPD(req *ordealpb.PDRequest) bool {
 	return req.GetRemoveStore() != nil || req.GetPolicy().GetChange() != nil || req.GetTransferPdLeader() != nil ||
 		req.GetChangePdMember() != nil
 }
 
-// pdCall sends one request to the leader of PD as far as it is known. If that does not answer or does
-// not lead, the next call goes to the leader that it names, or to the next member.
+// pdCall sends one request to the presumed PD leader. If that member does not respond or is not the
+// leader, the next call goes to the leader that it names, or to the next member.
 func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	c := o.c
 	at := c.pd.Leader()
@@ -206,7 +206,8 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 		switch {
 		case f == nil || f.cause == pdRefused || f.notFound:
 			c.pd.Found()
-		case f.cause == pdSilent || f.cause == pdNotLeader || f.cause == pdRejected: // the member may be of another cluster
+		// the member may belong to another cluster
+		case f.cause == pdSilent || f.cause == pdNotLeader || f.cause == pdRejected:
 			c.pd.Next(at)
 		}
 	}()

@@ -14,15 +14,15 @@ import (
 	"ordeal/world"
 )
 
-// members is a Proc whose PD has three members, on nodes 100 to 102.
+// members is a fake Proc with three PD members, on nodes 100 to 102.
 type members struct {
 	now    world.Time
 	rand   *rand.Rand
 	leader world.NodeID
 	down   map[world.NodeID]bool
-	// says is whom a member that does not lead names, if not the leader.
+	// says overrides the leader hint that a follower returns.
 	says map[world.NodeID]string
-	// deposed is one that led when it was asked, and does not any more.
+	// deposed is a member that loses its leadership while it handles the request.
 	deposed world.NodeID
 	asked   []world.NodeID
 }
@@ -67,7 +67,7 @@ func TestTheLeaderOfPDIsFound(t *testing.T) {
 	require.Equal(t, []world.NodeID{100, 102, 102}, m.asked, "who leads is remembered")
 	require.Zero(t, m.now, "and nothing was waited for")
 
-	// It dies, and nobody knows yet who comes next; then one does.
+	// The leader fails, and the next member does not know its successor.
 	m.down[102], m.leader, m.asked = true, 101, nil
 	m.says[100] = ""
 	_, err := c.AllocID()
@@ -79,7 +79,8 @@ func TestTheLeaderOfPDIsFound(t *testing.T) {
 	require.Equal(t, []world.NodeID{101}, m.asked)
 }
 
-// Members that name each other, or somebody who is none, are asked no more often than the client's patience allows.
+// TestMembersThatAreWrong checks that redirect loops and redirects to unknown members cause a
+// bounded number of requests.
 func TestMembersThatAreWrong(t *testing.T) {
 	t.Parallel()
 	m := newMembers(0)
@@ -91,7 +92,8 @@ func TestMembersThatAreWrong(t *testing.T) {
 	require.LessOrEqual(t, m.now, world.Time(time.Second))
 }
 
-// What a leader of PD was asked to change that is deposed meanwhile may be in the log, whoever leads next.
+// TestDeposedPDLeaderMayHaveChanged checks that a change sent to a leader that is then deposed has
+// an unknown outcome, since it may be in the log.
 func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
 	t.Parallel()
 	m := newMembers(0)
@@ -103,7 +105,8 @@ func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotExecuted, "nobody misses an id")
 }
 
-// What a silent PD was asked to change it may have changed.
+// TestSilentPDMayHaveChanged checks that a change to which PD does not respond has an unknown
+// outcome.
 func TestSilentPDMayHaveChanged(t *testing.T) {
 	t.Parallel()
 	m := newMembers(100)
@@ -121,7 +124,7 @@ func TestSilentPDMayHaveChanged(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotExecuted)
 }
 
-// changedMembers is a Proc whose PD has other members than the client began with.
+// changedMembers is a fake Proc whose PD membership differs from the client's initial list.
 type changedMembers struct{ *members }
 
 func (m changedMembers) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
@@ -147,7 +150,7 @@ func TestNewMembersOfPDAreLearned(t *testing.T) {
 	require.Equal(t, []world.NodeID{100, 104}, m.asked, "a member that has left knows who leads")
 	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
 
-	// Those that are known now are asked in turn, without the one that has no vote.
+	// The client tries the new members in order, skipping the learner.
 	m.asked, m.down, m.leader = nil, map[world.NodeID]bool{104: true}, 102
 	_, err = c.AllocID()
 	require.NoError(t, err)

@@ -4,25 +4,25 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-// RemoveStore takes a store offline: PD moves its regions to others, and makes it a tombstone when it
-// has none left. cancel undoes that, as long as the store is no tombstone. It ends with ErrNotExecuted where regions
-// would have too few stores.
+// RemoveStore takes a store offline. PD moves its peers to other stores and then makes it a
+// tombstone. With cancel, RemoveStore brings an offline store back up. It returns ErrNotExecuted if
+// too few stores would remain.
 func (c *Client) RemoveStore(id uint64, cancel bool) error {
 	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
 	_, err := askPD[*ordealpb.RemoveStoreResponse](c, "empty the store", req)
 	return err
 }
 
-// Policy changes the scheduling policy of PD, if req has a change, and returns the current one. It
-// ends with ErrNotExecuted if PD refuses.
+// Policy applies the change in req, if any, to PD's scheduling policy, and returns the current
+// policy. It returns ErrNotExecuted if PD rejects the change.
 func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
 	resp, err := askPD[*ordealpb.PolicyResponse](c, "change the policy", req)
 	return resp.GetPolicy(), err
 }
 
-// Order asks PD to start an operator for a region, and returns its description. It ends with
-// ErrNotExecuted if PD refuses. It asks each member at most once until it finds the leader, and does
-// not repeat a refused request: that is for the caller to decide.
+// Order requests an operator for a region from PD and returns its description. It returns
+// ErrNotExecuted if PD rejects the request. It follows redirects to find the leader, but leaves
+// retrying a rejected request to the caller.
 func (c *Client) Order(req *ordealpb.OperatorRequest) (string, error) {
 	o := c.begin(read, "order an operator", nil)
 	for {
@@ -31,7 +31,7 @@ func (c *Client) Order(req *ordealpb.OperatorRequest) (string, error) {
 		if f == nil {
 			return resp.GetOperator(), nil
 		}
-		o.unsure = f.cause == pdSilent // a member that does not lead has started nothing
+		o.unsure = f.cause == pdSilent // a follower has not started anything
 		if (f.cause != pdNotLeader && f.cause != pdElsewhere) || o.attempts > len(c.pd.Members()) {
 			return "", o.failed(ErrNotExecuted, f)
 		}

@@ -8,30 +8,29 @@ import (
 	"ordeal/world"
 )
 
-// class is what kind of operation failed: what may be done about a failure depends on it.
+// class is the kind of an operation, which determines how its failures are handled.
 type class int
 
 const (
-	// read: may be asked as often as one likes.
+	// read is idempotent and can always be retried.
 	read class = iota
-	// write: must not be done twice.
+	// write must take effect at most once.
 	write
-	// split: as a write it goes to whatever region holds its key, but a refusal that is not about the place is an
-	// answer.
+	// split is routed by key like a write, but an error that is not about routing is final.
 	split
-	// admin: a change meant for one region at one epoch. It is not repeated if the region has changed.
+	// admin is a change to one region at one epoch. It is not retried if the region has changed.
 	admin
 )
 
-// cause is why an attempt failed.
+// cause is the reason why an attempt failed.
 type cause int
 
 const (
-	// The store refused, as errorpb says.
-	notLeaderHinted cause = iota // and it knows who leads
+	// Errors returned by the store; see errorpb.
+	notLeaderHinted cause = iota // NotLeader with a leader hint
 	notLeader
-	epochLearned // the region has changed, and the cache now knows how
-	epochUnknown // the caller's epoch is not the store's, which has nothing new to tell
+	epochLearned // the region has changed, and the cache was updated
+	epochUnknown // the epochs differ, but the store returned no newer region
 	regionNotFound
 	regionNotInitialized
 	keyNotInRegion
@@ -44,61 +43,63 @@ const (
 	proposalInMergingMode
 	diskFull
 	undetermined
-	unknownReason // of a version that this client does not know
-	rejected      // the request itself is wrong
+	unknownReason // a region error from a newer protocol version
+	rejected      // the request is invalid
 
-	// The store did not answer.
-	refused   // and did not get the request
-	timedOut  // but may have got it, or may still get it
-	reset     // but may have got it
-	malformed // in a way that can be read
+	// Transport failures.
+	refused   // the store did not receive the request
+	timedOut  // the store may have received the request, or may still receive it
+	reset     // the store may have received the request
+	malformed // the response was not of the expected kind
 
-	// PD did not answer as needed.
+	// PD failures.
 	pdSilent
-	pdElsewhere  // another member leads, which the next call goes to
-	pdNotLeader  // and the one that was asked does not know who does
-	pdRefused    // for now
-	pdRejected   // for good
-	storeUnknown // it does not know the store where the leader is to be
+	pdElsewhere  // redirected to the leader, which the next call uses
+	pdNotLeader  // the member does not know the leader
+	pdRefused    // a retryable error
+	pdRejected   // a permanent error
+	storeUnknown // PD does not know the leader's store
 
-	// The operation's time is up.
+	// The operation timed out.
 	outOfTime
 
-	causes // how many there are
+	causes // the number of causes
 )
 
-// action is what to do about a failure.
+// action is the reaction to a failure.
 type action int
 
 const (
-	// again: the cache has been corrected; go on at once.
+	// again retries immediately, since the cache was corrected.
 	again action = iota + 1
-	// nextPeer: ask another peer of the region, and PD once all were asked.
+	// nextPeer tries another peer of the region, and queries PD once all were tried.
 	nextPeer
-	// refresh: forget the region and ask PD.
+	// refresh evicts the region from the cache and queries PD.
 	refresh
-	// wait: ask the same peer again a little later.
+	// wait retries the same peer after a backoff.
 	wait
-	// giveUp: the operation had no effect and is not going to have one.
+	// giveUp fails the operation, which had no effect and never will.
 	giveUp
-	// unknown: the operation may have taken effect. Nothing is sent again.
+	// unknown fails the operation without a retry, since it may have taken effect.
 	unknown
 )
 
-// policy is the one place that decides how to handle failures. Columns: read, write, split, admin.
+// policy is the retry policy for all failures. The columns are read, write, split and admin.
 //
-// Only causes of which it is certain that the request had no effect have anything but unknown in the last three.
+// The last three columns must be unknown for every cause that does not guarantee that the request
+// had no effect.
 var policy = [causes][4]action{
-	notLeaderHinted:       {again, again, again, again},
-	notLeader:             {nextPeer, nextPeer, nextPeer, nextPeer},
-	epochLearned:          {again, again, again, giveUp},
-	epochUnknown:          {nextPeer, nextPeer, nextPeer, giveUp},
-	regionNotFound:        {refresh, refresh, refresh, nextPeer},
-	regionNotInitialized:  {nextPeer, nextPeer, nextPeer, nextPeer},
-	keyNotInRegion:        {refresh, refresh, refresh, giveUp},
-	storeNotMatch:         {refresh, refresh, refresh, nextPeer},
-	mismatchPeer:          {refresh, refresh, refresh, nextPeer},
-	serverIsBusy:          {wait, wait, wait, wait}, // and now and then the next peer; see busyTriesMax
+	notLeaderHinted:      {again, again, again, again},
+	notLeader:            {nextPeer, nextPeer, nextPeer, nextPeer},
+	epochLearned:         {again, again, again, giveUp},
+	epochUnknown:         {nextPeer, nextPeer, nextPeer, giveUp},
+	regionNotFound:       {refresh, refresh, refresh, nextPeer},
+	regionNotInitialized: {nextPeer, nextPeer, nextPeer, nextPeer},
+	keyNotInRegion:       {refresh, refresh, refresh, giveUp},
+	storeNotMatch:        {refresh, refresh, refresh, nextPeer},
+	mismatchPeer:         {refresh, refresh, refresh, nextPeer},
+	// occasionally tries the next peer; see busyTriesMax
+	serverIsBusy:          {wait, wait, wait, wait},
 	staleCommand:          {wait, wait, wait, wait},
 	raftEntryTooLarge:     {giveUp, giveUp, giveUp, giveUp},
 	readIndexNotReady:     {nextPeer, wait, wait, wait},
@@ -123,8 +124,8 @@ var policy = [causes][4]action{
 	outOfTime: {giveUp, giveUp, giveUp, giveUp},
 }
 
-// transportCause classifies an error of Proc.Call. An unknown error counts as a reset: the request may have been
-// executed.
+// transportCause classifies an error of Proc.Call. An unknown error counts as a reset: the request
+// may have been executed.
 func transportCause(err error) cause {
 	switch {
 	case errors.Is(err, world.ErrRefused):
@@ -136,7 +137,7 @@ func transportCause(err error) cause {
 	}
 }
 
-// pdCause classifies an error of PD.
+// pdCause classifies a PD error.
 func pdCause(e *pdpb.Error) cause {
 	switch e.GetType() {
 	case pdpb.ErrorType_UNKNOWN, pdpb.ErrorType_NOT_BOOTSTRAPPED, pdpb.ErrorType_REGION_NOT_FOUND:
@@ -145,11 +146,11 @@ func pdCause(e *pdpb.Error) cause {
 	return pdRejected
 }
 
-// regionCause classifies a region error; learned says that the cache was updated from it.
+// regionCause classifies a region error. learned indicates that the cache was updated from it.
 func regionCause(e *errorpb.Error, learned bool) cause {
 	switch {
 	case e.GetUndeterminedResult() != nil:
-		// Before all others: it must win if a store ever sets two reasons.
+		// Checked first, so that it takes precedence if a store ever sets two errors.
 		return undetermined
 	case e.GetNotLeader() != nil:
 		if learned {

@@ -22,16 +22,17 @@ import (
 
 var pdAddr = world.Addr{Node: 100}
 
-// answer is what a scripted store does with a request.
+// answer is a scripted store's reaction to one request.
 type answer func(*ordealpb.Request) (*ordealpb.Response, error)
 
-// script is a Proc whose stores answer as told; after that every answer is a success. Time passes only in waits.
+// script is a fake Proc whose stores return the scripted responses, and then succeed. Time advances
+// only during sleeps and timeouts.
 type script struct {
 	now     world.Time
 	rand    *rand.Rand
 	region  *metapb.Region
 	answers []answer
-	// asked are the stores that were called, in order; pdAsked counts the calls to PD.
+	// asked lists the stores that were called, in order. pdAsked counts the calls to PD.
 	asked   []uint64
 	pdAsked int
 	waited  time.Duration
@@ -104,7 +105,8 @@ func succeed(req *ordealpb.Request) (*ordealpb.Response, error) {
 	return refusing(nil, "")(req)
 }
 
-// refusing answers with a region error, or with another one, or with success.
+// refusing returns a handler that responds with the region error e or the error text reason. If
+// both are empty, it succeeds.
 func refusing(e *errorpb.Error, reason string) answer {
 	return func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		resp := &ordealpb.Response{}
@@ -126,7 +128,7 @@ func failing(err error) answer {
 	return func(*ordealpb.Request) (*ordealpb.Response, error) { return nil, err }
 }
 
-// ops are one operation of each class.
+// ops holds one operation of each class.
 var ops = [4]func(*Client) error{
 	read: func(c *Client) error { _, _, _, err := c.Get([]byte("k")); return err },
 	write: func(c *Client) error {
@@ -141,7 +143,7 @@ var ops = [4]func(*Client) error{
 	},
 }
 
-// What becomes of an operation whose first attempt fails and whose second would succeed.
+// Outcomes of an operation whose first attempt fails and whose second would succeed.
 const (
 	retried = "retried"
 	refusal = "not executed"
@@ -199,7 +201,7 @@ func TestPolicy(t *testing.T) {
 	}
 }
 
-// outcome puts an error into words.
+// outcome maps an error to one of the outcomes above.
 func outcome(err error) string {
 	switch {
 	case err == nil:
@@ -220,8 +222,8 @@ func TestRejectedRequest(t *testing.T) {
 	require.Len(t, s.asked, 1)
 }
 
-// TestPolicyIsComplete: a cause without a line in the table would be repeated for ever; and only what says for certain
-// that nothing happened may be followed by a second attempt of anything but a read.
+// TestPolicyIsComplete checks that every cause has a table entry, since a missing one would be
+// retried forever, and that only reads are retried after an indeterminate failure.
 func TestPolicyIsComplete(t *testing.T) {
 	t.Parallel()
 	for c := range causes {
@@ -250,7 +252,8 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 	}
 }
 
-// TestFirstPieceTakesTheTime: a scan goes on after its first piece, and may have no time left for the next.
+// TestFirstPieceTakesTheTime checks the error of a scan whose first piece leaves no time for the
+// next.
 func TestFirstPieceTakesTheTime(t *testing.T) {
 	t.Parallel()
 	s := newScript()
@@ -265,7 +268,7 @@ func TestFirstPieceTakesTheTime(t *testing.T) {
 	require.Len(t, s.asked, 1)
 }
 
-// TestPingPong: two stores that take each other for the leader must not make the client run in circles.
+// TestPingPong checks that two stores that redirect to each other do not cause a busy loop.
 func TestPingPong(t *testing.T) {
 	t.Parallel()
 	s := newScript()
@@ -279,7 +282,7 @@ func TestPingPong(t *testing.T) {
 	require.Less(t, len(s.asked), 100)
 }
 
-// TestNextPeer: without a hint all peers are asked in turn, then PD.
+// TestNextPeer checks that without a leader hint, the client tries all peers and then queries PD.
 func TestNextPeer(t *testing.T) {
 	t.Parallel()
 	none := refusing(region.NotLeader(1, nil), "")
@@ -290,7 +293,7 @@ func TestNextPeer(t *testing.T) {
 	require.Equal(t, 2+3, s.pdAsked, "the region twice, the address of each store once")
 }
 
-// TestAnswerEndsTheSearch: peers that were asked in vain before an answer do not count afterwards.
+// TestAnswerEndsTheSearch checks that a successful response resets the count of failed peers.
 func TestAnswerEndsTheSearch(t *testing.T) {
 	t.Parallel()
 	none := refusing(region.NotLeader(1, nil), "")
@@ -304,8 +307,8 @@ func TestAnswerEndsTheSearch(t *testing.T) {
 	require.Equal(t, 1+3, s.pdAsked, "the region once, the address of each store once")
 }
 
-// TestMovedStores: stores that come back at a new address are found once all peers were asked in vain, and not before:
-// while only one store is down, PD need not be there.
+// TestMovedStores checks that store addresses are looked up again once all peers have failed, but
+// not earlier: the failure of a single store must not require PD.
 func TestMovedStores(t *testing.T) {
 	t.Parallel()
 	none := refusing(region.NotLeader(1, nil), "")
@@ -332,8 +335,8 @@ func (s *withoutPD) Call(to world.Addr, request []byte, timeout time.Duration) (
 	return s.script.Call(to, request, timeout)
 }
 
-// TestSilentStoreAnswersAgain: where a store is that has answered since it was silent is not forgotten for the sake of
-// another region. PD may be down.
+// TestSilentStoreAnswersAgain checks that the address of a store that has recovered stays cached
+// when another region fails, since PD may be down.
 func TestSilentStoreAnswersAgain(t *testing.T) {
 	t.Parallel()
 	s := &withoutPD{script: newScript(failing(world.ErrTimeout))}
@@ -352,7 +355,8 @@ func TestSilentStoreAnswersAgain(t *testing.T) {
 	require.NoError(t, get("z"))
 }
 
-// TestLostWriteTurnsAway: a write whose answer is lost is not sent again, but the next one goes to another peer.
+// TestLostWriteTurnsAway checks that a write whose response is lost is not retried, and that the
+// next write goes to another peer.
 func TestLostWriteTurnsAway(t *testing.T) {
 	t.Parallel()
 	s := newScript(failing(world.ErrTimeout))
@@ -365,7 +369,8 @@ func TestLostWriteTurnsAway(t *testing.T) {
 	require.Equal(t, []uint64{1, 2}, s.asked)
 }
 
-// TestSplitWhereARegionBegins: the store has nowhere else to send the client, so asking again would not end.
+// TestSplitWhereARegionBegins checks that a split at a region boundary fails without retries, which
+// could never succeed.
 func TestSplitWhereARegionBegins(t *testing.T) {
 	t.Parallel()
 	s := newScript()
@@ -378,8 +383,8 @@ func TestSplitWhereARegionBegins(t *testing.T) {
 	require.Len(t, s.asked, 1)
 }
 
-// TestBusyStoreLeadsNoMore: a store whose disk stands still refuses all as busy, and does not learn that others have
-// another leader by now.
+// TestBusyStoreLeadsNoMore checks that the client moves on from a store with a stalled disk, which
+// rejects everything as busy and never learns of the new leader.
 func TestBusyStoreLeadsNoMore(t *testing.T) {
 	t.Parallel()
 	busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
@@ -398,8 +403,8 @@ func TestBusyStoreLeadsNoMore(t *testing.T) {
 	require.Equal(t, []uint64{2, 2}, s.asked[len(s.asked)-2:], "the next operation begins where this one was answered")
 }
 
-// TestBusyStoreAndImpatientClient: no operation lasts for as long as it takes to turn away, but all of them together
-// do.
+// TestBusyStoreAndImpatientClient checks that busy errors accumulate across operations that are
+// each too short to switch peers.
 func TestBusyStoreAndImpatientClient(t *testing.T) {
 	t.Parallel()
 	s := newScript(slices.Repeat([]answer{refusing(region.BusyFor("the disk is behind", 20*time.Millisecond), "")}, busyTriesMax)...)
@@ -470,7 +475,7 @@ func TestBatchSplitKeys(t *testing.T) {
 	}
 	require.Empty(t, s.asked)
 
-	// Keys in two regions can't be cut at once, however often one asks.
+	// A split at keys in two regions can never succeed, so it is not retried.
 	s = newScript()
 	s.region = testRegion(1, "k", "p", 1, 1)
 	s.answers = append(s.answers, refusing(region.KeyNotInRegion([]byte("q"), s.region), ""))

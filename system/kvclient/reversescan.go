@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// ReverseScan reads up to limit pairs of [start, end) against the order of keys, beginning with the last in front of
-// end. All else is as for Scan: one moment and one log position for each region, in the order of the reads.
+// ReverseScan returns up to limit pairs in [start, end) in descending key order. As with Scan, each
+// piece is read atomically and has one log position, in read order.
 func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error) {
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("reverse scan: %w", err)
@@ -22,8 +22,8 @@ func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, [
 	})
 }
 
-// reversePiece reads from end, which is exclusive, down to start or the border of the region that holds the keys in
-// front of end, whichever comes first.
+// reversePiece reads backward from end (exclusive) to start or to the region boundary, whichever
+// comes first.
 func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
 	var p piece
 	resp, err := o.atKey(before(end), func(e *entry) wire.Call {
@@ -33,7 +33,8 @@ func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
 	})
 	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {
-		// A key that is not in front of end is a store's mistake, and would have this scan run for ever.
+		// Ignore a key that is not before end. That is a bug in the store, and would make the scan
+		// loop forever.
 		if least := p.pairs[len(p.pairs)-1].GetKey(); len(end) == 0 || bytes.Compare(least, end) < 0 {
 			p.next, p.last = least, bytes.Compare(least, start) <= 0
 		}
@@ -41,8 +42,8 @@ func (o *op) reversePiece(start, end []byte, limit int) (piece, error) {
 	return p, err
 }
 
-// before returns the last key in front of end, for which an empty one is the end of the key space. There is such a key
-// because keys have a longest size.
+// before returns the largest key that is less than end; an empty end means no upper bound. Such a
+// key exists because the key size is limited.
 func before(end []byte) []byte {
 	if len(end) == 0 {
 		return bytes.Repeat([]byte{0xff}, region.MaxKeySize)

@@ -10,16 +10,16 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// Scan reads up to limit pairs of [start, end) in the order of keys; an empty start is the beginning of the key space
-// and an empty end its end. limit must be 1 at least.
+// Scan returns up to limit pairs in [start, end) in key order; an empty start or end means no
+// bound. limit must be at least 1.
 //
-// The result is a sequence of pieces, each read from one region at one moment, in the order of their keys. There is one
-// log position for each. Between two pieces writes may happen, and regions may split or merge: a piece covers what it
-// was asked for up to the end of its region at the epoch that the store accepted, and the next begins exactly there,
-// whatever regions there are by then.
+// The result is a sequence of pieces, each read atomically from one region, with one log position
+// per piece. Between two pieces, writes may occur and regions may split or merge. A piece extends
+// at most to the end of its region at the epoch that the store accepted, and the next piece starts
+// exactly there.
 //
-// The client returns what a store answers even if it is out of order or out of range, so that a checker of the history
-// sees it.
+// Scan returns the stores' pairs even if they are out of order or out of range, so that a history
+// checker can detect that.
 func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error) {
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("scan: %w", err)
@@ -49,9 +49,9 @@ func collect(direction string, cursor []byte, limit int, read func(cursor []byte
 	}
 }
 
-// ScanPart reads the beginning of what Scan would read: what one region answers at one moment, up to limit pairs and
-// about region.ScanBytesMax. next is where the rest begins; last says that there is none. It is for those who read more
-// than they can hold.
+// ScanPart returns the first piece of a Scan: up to limit pairs and about region.ScanBytesMax
+// bytes, read atomically from one region. next is the key at which to continue, unless last is
+// true. It is meant for ranges that do not fit in memory.
 func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, false, fmt.Errorf("scan: %w", err)
@@ -60,7 +60,8 @@ func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair
 	return p.pairs, p.next, p.last, err
 }
 
-// Probe makes a read without a result in the region that begins at start. txn says that the cluster takes transactional calls.
+// Probe performs an empty read in the region that begins at start. txn indicates that the cluster
+// uses the transactional API.
 func (c *Client) Probe(start []byte, txn bool) error {
 	o := c.begin(read, "read at", start)
 	_, err := o.atKey(start, func(e *entry) wire.Call {
@@ -79,21 +80,21 @@ func checkScan(start, end []byte, limit int) error {
 	return invalid(region.CheckRange(start, end))
 }
 
-// piece is what one region answered.
+// piece is one region's response to a scan.
 type piece struct {
 	pairs    []*kvrpcpb.KvPair
 	position *ordealpb.ServedAt
-	// next is where the next piece begins; last says that there is none.
+	// next is the key at which the next piece begins, unless last is set.
 	next []byte
 	last bool
 }
 
-// scanPiece reads from start up to end or the border of the region that holds start, whichever comes first.
+// scanPiece reads from start to end or to the region boundary, whichever comes first.
 func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
 	var p piece
 	resp, err := o.atKey(start, func(e *entry) wire.Call {
-		// The store refuses an epoch that is not its own, so if it answers, the region is the one in e. It goes no
-		// further than that.
+		// The store rejects any epoch but its own, so a successful response covers at most the
+		// region in e.
 		p.next, p.last = clip(end, e.region.GetEndKey())
 		return &kvrpcpb.RawScanRequest{Context: o.context(e), StartKey: start, EndKey: end, Limit: uint32(limit)}
 	})
@@ -102,7 +103,8 @@ func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
 	}
 	p.pairs, p.position = resp.GetScan().GetKvs(), resp.GetServedAt()
 	if resp.GetMore() && len(p.pairs) > 0 {
-		// A key that is not in front of start is a store's mistake, and would have this scan run for ever.
+		// Ignore a key that precedes start. That is a bug in the store, and would make the scan
+		// loop forever.
 		after := append(bytes.Clone(p.pairs[len(p.pairs)-1].GetKey()), 0)
 		if bytes.Compare(after, start) > 0 {
 			p.next, p.last = after, len(end) > 0 && bytes.Compare(after, end) >= 0
@@ -111,8 +113,8 @@ func (o *op) scanPiece(start, end []byte, limit int) (piece, error) {
 	return p, nil
 }
 
-// clip returns the smaller of two ends of ranges, where an empty one is the end of the key space, and whether that is
-// the end of the whole scan.
+// clip returns the smaller of two end keys, where an empty key means no bound, and whether it is
+// the end of the whole range.
 func clip(end, regionEnd []byte) (to []byte, last bool) {
 	if len(regionEnd) == 0 || (len(end) > 0 && bytes.Compare(end, regionEnd) <= 0) {
 		return end, true

@@ -27,12 +27,12 @@ func anyKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
 type faults struct {
 	// disturb changes the cluster after the client has routed the request; see testCluster.disturb.
 	disturb float64
-	// busy refuses the request with ServerIsBusy, and notReady a replica read with
+	// busy rejects the request with ServerIsBusy, and notReady rejects a replica read with
 	// ReadIndexNotReady.
 	busy, notReady float64
 	// lost drops the request or its response. late delivers the request after its timeout.
 	lost, late float64
-	// undetermined executes the request or not, and responds with UndeterminedResult.
+	// undetermined responds with UndeterminedResult, and executes the request with probability 1/2.
 	undetermined float64
 	// pdDelay is added to every call to PD.
 	pdDelay time.Duration
@@ -91,7 +91,7 @@ func (c *testCluster) run(opts kvclient.Options, clients ...func(world.Proc, *kv
 }
 
 // disturb splits or merges a random region, moves its leader or a replica, or crashes its leader.
-// It ignores errors, because the cluster may refuse any of these changes.
+// It ignores errors, because the cluster may reject any of these changes.
 func (c *testCluster) disturb(p world.Proc) {
 	rnd, regions, stores := p.Rand(), c.Regions(), c.Stores()
 	i := rnd.IntN(len(regions))

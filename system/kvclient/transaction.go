@@ -18,46 +18,51 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// Txn is a transaction in a cluster that takes transactional calls. It reads as of one moment, not before it began, and
-// writes all keys or none, unless somebody else has written one of them since (snapshot isolation). Package mvcc has the
-// rules.
+// Txn is a transaction with snapshot isolation, for a cluster that uses the transactional API. It
+// reads from a snapshot no older than its start, and commits all of its writes or none. It fails if
+// another transaction has written one of its keys since the snapshot. Package mvcc implements the
+// protocol.
 //
-// It has the client for itself, and Options.OpTimeout for everything together. Keys are plain.
+// A Txn needs exclusive use of its Client, and Options.OpTimeout applies to the whole transaction.
+// Keys are unencoded.
 type Txn struct {
 	o    *op
 	opts TxnOptions
-	// start names the transaction, read is the timestamp that it reads at.
+	// start is the start timestamp, which identifies the transaction. read is the snapshot
+	// timestamp.
 	start, read uint64
-	// primary is the key whose lock decides about all others.
+	// primary is the key whose lock determines the transaction's outcome.
 	primary []byte
-	// locked are the keys with pessimistic locks, forUpdate is the timestamp of the last one.
+	// locked are the keys with pessimistic locks, and forUpdate is their latest for_update_ts.
 	locked    [][]byte
 	forUpdate uint64
-	// passed are transactions whose locks are not in the way of reads: they end later than read.
+	// passed are the transactions whose locks reads may ignore, because they commit after read.
 	passed []uint64
 }
 
-// TxnOptions tune one transaction.
+// TxnOptions configures a transaction.
 type TxnOptions struct {
-	// LockTTL is how long its locks stand at least if the client dies. Default 3 s.
+	// LockTTL is the minimum lifetime of the transaction's locks if the client crashes. The default
+	// is 3s.
 	LockTTL time.Duration
-	// Dies, if not nil, is asked before each request whether the client dies there. The transaction then ends with
-	// ErrClientDied, and leaves its locks as they are.
+	// Dies, if not nil, is called before each request. If it returns true, the transaction
+	// simulates a client crash: it fails with ErrClientDied and leaves its locks in place.
 	Dies func() bool
 }
 
-// ErrClientDied ends a transaction by TxnOptions.Dies, before it was committed.
+// ErrClientDied indicates that a transaction simulated a client crash before it committed; see
+// TxnOptions.
 var ErrClientDied = errors.New("the client died")
 
 const (
-	// lockPause is how long a transaction waits for the lock of another one before it looks again.
+	// lockPause is the interval at which a transaction polls another transaction's lock.
 	lockPause = 10 * time.Millisecond
-	// lockTriesMax is how often a transaction that holds locks meets those of others until it gives up: they may wait for
-	// each other.
+	// lockTriesMax is the number of lock conflicts after which a transaction that holds locks
+	// aborts, since it may be deadlocked.
 	lockTriesMax = 20
 )
 
-// Begin begins a transaction.
+// Begin starts a transaction. It returns an error if it cannot get a start timestamp from PD.
 func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	if opts.LockTTL <= 0 {
 		opts.LockTTL = lockTTL * time.Millisecond
@@ -68,7 +73,7 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	return t, err
 }
 
-// dies says whether the client dies before its next request.
+// dies reports whether the client crashes before its next request.
 func (t *Txn) dies() bool { return t.opts.Dies != nil && t.opts.Dies() }
 
 func (t *Txn) timestamp() (ts uint64, err error) {
@@ -78,7 +83,7 @@ func (t *Txn) timestamp() (ts uint64, err error) {
 	return t.o.timestamp()
 }
 
-// part is a call for the keys of one region, and its answer.
+// part is a call for the keys of one region, with its response.
 type part struct {
 	ctx    *kvrpcpb.Context
 	region *metapb.Region
@@ -86,11 +91,11 @@ type part struct {
 	*ordealpb.Response
 }
 
-// builder makes such a call.
+// builder creates the call for a part.
 type builder func(part) wire.Call
 
-// ask sends the call that build makes for those of keys that lie in the region of the first. Commands may be repeated, since
-// a second one changes nothing, but only the leader takes them.
+// ask sends the call that build creates for the keys in the region of keys[0], and returns the
+// remaining keys. Commands are idempotent and may be retried, but must go to the leader.
 func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]byte, err error) {
 	if t.dies() {
 		return p, nil, ErrClientDied
@@ -118,7 +123,8 @@ func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]
 	return p, rest, err
 }
 
-// command sends a command for some keys to all of their regions, one after the other, until take returns an error.
+// command sends a command for keys to each of their regions in sequence, until take returns an
+// error.
 func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.ask(keys, true, build)
@@ -133,7 +139,7 @@ func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) err
 	return nil
 }
 
-// txnError is the error for what a store has against a transaction.
+// txnError converts a store's key error to an error.
 func txnError(e *kvrpcpb.KeyError) error {
 	why := "refused"
 	switch {
@@ -152,10 +158,11 @@ func txnError(e *kvrpcpb.KeyError) error {
 	return fmt.Errorf("%w: %s", ErrNotExecuted, why)
 }
 
-// ErrConflict: another transaction has written a key, or has rolled this one back.
+// ErrConflict indicates that another transaction wrote one of this transaction's keys or rolled it
+// back.
 var ErrConflict = errors.New("another transaction was faster")
 
-// Get reads keys.
+// Get returns the values of keys in the transaction's snapshot, in the same order.
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
 	for rest := slices.Clone(keys); len(rest) > 0; {
@@ -194,7 +201,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	return values, nil
 }
 
-// Scan reads up to limit pairs of [start, end).
+// Scan returns up to limit pairs in [start, end) from the transaction's snapshot.
 func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err error) {
 	for last := false; !last && len(pairs) < limit; {
 		var some []*kvrpcpb.KvPair
@@ -206,8 +213,8 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 	return pairs, nil
 }
 
-// scanPart reads the beginning of what Scan would read, from one region. next is where the rest begins; last says that there
-// is none.
+// scanPart returns the first piece of a Scan, from one region. next is the key at which to
+// continue, unless last is true.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	p, _, err := t.ask([][]byte{start}, false, func(p part) wire.Call {
 		p.ctx.ResolvedLocks = t.passed
@@ -233,7 +240,7 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	return pairs, next, len(end) > 0 && bytes.Compare(next, end) >= 0, nil
 }
 
-// pass gets a lock out of the way of a read.
+// pass handles a lock that blocks a read, by resolving it, bypassing it or waiting.
 func (t *Txn) pass(e *kvrpcpb.KeyError) error {
 	lock := e.GetLocked()
 	if lock == nil {
@@ -248,8 +255,9 @@ func (t *Txn) pass(e *kvrpcpb.KeyError) error {
 	return err
 }
 
-// resolve finds out by its primary what became of a transaction, and ends one of its locks alike. The transaction may live:
-// then it says whether that will be committed later than reader, which is the timestamp of a read, or 0.
+// resolve determines the status of the lock's transaction from its primary key, and resolves the
+// lock if the transaction has ended. Otherwise, later reports whether the transaction will commit
+// after reader, which is a read timestamp or 0.
 func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err error) {
 	now, err := t.timestamp()
 	if err != nil {
@@ -269,9 +277,10 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err
 	}, nil)
 }
 
-// status asks the primary of a lock what became of the transaction, which it rolls back if it has expired at now. The error in
-// the answer is that the primary is not locked yet. With latest as now the transaction ends for good, also if it has taken
-// pessimistic locks only; else it may take them again.
+// status checks the transaction's status at the lock's primary key, and rolls the transaction back
+// if it has expired at now. An error in the response means that the primary is not locked yet. If
+// now is latest, the transaction is rolled back permanently even if it holds only pessimistic
+// locks; otherwise it may acquire those again.
 func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.CheckTxnStatusResponse, err error) {
 	err = t.command([][]byte{l.GetPrimaryLock()}, func(p part) wire.Call {
 		return &kvrpcpb.CheckTxnStatusRequest{
@@ -289,7 +298,8 @@ func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.Check
 	return is, err
 }
 
-// endLocks ends the locks of a transaction, as it has ended: at its commit timestamp, 0 for a rollback.
+// endLocks commits a transaction's locks on keys at the timestamp commit, or rolls them back if
+// commit is 0.
 func (t *Txn) endLocks(start, commit uint64, keys [][]byte) error {
 	return t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}

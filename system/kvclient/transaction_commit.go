@@ -13,8 +13,8 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// Lock locks keys before the transaction knows what it writes (a pessimistic transaction). It comes before reads: they see
-// what was committed until now, which nobody else can change any more at these keys.
+// Lock acquires pessimistic locks on keys, which must not be empty. It must precede any read. Reads
+// then see everything committed so far, and no other transaction can modify the locked keys.
 func (t *Txn) Lock(keys ...[]byte) error {
 	t.primary, t.locked = keys[0], keys
 	var err error
@@ -42,8 +42,8 @@ func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
-// write sends a command that locks keys. It waits for the locks of others, and calls newer, unless that is nil, when somebody
-// has written a key since.
+// write sends a command that locks keys, waiting for other transactions' locks. On a write
+// conflict, it calls newer and retries, unless newer is nil.
 func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
 	holds := t.forUpdate != 0
 	for tries := 0; len(keys) > 0; {
@@ -85,8 +85,8 @@ func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
 	return nil
 }
 
-// Commit writes keys, together or not at all. ErrOutcomeUnknown says that nobody knows which, any other error that nothing
-// was written.
+// Commit atomically applies writes. ErrOutcomeUnknown means that the transaction may have
+// committed; any other error means that nothing was written.
 func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	byKey := map[string]*kvrpcpb.Mutation{}
 	for _, m := range slices.Concat(mutations(kvrpcpb.Op_Lock, t.locked), writes) {
@@ -102,7 +102,8 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 		return nil
 	}
 	t.primary = keys[0]
-	slices.Reverse(keys) // TiKV's clients lock in any order: rules must hold even if the primary comes last
+	// TiKV's clients lock in any order, so the protocol must work even if the primary is last
+	slices.Reverse(keys)
 	err := t.write(keys, func(p part) wire.Call {
 		req := &kvrpcpb.PrewriteRequest{Context: p.ctx, PrimaryLock: t.primary, StartVersion: t.start, LockTtl: t.ttl(),
 			MinCommitTs: max(t.start, t.forUpdate) + 1, ForUpdateTs: t.forUpdate}
@@ -118,13 +119,15 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 	}
 	at, err := t.commitPrimary()
 	if err == nil && len(keys) > 1 {
-		// The transaction is committed, whatever becomes of this: who meets its other locks finds out by the primary.
+		// The transaction is committed even if this fails. Readers resolve the secondary locks from
+		// the primary.
 		_ = t.commitAt(at, keys[:len(keys)-1])
 	}
 	return err
 }
 
-// commitPrimary is the moment of truth. It returns the commit timestamp.
+// commitPrimary commits the primary key, which is the transaction's commit point, and returns the
+// commit timestamp.
 func (t *Txn) commitPrimary() (at uint64, err error) {
 	for {
 		if at, err = t.timestamp(); err != nil {
@@ -137,7 +140,8 @@ func (t *Txn) commitPrimary() (at uint64, err error) {
 	}
 }
 
-// errReadLater refuses a commit timestamp: somebody has read a key at a later one.
+// errReadLater indicates that a commit timestamp was rejected because a key was read at a later
+// timestamp.
 var errReadLater = errors.New("a key was read at a later timestamp")
 
 func (t *Txn) commitAt(at uint64, keys [][]byte) error {
@@ -154,12 +158,13 @@ func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 	})
 }
 
-// giveUp ends a transaction that can't be committed, so that others need not wait for its locks.
+// giveUp rolls back a transaction that failed with err, so that others need not wait for its locks.
 func (t *Txn) giveUp(err error, keys [][]byte) error {
 	if err == nil || errors.Is(err, ErrClientDied) {
 		return err
 	}
-	// If this fails, whoever meets the locks does it, but not before they expire. So it has some time even if there is none left.
+	// If the rollback fails, other transactions must wait for the locks to expire, so allow it some
+	// time even past the deadline.
 	t.o.deadline = max(t.o.deadline, t.o.c.p.Now().Add(t.o.c.opts.CallTimeout))
 	_ = t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.BatchRollbackRequest{Context: p.ctx, StartVersion: t.start, Keys: p.keys}
@@ -167,8 +172,8 @@ func (t *Txn) giveUp(err error, keys [][]byte) error {
 	return notCommitted(err)
 }
 
-// notCommitted is the error of a transaction whose primary was never committed: it has no effect, whatever is unknown of the
-// call that failed.
+// notCommitted returns the error for a transaction whose primary was never committed. Such a
+// transaction has no effect, even if the outcome of the failed call is unknown.
 func notCommitted(err error) error {
 	if errors.Is(err, ErrNotExecuted) || errors.Is(err, ErrClientDied) {
 		return err

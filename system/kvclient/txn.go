@@ -13,34 +13,35 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// TxnClient reads and writes keys of a cluster for transactions. It has the calls of Client, each of which is a transaction.
+// TxnClient provides Client's key-value methods for a cluster that uses the transactional API. Each
+// call runs as its own transaction, and returns no log positions.
 type TxnClient struct {
 	c *Client
-	// at is the timestamp of reads, 0 for the time of the call.
+	// at is the timestamp of scans, or 0 for the time of the call.
 	at uint64
 }
 
-// Txn returns a client for a cluster that takes transactional calls.
+// Txn returns a TxnClient that uses c.
 func (c *Client) Txn() *TxnClient { return &TxnClient{c: c} }
 
-// At returns a client whose scans see the cluster as of a timestamp.
+// At returns a client whose scans read the snapshot at timestamp ts.
 func (t *TxnClient) At(ts uint64) *TxnClient { return &TxnClient{c: t.c, at: ts} }
 
 const (
-	// logicalBits are those of a timestamp that count within a millisecond.
+	// logicalBits is the width of a timestamp's logical part.
 	logicalBits = 18
-	// latest is above all timestamps.
+	// latest is greater than all timestamps.
 	latest = math.MaxUint64
-	// lockTTL is how long a transaction may take before others roll it back, in milliseconds, as in TiKV's client.
+	// lockTTL is the default lock TTL in milliseconds, as in TiKV's client.
 	lockTTL = 3000
 )
 
-// Elapsed is the time between two timestamps.
+// Elapsed returns the physical time between two timestamps.
 func Elapsed(from, to uint64) time.Duration {
 	return time.Duration(to>>logicalBits-from>>logicalBits) * time.Millisecond
 }
 
-// Timestamp returns a new timestamp.
+// Timestamp allocates a timestamp from PD.
 func (c *Client) Timestamp() (uint64, error) {
 	return c.begin(read, "take a timestamp", nil).timestamp()
 }
@@ -54,7 +55,7 @@ func (o *op) timestamp() (uint64, error) {
 	return uint64(got.GetTimestamp().GetPhysical())<<logicalBits + uint64(got.GetTimestamp().GetLogical()), err
 }
 
-// Get reads a key.
+// Get returns the value of key. found is false if the key does not exist.
 func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.ServedAt, err error) {
 	x, err := t.c.Begin(TxnOptions{})
 	if err != nil {
@@ -67,12 +68,12 @@ func (t *TxnClient) Get(key []byte) (value []byte, found bool, w *ordealpb.Serve
 	return got[0].Value, got[0].Found, nil, nil
 }
 
-// Put writes a key.
+// Put sets the value of key.
 func (t *TxnClient) Put(key, value []byte) (*ordealpb.ServedAt, error) {
 	return nil, t.write(&kvrpcpb.Mutation{Op: kvrpcpb.Op_Put, Key: key, Value: value})
 }
 
-// Delete removes a key.
+// Delete removes key.
 func (t *TxnClient) Delete(key []byte) (*ordealpb.ServedAt, error) {
 	return nil, t.write(&kvrpcpb.Mutation{Op: kvrpcpb.Op_Del, Key: key})
 }
@@ -89,12 +90,12 @@ func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) 
 	return len(pairs), nil
 }
 
-// write commits mutations, whatever others write meanwhile.
+// write commits mutations, retrying on conflicts.
 func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
 	return t.untilFirst(func(x *Txn) error { return x.Commit(all) })
 }
 
-// untilFirst does a transaction until nobody else is faster.
+// untilFirst runs a transaction, and retries it on conflicts until OpTimeout expires.
 func (t *TxnClient) untilFirst(do func(*Txn) error) error {
 	for end := t.c.p.Now().Add(t.c.opts.OpTimeout); ; {
 		x, err := t.c.Begin(TxnOptions{})
@@ -107,7 +108,8 @@ func (t *TxnClient) untilFirst(do func(*Txn) error) error {
 	}
 }
 
-// CompareAndSwap writes value if the key holds expect, or is absent if expectAbsent is set.
+// CompareAndSwap sets key to value if its current value equals expect or, with expectAbsent, if it
+// does not exist. The results are as for Client.CompareAndSwap.
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
@@ -125,7 +127,7 @@ func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value 
 	return swapped && err == nil, seen, seenFound, nil, err
 }
 
-// beginScan begins a transaction that reads at the client's timestamp.
+// beginScan starts a transaction that reads at the client's timestamp.
 func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
 	x = &Txn{o: t.c.begin(read, "scan from", start), read: t.at}
 	if x.read == 0 {
@@ -134,7 +136,7 @@ func (t *TxnClient) beginScan(start []byte) (x *Txn, err error) {
 	return x, err
 }
 
-// Scan reads up to limit pairs of [start, end), all of one moment.
+// Scan returns up to limit pairs in [start, end) from a single snapshot.
 func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error) {
 	x, err := t.beginScan(start)
 	if err == nil {
@@ -143,17 +145,19 @@ func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair,
 	return pairs, nil, err
 }
 
-// ScanPart reads the beginning of what Scan would read, as Client.ScanPart does.
+// ScanPart returns the first piece of a Scan; see Client.ScanPart.
 func (t *TxnClient) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	x, err := t.beginScan(start)
 	for next = start; err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start); {
-		// A lock at start is still there for the next attempt, and only this transaction knows whether it may pass.
+		// Retry here if there is a lock at start, since only this transaction knows whether it may
+		// bypass the lock.
 		pairs, next, last, err = x.scanPart(start, end, limit)
 	}
 	return pairs, next, last, err
 }
 
-// DeleteRange deletes the keys of [start, end) with all their versions, region by region. done is how far it came.
+// DeleteRange deletes all versions of the keys in [start, end), one region at a time. All keys in
+// [start, done) were deleted.
 func (t *TxnClient) DeleteRange(start, end []byte) (done []byte, positions []*ordealpb.ServedAt, err error) {
 	x := &Txn{o: t.c.begin(read, "delete range from", start)}
 	for last := false; !last; {

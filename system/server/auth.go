@@ -20,7 +20,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// authorize reports who may not do what needs a role. Without certificates everybody may do everything.
+// authorize returns a PermissionDenied error if the caller lacks the required role. Without TLS,
+// every call is allowed.
 func authorize(ctx context.Context, needs secure.Role) error {
 	who, _ := peer.FromContext(ctx)
 	if who == nil {
@@ -41,7 +42,7 @@ func permitted(has, needs secure.Role) error {
 		"your certificate has the role %s, and this needs %s: the role is its organizational unit (OU)", has, needs)
 }
 
-// needs is the role that a call needs.
+// needs returns the role that a call requires.
 func needs(req wire.Call) secure.Role {
 	switch req.(type) {
 	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawGetKeyTTLRequest,
@@ -56,13 +57,15 @@ func needs(req wire.Call) secure.Role {
 	return secure.Write
 }
 
-// guarded lets people read pages, and change things only with the role for it.
+// guarded wraps an HTTP handler with access control. GET and HEAD require the read role, and other
+// methods the administer role.
 func (c Config) guarded(pages http.Handler) http.Handler {
-	// A page of somebody else, open in a browser that reaches this port, must not order anything.
+	// Prevent cross-site request forgery from a browser that can reach this port.
 	pages = http.NewCrossOriginProtection().Handler(pages)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
-			// A site can make its own name resolve to loopback (DNS rebinding); its requests then look same-origin.
+			// A site can make its own name resolve to loopback (DNS rebinding); its requests then
+			// look same-origin.
 			tell(w, http.StatusForbidden, "open this page as localhost or 127.0.0.1, not as "+r.Host)
 			return
 		}
@@ -80,13 +83,13 @@ func (c Config) guarded(pages http.Handler) http.Handler {
 	})
 }
 
-// isLoopback says whether the Host of a request names this machine without DNS.
+// isLoopback reports whether a request's Host names this machine without relying on DNS.
 func isLoopback(host string) bool {
 	name := (&url.URL{Host: host}).Hostname()
 	return name == "localhost" || net.ParseIP(name).IsLoopback()
 }
 
-// stateKey is where requests over HTTP have the state of their connection, if it is encrypted.
+// stateKey is the context key for the TLS state of an HTTP request's connection.
 type stateKey struct{}
 
 func withState(ctx context.Context, c net.Conn) context.Context {
@@ -96,7 +99,7 @@ func withState(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// shaken tells gRPC who is at the other end of a connection whose handshake has been done.
+// shaken provides gRPC with the TLS state of a connection whose handshake has already completed.
 type shaken struct {
 	credentials.TransportCredentials
 }
@@ -113,7 +116,8 @@ func (shaken) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error
 
 func (s shaken) Clone() credentials.TransportCredentials { return s }
 
-// exposed says why a server must not listen at an address.
+// exposed returns an error if listening at the address would expose an unauthenticated server to
+// other machines.
 func (c Config) exposed(at net.Addr) error {
 	tcp, ok := at.(*net.TCPAddr)
 	if c.Identity != nil || c.Insecure || !ok || tcp.IP.IsLoopback() {

@@ -17,8 +17,8 @@ import (
 	"ordeal/world"
 )
 
-// BenchmarkBatchCommands measures puts and gets on one stream, with 64 of them in a message, as TiKV's client sends them
-// under load. Stores, PD and client share the machine.
+// BenchmarkBatchCommands measures puts and gets on one stream, with 64 calls per message, as TiKV's
+// client sends them under load. The stores, PD and the client share the machine.
 func BenchmarkBatchCommands(b *testing.B) {
 	const perMessage, messages = 64, 8
 	c := servertest.Start(b, nil)
@@ -68,7 +68,8 @@ func BenchmarkBatchCommands(b *testing.B) {
 	}
 }
 
-// leader connects to the store that leads the first region, and returns the context of calls to it.
+// leader connects to the leader of the first region, and returns the request context for calls to
+// it.
 func leader(b testing.TB, c *servertest.Cluster) (*grpc.ClientConn, *kvrpcpb.Context) {
 	b.Helper()
 	dial := func(at string) *grpc.ClientConn {

@@ -34,13 +34,13 @@ func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	return c.CodecV2.Marshal(v)
 }
 
-// holds are the mem.BufferPool of one message.
+// holds acts as the mem.BufferPool of one message, in order to release its holds.
 type holds []*tikvrpc.Hold
 
 // Get implements mem.BufferPool.
 func (holds) Get(n int) *[]byte { return new(make([]byte, n)) }
 
-// Put implements mem.BufferPool: gRPC has sent the message, or has dropped it.
+// Put implements mem.BufferPool. gRPC calls it after sending or dropping the message.
 func (all holds) Put(*[]byte) {
 	for _, h := range all {
 		h.Release()

@@ -1,12 +1,13 @@
-// Package server is the network side of a node: clients of TiKV talk to it.
+// Package server serves a node's clients with TiKV's protocol.
 //
-// One port serves gRPC and HTTP. A store has the service tikvpb.Tikv with raw or transactional calls, one by one and many on a
-// stream; a PD member has pdpb.PD and the part of its HTTP interface that tools use. Both have
-// grpc.health.v1. Calls that Ordeal does not have are answered with UNIMPLEMENTED and a sentence. Nodes talk to each
-// other elsewhere, in frames of package world/real.
+// One port serves both gRPC and HTTP. A store provides the tikvpb.Tikv service with the raw or the
+// transactional API, as unary calls and on a BatchCommands stream. A PD member provides pdpb.PD and
+// the part of PD's HTTP API that tools use. Both provide grpc.health.v1. Unsupported calls fail
+// with UNIMPLEMENTED and an explanation. Traffic between nodes uses a separate port and the framing
+// of package world/real.
 //
-// The server runs in the process of its node and hands each call to it, by package system/tikvrpc. It keeps nothing that a client could miss, but
-// for one thing: a store that ends a call without an answer leaves open whether a write took effect, and the client is
-// told so (UndeterminedResult). TiKV's own Go client sends such a write again, so that it can take effect twice, and a
-// compare-and-swap that was applied can look as if it had not been.
+// The server runs in its node's process and passes each call to the node through package
+// system/tikvrpc. If a store ends a call without a response, a write may or may not have taken
+// effect, and the client receives UndeterminedResult. TiKV's Go client retries such a write, so it
+// can take effect twice, and a compare-and-swap that was applied can appear to have failed.
 package server

@@ -8,8 +8,9 @@ import (
 	"ordeal/internal/proto/pdpb"
 )
 
-// registerEtcd adds what TiKV's clients ask etcd for, which runs inside of TiKV's driver: where its members are, the
-// safe point of transactions, and settings that people have stored there. There are none here.
+// registerEtcd registers the services that TiKV's clients expect from the etcd embedded in TiKV's
+// PD: the member list, the transaction safe point, and stored settings, which are always empty
+// here.
 func (d *pdService) registerEtcd(r grpc.ServiceRegistrar) {
 	r.RegisterService(&grpc.ServiceDesc{
 		ServiceName: "etcdserverpb.Cluster", HandlerType: (*any)(nil),

@@ -24,8 +24,8 @@ import (
 
 const connsMax = 64
 
-// TestStrangersKeepNobodyFromWorking sends garbage, connections that say nothing and messages without end to every port,
-// while a client works.
+// TestStrangersKeepNobodyFromWorking checks that a client keeps working while every port receives
+// garbage, idle connections and unterminated messages.
 func TestStrangersKeepNobodyFromWorking(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, func(s *server.Config) { s.ConnsMax = connsMax })
@@ -40,7 +40,7 @@ func TestStrangersKeepNobodyFromWorking(t *testing.T) {
 			conn, err := net.Dial("tcp", at)
 			require.NoError(t, err)
 			defer conn.Close()
-			switch i % 4 { // the others say nothing
+			switch i % 4 { // the other connections stay idle
 			case 0:
 				go func() { _, _ = conn.Write(noise) }()
 			case 1:
@@ -68,7 +68,8 @@ func TestStrangersKeepNobodyFromWorking(t *testing.T) {
 	}, time.Minute, 50*time.Millisecond)
 }
 
-// TestOversizedMessages: what is larger than any call is refused by its length, and the connection goes on.
+// TestOversizedMessages checks that an oversized message is rejected and that the server keeps
+// serving.
 func TestOversizedMessages(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)

@@ -15,14 +15,15 @@ import (
 	"ordeal/world"
 )
 
-// This file and operators.go have the part of PD's HTTP interface that its tools use. Names and shapes are PD's.
+// This file and operators.go implement the part of PD's HTTP API that its tools use. Routes and
+// JSON formats match TiKV's PD.
 
-// bodyBytesMax bounds the body of a request.
+// bodyBytesMax is the maximum size of a request body.
 const bodyBytesMax = 1 << 20
 
 const orderRoute = "POST /pd/api/v1/operators"
 
-// pages adds the interface to mux.
+// pages registers the HTTP API on mux.
 func (d *pdService) pages(mux *http.ServeMux) {
 	for path, show := range map[string]func(*http.Request) (any, error){
 		"GET /pd/api/v1/ping":                    func(*http.Request) (any, error) { return nil, nil },
@@ -52,7 +53,7 @@ func (d *pdService) pages(mux *http.ServeMux) {
 	})
 }
 
-// page answers with what show returns as JSON.
+// page returns a handler that responds with the JSON encoding of show's result.
 func (d *pdService) page(show func(*http.Request) (any, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		r.Body = http.MaxBytesReader(w, r.Body, bodyBytesMax)
@@ -74,10 +75,10 @@ func (d *pdService) page(show func(*http.Request) (any, error)) http.HandlerFunc
 func tell(w http.ResponseWriter, status int, what any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
-	_ = json.NewEncoder(w).Encode(what) // whoever has gone needs no answer
+	_ = json.NewEncoder(w).Encode(what) // a write error means that the client has disconnected
 }
 
-// badRequest is an error that the client has to mend.
+// badRequest is a client error with its HTTP status.
 type badRequest struct {
 	status int
 	text   string
@@ -85,7 +86,7 @@ type badRequest struct {
 
 func (w *badRequest) Error() string { return w.text }
 
-// refusedBy returns what is wrong with a request according to PD, or nil.
+// refusedBy returns the error in a PD response header as a *badRequest, or nil.
 func refusedBy(header *pdpb.ResponseHeader) error {
 	e := header.GetError()
 	switch e.GetType() {
@@ -136,7 +137,7 @@ func (d *pdService) showHealth(r *http.Request) (any, error) {
 	return all, err
 }
 
-// shownStore is a store as PD shows it.
+// shownStore is the JSON representation of a store in PD's API.
 type shownStore struct {
 	Store  storeMeta   `json:"store"`
 	Status storeStatus `json:"status"`
@@ -192,7 +193,7 @@ func (d *pdService) store(ctx context.Context, id uint64) (*shownStore, error) {
 	}, nil
 }
 
-// shownRegion is a region as PD shows it; its keys are in hexadecimal.
+// shownRegion is the JSON representation of a region in PD's API. Keys are hexadecimal.
 type shownRegion struct {
 	ID           uint64              `json:"id"`
 	StartKey     string              `json:"start_key"`

@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-// operatorRequest is what people want done with a region; which fields count depends on the name.
+// operatorRequest is the body of a request to add an operator. Name determines which fields apply.
 type operatorRequest struct {
 	Name     string   `json:"name"`
 	Region   uint64   `json:"region_id"`
@@ -30,7 +30,7 @@ type operatorRequest struct {
 	SplitKey []string `json:"keys"`
 }
 
-// order starts an operator.
+// order handles a request to add an operator.
 func (d *pdService) order(r *http.Request) (any, error) {
 	var o operatorRequest
 	if err := decode(r, &o); err != nil {
@@ -67,7 +67,7 @@ func (d *pdService) cancelOrder(r *http.Request) (any, error) {
 	return d.operator(r.Context(), req)
 }
 
-// command sends a request to PD's leader. If PD refuses it, the error is a *badRequest.
+// command sends a request to the PD leader. If PD rejects it, the error is a *badRequest.
 func (d *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
 	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {
@@ -81,7 +81,7 @@ func (d *pdService) operator(ctx context.Context, req *ordealpb.OperatorRequest)
 	return resp.GetOperator().GetOperator(), err
 }
 
-// splitAt cuts a region at keys in hexadecimal.
+// splitAt splits a region at the given hexadecimal keys.
 func (d *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
 	keys := make([][]byte, len(texts))
 	for i, text := range texts {
@@ -134,7 +134,7 @@ func (d *pdService) removeScheduler(r *http.Request) (any, error) {
 	return "removed", err
 }
 
-// pauseScheduler keeps a scheduler from running for some seconds; 0 lets it run on.
+// pauseScheduler pauses a scheduler for the given number of seconds. A delay of 0 resumes it.
 func (d *pdService) pauseScheduler(r *http.Request) (any, error) {
 	var s struct {
 		Delay uint64 `json:"delay"`
@@ -152,7 +152,7 @@ func (d *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*o
 	return resp.GetPolicy().GetPolicy(), err
 }
 
-// transferLeader hands PD over to the member of that name.
+// transferLeader transfers PD's leadership to the named member.
 func (d *pdService) transferLeader(r *http.Request) (any, error) {
 	var id uint64
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {

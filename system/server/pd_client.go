@@ -13,13 +13,13 @@ import (
 	"ordeal/world"
 )
 
-// askedMax is how many questions may be open at a time.
+// askedMax is the maximum number of concurrent requests to PD.
 const askedMax = 1024
 
-// pdClient asks the PD members, in their own frames.
+// pdClient sends requests to the PD members over the internal protocol.
 type pdClient struct {
 	cfg Config
-	// last is the node that led when it was asked last.
+	// last is the node of the last known leader.
 	last atomic.Uint64
 	open chan struct{}
 }
@@ -32,15 +32,15 @@ func newAsker(cfg Config) *pdClient {
 	return a
 }
 
-// members are the nodes of the members now.
+// members returns the node IDs of the current members, sorted.
 func (a *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(a.cfg.Members())) }
 
-// member asks one member.
+// member sends a request to one member.
 func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.AskMember(p, id, req) })
 }
 
-// leader asks the member that leads, and looks for it as long as it takes, within tikvrpc.LeaderMax.
+// leader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderMax.
 func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		resp, at, err := tikvrpc.AskLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)
@@ -56,9 +56,10 @@ var (
 	errEnded = errors.New("this member of the placement driver is shutting down")
 )
 
-// run runs f as a proc and waits for it, but no longer than ctx allows.
+// run runs f as a proc and waits until it returns or ctx ends.
 func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResponse, error)) (*ordealpb.PDResponse, error) {
-	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderMax+tikvrpc.MemberMax) // a world that has ended runs nothing
+	// f never runs if the world has stopped
+	ctx, cancel := context.WithTimeout(ctx, tikvrpc.LeaderMax+tikvrpc.MemberMax)
 	defer cancel()
 	select {
 	case a.open <- struct{}{}:
@@ -86,7 +87,7 @@ func (a *pdClient) run(ctx context.Context, f func(world.Proc) (*ordealpb.PDResp
 	}
 }
 
-// addresses is where the members are, for our own client.
+// addresses returns the internal addresses of the members, for use with kvclient.
 func (a *pdClient) addresses() []world.Addr {
 	return xslices.Map(a.members(), func(id world.NodeID) world.Addr { return world.Addr{Node: id} })
 }

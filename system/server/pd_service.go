@@ -21,8 +21,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// pdService serves the clients of one member of PD. Any member takes any call: it passes on what is for
-// the one that leads.
+// pdService serves the clients of one PD member. Any member accepts any call, and forwards it to
+// the leader if necessary.
 type pdService struct {
 	cfg Config
 	ask *pdClient
@@ -64,7 +64,7 @@ func (d *pdService) register(r grpc.ServiceRegistrar) {
 	d.registerEtcd(r)
 }
 
-// getMembers is answered by this very member, as clients look for one that does.
+// getMembers is served by the local member, since clients use it to find a live one.
 func (d *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
 	resp, err := d.ask.member(ctx, d.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
 	if err != nil {
@@ -81,7 +81,7 @@ func (d *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest)
 	return got, nil
 }
 
-// locate says where clients reach a member.
+// locate sets the client URL of a member.
 func (d *pdService) locate(m *pdpb.Member) {
 	m.ClientUrls = nil
 	if at := d.cfg.Members()[world.NodeID(m.GetMemberId())]; at != "" {
@@ -93,8 +93,8 @@ func (d *pdService) locate(m *pdpb.Member) {
 	}
 }
 
-// forward sends a request to PD's leader and returns the response, whose type is R. Its errors are
-// gRPC statuses.
+// forward sends a request to the PD leader and returns the response, which has type R. Its errors
+// are gRPC statuses.
 func forward[R proto.Message](ctx context.Context, d *pdService, req proto.Message) (R, error) {
 	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	got, _ := wire.Inner(resp).(R)
@@ -120,7 +120,7 @@ func (d *pdService) getAllStores(ctx context.Context, req *pdpb.GetAllStoresRequ
 	return got, err
 }
 
-// forClients gives a store the address that clients reach it at, and leaves out what only our own stores have to know.
+// forClients replaces a store's address with its client address, and removes the internal labels.
 func forClients(s *metapb.Store) {
 	if s == nil {
 		return
@@ -138,7 +138,7 @@ func (d *pdService) getRegion(ctx context.Context, req *pdpb.GetRegionRequest) (
 	return forward[*pdpb.GetRegionResponse](ctx, d, req)
 }
 
-// getPrevRegion returns the region in front of the one that holds a key.
+// getPrevRegion returns the region that precedes the one containing the key.
 func (d *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionRequest) (*pdpb.GetRegionResponse, error) {
 	got, err := d.getRegion(ctx, req)
 	start := got.GetRegion().GetStartKey()
@@ -148,7 +148,8 @@ func (d *pdService) getPrevRegion(ctx context.Context, req *pdpb.GetRegionReques
 	return d.getRegion(ctx, &pdpb.GetRegionRequest{Header: req.GetHeader(), RegionKey: before(start)})
 }
 
-// before returns a key below start that no border lies above of: borders are no longer than keys.
+// before returns a key less than start such that no region boundary lies between the two. It exists
+// because boundaries are limited to the maximum key size.
 func before(start []byte) []byte {
 	last := len(start) - 1
 	key := slices.Clone(start[:last])
@@ -167,7 +168,7 @@ func (d *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsReques
 	return forward[*pdpb.ScanRegionsResponse](ctx, d, req)
 }
 
-// answerEach serves a stream of requests, one after the other, for those who may read.
+// answerEach serves the requests of a stream sequentially. It requires the read role.
 func answerEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
 	if err := authorize(stream.Context(), secure.Read); err != nil {
 		return err
@@ -190,7 +191,7 @@ func answerEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, 
 	}
 }
 
-// unavailable is the status of a call that PD did not answer. Nil stays nil.
+// unavailable converts the error of a failed PD call to a gRPC status. It returns nil for nil.
 func unavailable(err error) error {
 	switch {
 	case err == nil:

@@ -13,17 +13,19 @@ import (
 	"ordeal/world/real"
 )
 
-// preface is how every connection that speaks HTTP/2 begins, and so gRPC. Browsers and tools speak HTTP/1 here.
+// preface is the start of every HTTP/2 connection, and thus of gRPC. Browsers and tools use HTTP/1
+// on this port.
 const preface = "PRI "
 
-// acceptPause is that after a connection that could not be accepted.
+// acceptPause is the delay after a failed Accept.
 const acceptPause = 10 * time.Millisecond
 
-// protocolMux accepts the connections of one port and hands them to two servers.
+// protocolMux accepts the connections of one port and dispatches them to the gRPC or the HTTP
+// server.
 type protocolMux struct {
 	ln       net.Listener
 	rpc, web *muxListener
-	// tls is nil for connections that are not encrypted.
+	// tls is nil if connections are not encrypted.
 	tls  *tls.Config
 	room *real.ConnLimiter
 }
@@ -34,7 +36,7 @@ func newSplitter(ln net.Listener, connsMax int) *protocolMux {
 	return s
 }
 
-// run accepts until the listener is closed.
+// run accepts connections until the listener is closed.
 func (s *protocolMux) run() error {
 	defer s.rpc.Close()
 	defer s.web.Close()
@@ -44,7 +46,7 @@ func (s *protocolMux) run() error {
 			return err
 		}
 		if err != nil {
-			time.Sleep(acceptPause) // there may be no file descriptor left
+			time.Sleep(acceptPause) // the process may be out of file descriptors
 			continue
 		}
 		if guest := s.room.Enter(c); guest != nil {
@@ -57,7 +59,7 @@ func (s *protocolMux) run() error {
 	}
 }
 
-// sort reads how a connection begins and hands it on.
+// sort detects a connection's protocol from its first bytes and passes it to the matching server.
 func (s *protocolMux) sort(c *conn) {
 	first := make([]byte, len(preface))
 	err := c.SetDeadline(time.Now().Add(firstBytesMax))
@@ -94,18 +96,20 @@ func (s *protocolMux) sort(c *conn) {
 type conn struct {
 	net.Conn
 	first []byte
-	// state is of an encrypted connection, else nil.
+	// state is the TLS state, or nil for an unencrypted connection.
 	state *tls.ConnectionState
 	guest *real.LimitedConn
-	// open ends when the connection is closed.
+	// open is canceled when the connection is closed.
 	open   context.Context
 	cancel context.CancelFunc
-	// unread is the bytes of answers to scans that have not left. nextScan is held by the scan that is admitted next.
+	// unread is the total size of the unsent scan responses, in bytes. nextScan is held by the scan
+	// that is waiting for admission.
 	unread   atomic.Int64
 	nextScan chan struct{}
 }
 
-// connAddr is the address of a client with its connection, which gRPC does not show to calls otherwise.
+// connAddr is a client address that also carries its connection, which gRPC does not otherwise
+// expose to handlers.
 type connAddr struct {
 	net.Addr
 	conn *conn
@@ -128,7 +132,7 @@ func (c *conn) Close() error {
 	return c.Conn.Close()
 }
 
-// muxListener is a listener for one kind of connections. Either server may close it, which closes the port.
+// muxListener is the listener for one protocol. Either server may close it, which closes the port.
 type muxListener struct {
 	ln     net.Listener
 	conns  chan net.Conn

@@ -10,10 +10,11 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// queryMax is how many regions one QueryRegion may ask for: TiKV's client gathers up to 10,000 questions.
+// queryMax is the maximum number of lookups in one QueryRegion request. TiKV's client batches up to
+// 10,000.
 const queryMax = 10_000
 
-// queryRegion answers many questions for regions at once. A client gets the same as from one call for each.
+// queryRegion serves a batch of region lookups. The results equal those of individual calls.
 func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequest) (*pdpb.QueryRegionResponse, error) {
 	if n := len(req.GetIds()) + len(req.GetKeys()) + len(req.GetPrevKeys()); n > queryMax {
 		return nil, status.Errorf(codes.InvalidArgument, "%d regions: want %d at most", n, queryMax)
@@ -50,14 +51,14 @@ func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionReques
 	return q.resp, nil
 }
 
-// regionQuery gathers the answer to one request.
+// regionQuery accumulates the response to one QueryRegion request.
 type regionQuery struct {
 	resp  *pdpb.QueryRegionResponse
 	found map[uint64]bool
 }
 
-// holding is the id of a region in the answer that holds a key, or 0. Questions that come together are mostly for a few
-// regions.
+// holding returns the ID of a region already in the response that contains key, or 0. The keys of a
+// batch usually fall into a few regions.
 func (q *regionQuery) holding(key []byte) uint64 {
 	for _, e := range q.resp.GetRegionsById() {
 		if region.Contains(e.GetValue().GetRegion(), key) {
@@ -67,7 +68,7 @@ func (q *regionQuery) holding(key []byte) uint64 {
 	return 0
 }
 
-// add takes over one answer, and returns the region's id, or 0 if there is none.
+// add adds the result of one lookup, and returns the region's ID, or 0 if there is none.
 func (q *regionQuery) add(got *pdpb.GetRegionResponse) uint64 {
 	if q.resp.GetHeader().GetError() == nil {
 		q.resp.Header = got.GetHeader()

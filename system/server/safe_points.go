@@ -15,10 +15,12 @@ import (
 	"ordeal/world/secure"
 )
 
-// savedSafePoint is the key in etcd where older clients find the safe point of transactions, in decimal.
+// savedSafePoint is the etcd key from which older clients read the transaction safe point, in
+// decimal.
 const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 
-// safePoints raises the safe points, for those who may write, and returns them.
+// safePoints advances the safe points, which requires the write role, and returns them. If raise is
+// nil, it only reads them.
 func (d *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
 	return d.askSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
 }
@@ -49,7 +51,8 @@ func (d *pdService) advanceTxnSafePoint(ctx context.Context, req *pdpb.AdvanceTx
 	}, err
 }
 
-// updateGCSafePoint is the only call of older clients that collect garbage: the safe point of transactions rises with it.
+// updateGCSafePoint also advances the transaction safe point, since it is the only call that older
+// clients make for garbage collection.
 func (d *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSafePointRequest) (*pdpb.UpdateGCSafePointResponse, error) {
 	ts := req.GetSafePoint()
 	now, err := d.safePoints(ctx, req.GetHeader(), &pdpb.GCState{TxnSafePoint: ts, GcSafePoint: ts})
@@ -80,7 +83,8 @@ func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarri
 	return resp, err
 }
 
-// gcWorker is the service that raises the safe point of transactions in this way, and sets no barrier.
+// gcWorker is the service ID whose service safe point advances the transaction safe point instead
+// of setting a barrier.
 const gcWorker = "gc_worker"
 
 func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
@@ -104,7 +108,7 @@ func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.Upda
 	}, err
 }
 
-// etcdRange finds the safe point of transactions, and nothing else.
+// etcdRange serves the transaction safe point. No other key exists.
 func (d *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (*pdpb.EtcdRangeResponse, error) {
 	now, err := d.safePoints(ctx, nil, nil)
 	resp := &pdpb.EtcdRangeResponse{Header: d.etcdHeader(now.GetHeader())}
@@ -128,8 +132,9 @@ func (d *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
 	return &pdpb.EtcdHeader{ClusterId: h.GetClusterId(), MemberId: uint64(d.cfg.Node)}
 }
 
-// showMinResolvedTS shows the timestamp before which no transaction commits any more, of the cluster and, with scope, of each
-// store. It is the safe point of GC: the locks of all transactions from before are resolved. Of later ones nothing is known.
+// showMinResolvedTS returns the timestamp before which no transaction can still commit, for the
+// cluster and, if scope is set, for each store. It uses the GC safe point, since the locks of all
+// earlier transactions are known to be resolved.
 func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
 	now, err := d.ask.leader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
 	if err != nil {

@@ -14,24 +14,26 @@ import (
 	"ordeal/system/tikvrpc"
 )
 
-// The answer to a scan stays in memory until its client has read it. So scans wait while too many bytes are unread.
+// A scan response stays in memory until its client has read it, so scans wait while too many bytes
+// are unread.
 
 const (
-	// scansMax is how many scans are executed at a time. Each may add 32 MiB to what is unread.
+	// scansMax is the maximum number of concurrent scans. Each may add 32 MiB of unread responses.
 	scansMax = 4
-	// unreadMax bounds the bytes of unread answers, and connUnreadMax those of one connection.
+	// unreadMax limits the total bytes of unread responses, and connUnreadMax those of one
+	// connection.
 	unreadMax, connUnreadMax = 96 << 20, 8 << 20
-	// heldBytesMin is the least size of an answer that is counted.
+	// heldBytesMin is the minimum size of a response that counts toward the limits.
 	heldBytesMin = 16 << 10
-	// readMax is how long a client may take to read an answer. Then its connection is closed.
+	// readMax is how long a client may take to read a response before its connection is closed.
 	readMax = 30 * time.Second
-	// unreadPause is the time between two looks at the unread bytes.
+	// unreadPause is the interval at which a waiting scan polls the unread bytes.
 	unreadPause = 2 * time.Millisecond
-	// fewKeys is how many keys a batch may read without counting as a scan.
+	// fewKeys is the number of keys that a batch get may read without counting as a scan.
 	fewKeys = 16
 )
 
-// scans admits the scans of a store.
+// scans performs admission control for a store's scans.
 type scans struct {
 	running chan struct{}
 	unread  atomic.Int64
@@ -39,7 +41,8 @@ type scans struct {
 
 func newScans() *scans { return &scans{running: make(chan struct{}, scansMax)} }
 
-// Scan executes a scan when there is room for it, and refuses it if there is none within tikvrpc.CallMax.
+// Scan runs scan once it is admitted. It responds with ServerIsBusy if that takes longer than
+// tikvrpc.CallMax.
 func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= fewKeys {
 		return scan()
@@ -71,7 +74,8 @@ func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Messa
 	return &tikvrpc.HeldAnswer{Message: resp, Hold: &tikvrpc.Hold{Release: release, Keep: context.AfterFunc(ctx, release)}}
 }
 
-// admit waits for room. Only one scan of a connection competes at a time, so connections take turns.
+// admit waits until a scan may run. Only one scan per connection competes at a time, which keeps
+// admission fair across connections.
 func (s *scans) admit(ctx context.Context, c *conn) bool {
 	ctx, cancel := context.WithTimeout(ctx, tikvrpc.CallMax)
 	defer cancel()
@@ -88,7 +92,8 @@ func (s *scans) admit(ctx context.Context, c *conn) bool {
 			case <-ctx.Done():
 				return false
 			}
-			if s.unread.Load() < unreadMax { // scans have ended meanwhile
+			if s.unread.Load() < unreadMax {
+				// check again, since other scans may have finished in the meantime
 				return true
 			}
 			<-s.running

@@ -15,11 +15,12 @@ import (
 	"ordeal/system/server"
 )
 
-// TestUnreadScansWait: a client that reads no answers gets few of them, while others scan and write. It gets the rest when it
-// reads.
+// TestUnreadScansWait checks that only a few scans run for a client that does not read its
+// responses, while other clients make progress. The remaining scans run once the client reads.
 func TestUnreadScansWait(t *testing.T) {
 	t.Parallel()
-	const scans, values, unreadMost = 24, 2, 4 + 4 // 8 MiB of a connection, and the scans that run at a time
+	// the per-connection limit of 8 MiB, plus the concurrent scans
+	const scans, values, unreadMost = 24, 2, 4 + 4
 	var answered atomic.Int64
 	c := servertest.Start(t, func(s *server.Config) {
 		s.Answered = func(call string, _ time.Duration, reason string) {
@@ -33,7 +34,7 @@ func TestUnreadScansWait(t *testing.T) {
 		require.NoError(t, kv.Put(t.Context(), fmt.Append(nil, i), make([]byte, 1<<20)))
 	}
 	found, about := leader(t, c)
-	const window = 64 << 10 // else gRPC lets it grow, and takes the answers
+	const window = 64 << 10 // otherwise gRPC grows the window and buffers the responses
 	conn, err := grpc.NewClient(found.Target(), grpc.WithTransportCredentials(insecure.NewCredentials()),
 		grpc.WithStaticStreamWindowSize(window))
 	require.NoError(t, err)

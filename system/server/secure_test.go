@@ -69,7 +69,7 @@ func TestCertificatesSayWhatOneMayDo(t *testing.T) {
 	}{
 		{"read", http.MethodGet, http.StatusOK},
 		{"write", http.MethodPost, http.StatusForbidden},
-		{"administer", http.MethodPost, http.StatusBadRequest}, // allowed, but it says nothing
+		{"administer", http.MethodPost, http.StatusBadRequest}, // authorized, but the body is empty
 	} {
 		web := &http.Client{Transport: &http.Transport{TLSClientConfig: open(t, ours.Issue(t, row.role)).Client(), ForceAttemptHTTP2: true}}
 		path := map[string]string{http.MethodGet: "regions", http.MethodPost: "operators"}[row.method]
@@ -85,7 +85,8 @@ func TestCertificatesSayWhatOneMayDo(t *testing.T) {
 	}
 }
 
-// TestCertificatesAreReadAgain renews the certificate of a client while it has one open.
+// TestCertificatesAreReadAgain checks that a client's renewed certificate is picked up without
+// reopening its identity.
 func TestCertificatesAreReadAgain(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)
@@ -100,7 +101,8 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	}, 30*time.Second, 100*time.Millisecond)
 }
 
-// TestOtherSitesOrderNothing: a browser may start operators only from the cluster's own page, at PD and at stores.
+// TestOtherSitesOrderNothing checks that both PD and the stores accept operators from a browser
+// only if they come from the cluster's own page.
 func TestOtherSitesOrderNothing(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)
@@ -109,7 +111,8 @@ func TestOtherSitesOrderNothing(t *testing.T) {
 			host, origin, site string
 			want               int
 		}{
-			{at, "http://" + at, "same-origin", http.StatusBadRequest}, // allowed, but it says nothing
+			// authorized, but the body is empty
+			{at, "http://" + at, "same-origin", http.StatusBadRequest},
 			{at, "http://other.example", "cross-site", http.StatusForbidden},
 			{at, "http://other.example", "", http.StatusForbidden},
 			{"other.example", "http://other.example", "same-origin", http.StatusForbidden},

@@ -24,52 +24,57 @@ import (
 	"ordeal/world/secure"
 )
 
-// Bounds on what clients may ask for.
+// Limits on clients.
 const (
-	// ConnsMaxDefault is how many connections there may be at a time, three quarters of them from one host. A new one takes the
-	// place of one that is still silent, else it is closed.
+	// ConnsMaxDefault is the default limit on concurrent connections, of which one host may use
+	// three quarters. At the limit, a new connection replaces one that has sent nothing yet, or is
+	// closed.
 	ConnsMaxDefault = 16 << 10
-	// streamsMax is how many calls one connection may have under way.
+	// streamsMax is the maximum number of concurrent calls on one connection.
 	streamsMax = 1024
-	// callWorkers serve calls one after the other, and keep the stacks that those need; calls beyond them get a goroutine.
+	// callWorkers is the number of goroutines that are reused across calls to keep their grown
+	// stacks. Further calls each get a new goroutine.
 	callWorkers = 128
-	// messageBytesMax bounds one message. TiKV's client puts up to 128 calls into one.
+	// messageBytesMax is the maximum size of a message. TiKV's client batches up to 128 calls into
+	// one.
 	messageBytesMax = 64 << 20
-	// headerBytesMax bounds the headers of one call, or of one request over HTTP.
+	// headerBytesMax is the maximum size of the headers of a call or HTTP request.
 	headerBytesMax = 16 << 10
-	// firstBytesMax is how long a new connection may take to say what it speaks.
+	// firstBytesMax is how long a new connection may take to identify its protocol.
 	firstBytesMax = 5 * time.Second
-	// requestMax is how long a request over HTTP may take to arrive, and pageMax its answer to leave.
+	// requestMax and pageMax are the read and write timeouts of HTTP requests.
 	requestMax, pageMax = 10 * time.Second, time.Minute
-	// readBuffer is what each connection has for itself, even if it says nothing. Longer messages are read without it.
+	// readBuffer is the size of the buffer allocated for every connection, even an idle one. Longer
+	// messages bypass it.
 	readBuffer = 4 << 10
-	// aliveEvery and aliveMax find connections whose other end is gone. pingsMin is how often a client may ask for a
-	// sign of life.
+	// aliveEvery and aliveMax are the keepalive interval and timeout. pingsMin is the minimum
+	// interval between a client's pings.
 	aliveEvery, aliveMax, pingsMin = 30 * time.Second, 10 * time.Second, 2 * time.Second
-	// stopMax is how long Stop waits for calls that are under way.
+	// stopMax is how long Stop waits for calls in progress.
 	stopMax = 5 * time.Second
 )
 
-// Config says what a server is for.
+// Config configures a Server.
 type Config struct {
 	// World runs the node. It must outlive the server.
 	World *real.World
-	// Node is the store, or the member of PD, that is served.
+	// Node is the store or PD member to serve.
 	Node world.NodeID
 	// IsStore is true if the node is a store, and false if it is a PD member.
 	IsStore bool
-	// Members tells where clients reach the PD members now, as host:port. A store needs none.
+	// Members returns the current client addresses (host:port) of the PD members. It must not be
+	// nil. A store uses only the node IDs.
 	Members func() map[world.NodeID]string
-	// HTTP gets the requests for pages that this package does not have. It may be nil.
+	// HTTP handles the requests for paths that this package does not serve. It may be nil.
 	HTTP http.Handler
-	// Identity has clients prove who they are, and encrypts. Without it, the server listens on loopback only, unless
-	// Insecure is set.
+	// Identity enables mutual TLS. Without it, the server listens only on loopback addresses,
+	// unless Insecure is set.
 	Identity *secure.Identity
 	Insecure bool
-	// Answered, if not nil, hears of each answer of a store: the call, such as RawPut, how long it took, and the reason of
-	// its error or "". It must be quick.
+	// Answered, if not nil, is called for each store response with the name of the call (such as
+	// RawPut), its duration, and the error reason or "". It must not block.
 	Answered func(call string, took time.Duration, reason string)
-	// ConnsMax is how many connections there may be at a time; 0 is ConnsMaxDefault.
+	// ConnsMax is the maximum number of concurrent connections. Zero means ConnsMaxDefault.
 	ConnsMax int
 }
 
@@ -91,12 +96,12 @@ type Server struct {
 	rpc    *grpc.Server
 	web    *http.Server
 	health *health.Server
-	// stopping ends with Stop.
+	// stopping is canceled by Stop.
 	stopping context.Context
 	stop     context.CancelFunc
 }
 
-// New returns a server that does not listen yet.
+// New returns a Server, or an error if cfg is invalid. Call Serve to start it.
 func New(cfg Config) (*Server, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -125,7 +130,8 @@ func New(cfg Config) (*Server, error) {
 	}
 	if d := newPD(cfg); cfg.IsStore {
 		newStore(cfg, s.stopping.Done()).register(s.rpc)
-		pages.HandleFunc(orderRoute, d.page(d.order)) // for the buttons of the cluster's page, which every node serves
+		// used by the buttons on the cluster page, which every node serves
+		pages.HandleFunc(orderRoute, d.page(d.order))
 	} else {
 		d.register(s.rpc)
 		d.pages(pages)
@@ -138,7 +144,8 @@ func New(cfg Config) (*Server, error) {
 	return s, nil
 }
 
-// Serve serves until Stop, which makes it return nil, or until the listener fails.
+// Serve accepts connections on ln. It returns nil after Stop, and an error if the listener fails or
+// would expose the server without TLS; see Config.Identity.
 func (s *Server) Serve(ln net.Listener) error {
 	if err := s.cfg.exposed(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())
@@ -152,7 +159,7 @@ func (s *Server) Serve(ln net.Listener) error {
 	go func() { ends <- s.web.Serve(split.web) }()
 	err := split.run()
 	for range cap(ends) {
-		<-ends // they end with the listener
+		<-ends // both servers exit when the listener is closed
 	}
 	if errors.Is(err, net.ErrClosed) {
 		return nil
@@ -160,7 +167,8 @@ func (s *Server) Serve(ln net.Listener) error {
 	return fmt.Errorf("server: %w", err)
 }
 
-// Stop refuses new calls, waits for those that are under way, but not for ever, and closes all connections.
+// Stop rejects new calls, waits up to five seconds for those in progress, and closes all
+// connections.
 func (s *Server) Stop() {
 	s.health.Shutdown()
 	s.stop()
@@ -171,7 +179,7 @@ func (s *Server) Stop() {
 		s.rpc.GracefulStop()
 		close(stopped)
 	}()
-	_ = s.web.Shutdown(ctx) // what is still open after stopMax is closed below
+	_ = s.web.Shutdown(ctx) // connections still open after stopMax are closed below
 	select {
 	case <-stopped:
 	case <-ctx.Done():
@@ -181,7 +189,7 @@ func (s *Server) Stop() {
 	_ = s.web.Close()
 }
 
-// notThere answers the calls that there are not.
+// notThere handles calls to unknown methods.
 func notThere(_ any, stream grpc.ServerStream) error {
 	name, _ := grpc.MethodFromServerStream(stream)
 	return status.Errorf(codes.Unimplemented,

@@ -17,11 +17,11 @@ import (
 	"ordeal/world/secure"
 )
 
-// cutKeysMax is how many keys one SplitRegions may have.
+// cutKeysMax is the maximum number of keys in one SplitRegions request.
 const cutKeysMax = 1024
 
-// splitRegions makes regions begin at keys, which may lie anywhere, and answers when PD knows them:
-// tools go on with their ids. What could not be done in time is missing from the percentage.
+// splitRegions splits regions at arbitrary keys. It responds once PD knows the new regions, since
+// tools use their IDs next. Splits that do not complete in time reduce FinishedPercentage.
 func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequest) (*pdpb.SplitRegionsResponse, error) {
 	if err := authorize(ctx, secure.Administer); err != nil {
 		return nil, err
@@ -53,16 +53,17 @@ func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequ
 		return nil, nil
 	})
 	if err != nil {
-		return nil, unavailable(err) // the proc may still be at it
+		return nil, unavailable(err) // do not return resp: the proc may still be modifying it
 	}
 	resp.FinishedPercentage = uint64(100 * done / len(keys))
 	return resp, nil
 }
 
-// errPDNotUpdated means that a region was split, but PD has not heard of it.
+// errPDNotUpdated indicates that a region was split, but PD has not received its heartbeat yet.
 var errPDNotUpdated = errors.New("the placement driver does not know the new region yet")
 
-// splitAtKey makes a region begin at key and returns its id, or 0 if one did already.
+// splitAtKey splits at key and returns the ID of the region that begins there, or 0 if key already
+// was a boundary.
 func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (uint64, error) {
 	at, _, err := c.LocateRegion(key)
 	if err != nil || bytes.Equal(at.GetStartKey(), key) {

@@ -19,7 +19,7 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// caller calls the store that leads the region of a key, and again if that has changed.
+// caller sends calls to the leader of the first region, and retries if the leader changes.
 type caller struct {
 	*testing.T
 	cluster *servertest.Cluster
@@ -32,7 +32,7 @@ func connectToLeader(t *testing.T, c *servertest.Cluster) *caller {
 	return &caller{T: t, cluster: c, conn: conn, about: about}
 }
 
-// call makes a call in one message of BatchCommands, beside one that no store has.
+// call sends req in a BatchCommands message, together with an unsupported call.
 func call[R interface{ GetRegionError() *errorpb.Error }](
 	c *caller, req proto.Message, answer func(*tikvpb.BatchCommandsResponse_Response) R,
 ) R {
@@ -68,7 +68,8 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 			all[id] = got.GetResponses()[i]
 		}
 	}
-	// A call that is not known is answered alone. In coprocessor.Response field 1 is data, and 2 is region_error.
+	// The unsupported call fails on its own. In coprocessor.Response, field 1 is data and field 2
+	// is region_error.
 	refusal := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType),
 		wire.Marshal(region.Invalid(0, "stores don't have this call")))
 	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
@@ -97,7 +98,8 @@ func (c *caller) commit(start, commit uint64, keys int, size int) {
 
 func key(i int) []byte { return fmt.Appendf(nil, "key %02d", i) }
 
-// TestLargeAnswersAreWhole: clients take fewer pairs than they asked for to mean that the region has no more.
+// TestLargeAnswersAreWhole checks that large responses are not truncated, since clients treat a
+// short response as the end of the region.
 func TestLargeAnswersAreWhole(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
@@ -126,7 +128,8 @@ func TestLargeAnswersAreWhole(t *testing.T) {
 	check(call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetBatchGet).GetPairs(), 0, keys-1)
 }
 
-// TestLocksOfARegion: the garbage collector finds the locks of a region, and ends those of many transactions at once.
+// TestLocksOfARegion checks that a garbage collector can scan the locks of a region and resolve
+// those of many transactions at once.
 func TestLocksOfARegion(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
@@ -148,7 +151,8 @@ func TestLocksOfARegion(t *testing.T) {
 	require.True(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetNotFound())
 }
 
-// TestDeadlock: of two transactions that wait for each other, one hears of it, and the other one gets on when that has rolled back.
+// TestDeadlock checks that one of two deadlocked transactions gets a deadlock error, and that the
+// other proceeds after the first rolls back.
 func TestDeadlock(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
@@ -172,7 +176,7 @@ func TestDeadlock(t *testing.T) {
 	for start := range uint64(2) {
 		go func() {
 			e := lock(*c, start+1, 2-int(start))
-			for e.GetLocked() != nil { // it has waited as long as a call may
+			for e.GetLocked() != nil { // the lock wait timed out
 				e = lock(*c, start+1, 2-int(start))
 			}
 			ends <- end{start + 1, e}

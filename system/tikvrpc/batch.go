@@ -12,27 +12,29 @@ import (
 )
 
 const (
-	// batchAnswersMax is how many answers go into one message, and batchBytesMax after how many bytes it ends.
+	// batchAnswersMax is the maximum number of responses in one message, and batchBytesMax is the
+	// size at which a message accepts no more.
 	batchAnswersMax = 256
 	batchBytesMax   = 4 << 20
-	// usualSizeMax bounds the memory that a message gets because the last one needed it.
+	// usualSizeMax limits the capacity that is preallocated for a message based on the previous
+	// one.
 	usualSizeMax = 64 << 10
 )
 
-// Answer is the response to the call with an ID on a stream.
+// Answer is the response to the stream call with the given ID.
 type Answer struct {
 	ID       uint64
 	Response proto.Message
 }
 
-// Hold counts an answer as unread until Release is called, which may be done twice. The end of the call does it, unless Keep
-// was called before.
+// Hold counts a response as unread until Release is called. Release is idempotent, and runs
+// automatically at the end of the call unless Keep was called first.
 type Hold struct {
 	Release func()
 	Keep    func() bool
 }
 
-// HeldAnswer is an answer that counts as unread.
+// HeldAnswer is a response that counts as unread until its Hold is released.
 type HeldAnswer struct {
 	proto.Message
 	Hold *Hold
@@ -60,24 +62,25 @@ func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsReque
 	}
 }
 
-// health answers a client that holds the store for slow, and asks whether it still is. Stores don't rate themselves: a slow one
-// refuses calls as busy, or loses its leaders.
+// health responds to a client that is probing a store it considers slow. Stores always report the
+// best score; a slow store rejects calls as busy or loses its leaders instead.
 func (s *Store) health() *kvrpcpb.GetHealthFeedbackResponse {
 	return &kvrpcpb.GetHealthFeedbackResponse{HealthFeedback: &kvrpcpb.HealthFeedback{
 		StoreId: uint64(s.Node), FeedbackSeqNo: uint64(s.Host.Now().UnixMicro()), SlowScore: 1,
 	}}
 }
 
-// Encoded is a message that is encoded already, with the holds of the answers in it.
+// Encoded is an encoded message, with the holds of the responses in it.
 type Encoded struct {
 	Bytes []byte
 	Holds []*Hold
 }
 
-// Encoder makes the messages of one stream. Its zero value is ready.
+// Encoder builds the response messages of one stream. The zero value is ready to use.
 type Encoder struct{ usualSize int }
 
-// Encode makes a BatchCommandsResponse of the first n answers, and clears those.
+// Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
+// and returns their number.
 func (e *Encoder) Encode(answers []Answer) (m *Encoded, n int) {
 	m = &Encoded{Bytes: make([]byte, 0, e.usualSize)}
 	for ; n < min(len(answers), batchAnswersMax) && len(m.Bytes) < batchBytesMax; n++ {
@@ -92,7 +95,8 @@ func (m *Encoded) add(a Answer) {
 	if held, ok := a.Response.(*HeldAnswer); ok {
 		a.Response, m.Holds = held.Message, append(m.Holds, held.Hold)
 	}
-	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response) // if the call was unknown
+	// already wrapped if the call was unknown
+	resp, wrapped := a.Response.(*tikvpb.BatchCommandsResponse_Response)
 	if !wrapped {
 		resp = wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, a.Response)
 	}

@@ -1,7 +1,7 @@
-// Package tikvrpc executes the calls of TiKV's protocol on a store. Store turns each call into
-// requests to the store's actor, and Encoder packs responses into the messages of a stream.
+// Package tikvrpc executes the calls of TiKV's protocol on a store. [Store] turns each call into
+// requests to the store's actor, and [Encoder] packs responses into stream messages.
 //
-// The package has no goroutines, clocks or sockets. Package system/server runs it on gRPC, and
-// package cluster/simrpc in simulated runs. Its counterpart at the client is package
+// The package uses no goroutines, clocks or sockets. Package system/server runs it on gRPC, and
+// package cluster/simrpc runs it in simulation. Its client-side counterpart is package
 // system/kvclient/multiplex.
 package tikvrpc

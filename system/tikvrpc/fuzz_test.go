@@ -11,8 +11,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// FuzzBatch has strangers write messages: whatever they hold, each call in them becomes a request that a store can read,
-// and has an answer of its kind.
+// FuzzBatch checks that every call in an arbitrary message converts to a request that a store can
+// decode, and has a matching response type.
 func FuzzBatch(f *testing.F) {
 	put := &kvrpcpb.RawPutRequest{Context: &kvrpcpb.Context{RegionId: 1, MaxExecutionDurationMs: 7}, Key: []byte("a"), Value: []byte("1")}
 	seed, err := proto.Marshal(&tikvpb.BatchCommandsRequest{

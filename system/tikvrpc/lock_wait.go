@@ -11,17 +11,19 @@ import (
 )
 
 const (
-	// lockWaitMax is how long a call waits for the lock of another transaction, as in TiKV. Clients then see whether the
-	// other one is alive, and come again.
+	// lockWaitMax is how long a call waits for another transaction's lock, as in TiKV. The client
+	// then checks whether that transaction is still alive, and retries.
 	lockWaitMax = time.Second
-	// lockPause is the pause between two looks at the lock.
+	// lockPause is the interval at which the lock is polled.
 	lockPause = 10 * time.Millisecond
-	// lockGrace is how long a lock may take to end without more ado: PD hears of longer waits.
+	// lockGrace is how long a call waits for a lock before it registers the wait with PD's deadlock
+	// detector.
 	lockGrace = 50 * time.Millisecond
 )
 
-// pessimisticLock locks keys, and waits for the locks of others. Those who wait are not known to the store, so that nothing has
-// to be handed over if the leader changes; they get the lock in any order. PD knows them, and finds deadlocks.
+// pessimisticLock locks keys, waiting for other transactions' locks. The store does not track
+// waiters, so nothing has to be transferred when the leader changes, and waiters acquire the lock
+// in arbitrary order. PD tracks them to detect deadlocks.
 func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.PessimisticLockResponse {
 	wait, tag := lockWaitMax, req.GetContext().GetResourceGroupTag()
 	if ms := req.GetWaitTimeout(); ms != 0 {
@@ -50,9 +52,10 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 	}
 }
 
-// awaitLock waits until a lock has ended, or until its time is over. It returns why the caller should not try again: there is a
-// deadlock, or the caller has to look at what the other transaction has done. That is so in TiKV unless the client can do with a
-// lock of a key that has changed since.
+// awaitLock waits until a lock is released or end is reached. It returns a key error if the caller
+// should not retry: either there is a deadlock, or the client must first observe the other
+// transaction's write. As in TiKV, the latter does not apply if the client accepts a lock on a key
+// that has changed.
 func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, met *kvrpcpb.LockInfo,
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
 	resp, err := s.Host.AskPD(ctx, waitFor(w, false), end.Sub(s.Host.Now()))
@@ -74,7 +77,7 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 	}}
 }
 
-// forced says whether a client takes locks of keys that have changed since for_update_ts.
+// forced reports whether the client accepts locks on keys that have changed since for_update_ts.
 func forced(req *kvrpcpb.PessimisticLockRequest) bool {
 	return req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 }
@@ -83,7 +86,7 @@ func waitFor(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{Entry: w, Ended: ended}}}
 }
 
-// lockEnds waits until a lock has ended, and says whether it has in time.
+// lockEnds waits until a lock is released, and reports whether that happened before end.
 func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, met *kvrpcpb.LockInfo) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPause)
@@ -92,15 +95,15 @@ func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.Pessim
 			EndKey: append(bytes.Clone(met.GetKey()), 0),
 		}).GetTxn().GetScanLock()
 		if len(now.GetLocks()) == 0 {
-			return true // or the region has changed, as the next attempt shows
+			return true // or the region has changed, which the next attempt detects
 		}
 	}
 	return false
 }
 
-// keyHash names a key in reports of deadlocks.
+// keyHash returns the hash that identifies a key in deadlock reports.
 func keyHash(key []byte) uint64 {
 	h := fnv.New64a()
-	_, _ = h.Write(key) // it never fails
+	_, _ = h.Write(key) // never fails
 	return h.Sum64()
 }

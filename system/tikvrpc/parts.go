@@ -12,14 +12,16 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// This file has the calls that the store executes in parts. Each part has a moment of its own.
+// This file implements the raw calls that the store executes in several parts. Each part is atomic,
+// but the call as a whole is not.
 
-// scan answers as TiKV does: with fewer pairs than asked for only if the region has no more. Clients go on with the next
-// region then, and would miss what the store has cut off.
+// scan returns fewer pairs than requested only if the region has no more, as TiKV does. After a
+// short response clients continue with the next region, so they would miss any pairs that were cut
+// off.
 func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.RawScanResponse {
 	all := &kvrpcpb.RawScanResponse{}
 	if start, end := bounds(req); len(end) > 0 && bytes.Compare(start, end) >= 0 {
-		return all // there is nothing to find
+		return all // the range is empty
 	}
 	next := proto.Clone(req).(*kvrpcpb.RawScanRequest)
 	size := 0
@@ -50,10 +52,10 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 	return all
 }
 
-// scanBytesMax is about the largest answer to one scan, in bytes.
+// scanBytesMax is the approximate maximum size of a scan response, in bytes.
 const scanBytesMax = 32 << 20
 
-// bounds is what a scan covers, in ascending order.
+// bounds returns the range of a scan in ascending order.
 func bounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
 	if req.GetReverse() {
 		return req.GetEndKey(), req.GetStartKey()
@@ -61,7 +63,8 @@ func bounds(req *kvrpcpb.RawScanRequest) (start, end []byte) {
 	return req.GetStartKey(), req.GetEndKey()
 }
 
-// batchGet halves a batch whose pairs do not fit into one answer of the store.
+// batchGet reads a batch, and splits it in half recursively if its pairs do not fit into one store
+// response.
 func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *kvrpcpb.RawBatchGetResponse {
 	if len(req.GetKeys()) == 0 {
 		return &kvrpcpb.RawBatchGetResponse{}
@@ -86,7 +89,8 @@ func (s *Store) batchGet(ctx context.Context, req *kvrpcpb.RawBatchGetRequest) *
 	return second
 }
 
-// batchDelete deletes the keys one by one, all at the same time. If the answer is an error, some may be deleted.
+// batchDelete deletes the keys individually and concurrently. After an error, some of them may have
+// been deleted.
 func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequest) *kvrpcpb.RawBatchDeleteResponse {
 	if n := len(req.GetKeys()); n > region.BatchKeysMax {
 		return &kvrpcpb.RawBatchDeleteResponse{Error: region.CheckBatchGet(req.GetKeys()).Error()}
@@ -98,7 +102,7 @@ func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequ
 	all := &kvrpcpb.RawBatchDeleteResponse{}
 	for _, resp := range s.waitAll(ctx, each...) {
 		one := resp.GetDelete()
-		// An unknown outcome of one key is that of the batch.
+		// If the outcome for any key is unknown, so is the outcome of the batch.
 		if e := one.GetRegionError(); e != nil && (all.RegionError == nil || e.GetUndeterminedResult() != nil) {
 			all.RegionError = e
 		}
@@ -109,10 +113,10 @@ func (s *Store) batchDelete(ctx context.Context, req *kvrpcpb.RawBatchDeleteRequ
 	return all
 }
 
-// crcTable is for the checksum of TiKV's protocol.
+// crcTable is the table for the CRC-64 checksum of TiKV's protocol.
 var crcTable = crc64.MakeTable(crc64.ECMA)
 
-// checksumPairs is how many pairs are read at a time for a checksum.
+// checksumPairs is the number of pairs read per request when computing a checksum.
 const checksumPairs = 1000
 
 func (s *Store) checksum(ctx context.Context, req *kvrpcpb.RawChecksumRequest) *kvrpcpb.RawChecksumResponse {

@@ -13,14 +13,15 @@ import (
 )
 
 const (
-	// LeaderMax is how long PD may take for one call, and MemberMax how long one member may take to answer.
+	// LeaderMax is the timeout for a call to PD, including the search for its leader. MemberMax is
+	// the timeout for one member's response.
 	LeaderMax, MemberMax = 3 * time.Second, time.Second
-	// AskAgain is the pause after all members were asked in vain.
+	// AskAgain is the delay after all members have been tried without success.
 	AskAgain = 20 * time.Millisecond
 )
 
-// AskLeader asks the member of PD that leads, and says which one that was. It begins with first, and looks for the leader as
-// long as it takes, within LeaderMax.
+// AskLeader sends a request to the PD leader, and returns the response and the leader's node. It
+// starts with first, and searches for the leader for up to LeaderMax.
 func AskLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
 	*ordealpb.PDResponse, world.NodeID, error,
 ) {
@@ -49,7 +50,7 @@ func AskLeader(ctx context.Context, p world.Proc, first world.NodeID, members fu
 	}
 }
 
-// AskMember asks one member of PD.
+// AskMember sends a request to one PD member, with a timeout of MemberMax.
 func AskMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	payload, err := proto.Marshal(req)
 	if err != nil {

@@ -19,36 +19,40 @@ import (
 	"ordeal/world"
 )
 
-// CallMax is how long a store may take for one call, if the client does not allow less.
+// CallMax is the timeout for one request to a store, unless the client sets a shorter one.
 const CallMax = 10 * time.Second
 
-// Host is the process that a Store runs in. Only functions that were given to Go may block: in Sleep, Wait, AskPD and Scan.
+// Host is the environment in which a Store runs. Sleep, Wait, AskPD and Scan block, and may be
+// called only from functions started with Go.
 type Host interface {
 	Now() time.Time
 	ClusterID() uint64
 	IsOtherCluster(id uint64) bool
-	// Start sends an *ordealpb.Request to the store's actor without waiting. then is called once, with
-	// an *ordealpb.Response or an error of world.Proc.Call, and must not block.
+	// Start sends an *ordealpb.Request to the store's actor without waiting. then is called once,
+	// with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
 	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
 	Go(func())
 	Sleep(time.Duration)
-	// Wait calls start, and returns when done was called n times.
+	// Wait calls start, and returns once done has been called n times.
 	Wait(n int, start func(done func()))
-	// AskPD asks the member that leads.
+	// AskPD sends a request to the PD leader.
 	AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
-	// Scan executes a read whose answer may be large, when there is memory for it. It may return a *HeldAnswer.
+	// Scan runs a read whose response may be large, once enough memory is available. It may return
+	// a *HeldAnswer.
 	Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message
 }
 
-// Store executes TiKV's calls by requests to the actor of one store.
+// Store executes TiKV's calls by sending requests to the actor of one store.
 type Store struct {
 	Host Host
 	Node world.NodeID
-	// Answered, if not nil, hears of each answer: the call, how long it took, and the reason of its error or "".
+	// Answered, if not nil, is called for each response with the name of the call, its duration,
+	// and the error reason or "".
 	Answered func(call string, took time.Duration, reason string)
 }
 
-// Start has the store execute a call. then gets the answer, once, and must not block. The answer may be a *HeldAnswer.
+// Start begins executing a call. then is called once with the response, which may be a *HeldAnswer,
+// and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Message)) {
 	if s.Answered != nil {
 		began, answer := s.Host.Now(), then
@@ -72,7 +76,7 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 	case *kvrpcpb.RawGetKeyTTLRequest:
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
 		s.ask(ctx, get, func(resp *ordealpb.Response) {
-			got := resp.GetGet() // what is there does not expire
+			got := resp.GetGet() // keys never expire
 			then(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
 		})
 	case *kvrpcpb.RawBatchPutRequest:
@@ -94,7 +98,7 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
 	req, about := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
-		// The caller has a wrong address for its store. For this reason it asks PD again.
+		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
 		wrong := region.StoreNotMatch(about.GetPeer().GetStoreId(), 0)
 		wrong.Message = fmt.Sprintf("the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
 		then(wire.Failure(req, wrong, ""))
@@ -126,15 +130,15 @@ func plain(c *kvrpcpb.Context) {
 	}
 }
 
-// wait is ask for those who can wait.
+// wait sends a call to the store and blocks until the response arrives.
 func (s *Store) wait(ctx context.Context, call wire.Call) *ordealpb.Response {
-	if err := ctx.Err(); err != nil { // the client has gone, and needs no further part
+	if err := ctx.Err(); err != nil { // the client has disconnected, so skip the remaining parts
 		return wire.Failure(wire.Wrap(&ordealpb.Request{}, call), region.ServerIsBusy(err.Error()), "")
 	}
 	return s.waitAll(ctx, call)[0]
 }
 
-// waitAll sends requests at the same time, and returns their answers, which come within CallMax.
+// waitAll sends requests concurrently and returns their responses, which arrive within CallMax.
 func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
 	answers := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {
@@ -148,7 +152,7 @@ func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Resp
 	return answers
 }
 
-// withoutAnswer says what a client may conclude from the silence of the store.
+// withoutAnswer returns the region error for a request to which the store did not respond.
 func withoutAnswer(err error) *errorpb.Error {
 	if errors.Is(err, world.ErrRefused) {
 		return region.ServerIsBusy(err.Error())
@@ -156,7 +160,8 @@ func withoutAnswer(err error) *errorpb.Error {
 	return region.UndeterminedResult(fmt.Sprintf("the store did not answer: %v", err))
 }
 
-// errorReason names the error in an answer by its field in TiKV's protocol, such as not_leader; "" if there is none.
+// errorReason returns the protocol field name of the error in resp, such as not_leader, or "" if
+// there is none.
 func errorReason(resp proto.Message) string {
 	var why proto.Message
 	if r, ok := resp.(interface{ GetRegionError() *errorpb.Error }); ok && r.GetRegionError() != nil {

@@ -19,11 +19,11 @@ import (
 	"ordeal/system/mvcc"
 )
 
-// This file has the transactional calls that take several requests to the store. Each of them has a moment of its own, but
-// reads as of a timestamp find the same at any time. Reads of the latest version (MaxUint64) don't: their parts may be from
-// before and after a commit.
+// This file implements the transactional calls that need several requests to the store. The
+// requests run at different times, but reads at a fixed timestamp always see the same data. Reads
+// of the latest version (MaxUint64) do not: their parts may straddle a commit.
 
-// inParts executes such a call.
+// inParts executes a transactional call that needs several requests.
 func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 	switch r := req.(type) {
 	case *kvrpcpb.ScanRequest:
@@ -62,8 +62,8 @@ func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 	panic(fmt.Sprintf("tikvrpc: %T has no parts", req))
 }
 
-// eachPart asks for one part after the other. take gets each, and the key from which on there is more, for which it changes
-// req; it returns false if it has enough.
+// eachPart requests the parts of a call in sequence. It passes each part and the continuation key
+// to take, which updates req for the next part, or returns false to stop.
 func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	take func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	for size := 0; ; {
@@ -84,7 +84,7 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	}
 }
 
-// eachLock gives the locks that a request finds to take, some at a time.
+// eachLock passes the locks that req finds to take, in batches.
 func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 	take func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
@@ -102,7 +102,8 @@ func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 	return refused
 }
 
-// resolveLock ends the locks of some transactions: those of keys, or all in the region.
+// resolveLock resolves the locks of the given transactions, either on the request's keys or in the
+// whole region.
 func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	if len(req.GetKeys()) > 0 {
 		return s.wait(ctx, req).GetTxn().GetResolveLock()
@@ -124,7 +125,7 @@ func (s *Store) resolveLock(ctx context.Context, req *kvrpcpb.ResolveLockRequest
 	})}
 }
 
-// splitRegion splits a region at plain keys, or at raw ones.
+// splitRegion splits a region at the request's keys, encoding them unless they are raw keys.
 func (s *Store) splitRegion(ctx context.Context, req *kvrpcpb.SplitRegionRequest) *kvrpcpb.SplitRegionResponse {
 	split := &ordealpb.SplitRequest{}
 	for _, key := range req.GetSplitKeys() {
@@ -157,7 +158,7 @@ func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.Pessimisti
 	})}
 }
 
-// forTxn gives the keys that a transaction has locked to end, some at a time.
+// forTxn passes the keys locked by the transaction start to end, in batches.
 func (s *Store) forTxn(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
 	var keys [][]byte
 	for _, l := range locks {

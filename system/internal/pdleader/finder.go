@@ -1,5 +1,5 @@
-// Package pdleader finds the member of PD that leads, for stores, clients and servers. It follows what answers say, and
-// sends nothing itself, so that actors and blocking clients use it alike.
+// Package pdleader tracks the PD leader for stores, clients and servers. It only processes
+// responses and sends nothing itself, so both actors and blocking clients can use it.
 package pdleader
 
 import (
@@ -9,35 +9,36 @@ import (
 	"ordeal/world"
 )
 
-// Finder knows PD's members, and which of them leads as far as answers tell.
+// Finder tracks the PD members and the presumed leader.
 type Finder struct {
 	members []world.Addr
-	// changed is the newest list of members that was heard, nil if they never changed.
+	// changed is the newest member list received, or nil if the membership never changed.
 	changed *ordealpb.PDMembers
-	// at is the place of the leader in members.
+	// at is the index of the presumed leader in members.
 	at int
-	// asked are those that did not lead, or did not answer, since the leader answered last.
+	// asked are the members that failed or were not the leader since the leader last responded.
 	asked []world.Addr
 }
 
-// New returns a finder that begins with the first of members, of which there must be one at least.
+// New returns a Finder that starts with the first of members, which must not be empty.
 func New(members []world.Addr) Finder { return Finder{members: members} }
 
-// Leader is the member to ask next.
+// Leader returns the member to call next.
 func (f *Finder) Leader() world.Addr { return f.members[f.at] }
 
-// Members are those that can lead, in the order in which they are asked.
+// Members returns the members that can be the leader, in the order in which they are tried.
 func (f *Finder) Members() []world.Addr { return f.members }
 
-// Changed is the newest list of members that any answer has brought, nil if they never changed.
+// Changed returns the newest member list from any response, or nil if the membership never changed.
 func (f *Finder) Changed() *ordealpb.PDMembers { return f.changed }
 
-// Use replaces the members. The leader stays, if it is still there.
+// Use replaces the members. The presumed leader is kept if it is still a member.
 func (f *Finder) Use(members []world.Addr) {
 	f.at, f.members = max(0, slices.Index(members, f.Leader())), members
 }
 
-// Learn takes over the members that an answer has brought, and says whether they are news. Learners can't lead.
+// Learn adopts the member list from a response if it is newer, and reports whether it was. Learners
+// are skipped, since they cannot be the leader.
 func (f *Finder) Learn(list *ordealpb.PDMembers) bool {
 	if list.GetVersion() <= f.changed.GetVersion() {
 		return false
@@ -53,10 +54,10 @@ func (f *Finder) Learn(list *ordealpb.PDMembers) bool {
 	return true
 }
 
-// Found takes note that the leader has answered, so that the next search begins anew.
+// Found records that the leader responded, so that the next search starts afresh.
 func (f *Finder) Found() { f.asked = nil }
 
-// Follow goes on with the member that one which does not lead has named, and says whether it is known.
+// Follow switches to the leader named in a redirect, and reports whether it is a known member.
 func (f *Finder) Follow(leader string) bool {
 	i := slices.IndexFunc(f.members, func(a world.Addr) bool { return a.String() == leader })
 	if i >= 0 && i != f.at {
@@ -66,8 +67,8 @@ func (f *Finder) Follow(leader string) bool {
 	return i >= 0
 }
 
-// Next goes on after a member did not answer, or did not lead and named no other one. Each member gets its turn before any
-// is asked again, unless another one names it.
+// Next switches to another member after one failed to respond or knew no leader. Every member is
+// tried before any is retried, unless a redirect names it.
 func (f *Finder) Next(failed world.Addr) {
 	f.fail(failed)
 	for range f.members {

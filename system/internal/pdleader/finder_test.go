@@ -16,7 +16,8 @@ func at(nodes ...world.NodeID) (all []world.Addr) {
 	return all
 }
 
-// search asks so many members. Each names one, or is silent.
+// search tries members the given number of times. A member in names redirects to the named leader;
+// the others do not respond.
 func search(f *Finder, times int, names map[world.NodeID]string) (asked []world.NodeID) {
 	for range times {
 		member := f.Leader()
@@ -50,7 +51,8 @@ func TestFinderBeginsAnew(t *testing.T) {
 	require.Equal(t, []world.NodeID{3, 1, 2}, search(&f, 3, nil), "that 1 did not lead then means nothing now")
 }
 
-// Members may change with the answer of one that does not lead. The first of the new ones was not asked yet.
+// TestFinderSkipsNoNewMember checks that the first member of a new list from a follower's response
+// is not skipped.
 func TestFinderSkipsNoNewMember(t *testing.T) {
 	t.Parallel()
 	f := New(at(1, 2))

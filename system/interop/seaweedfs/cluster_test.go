@@ -19,22 +19,22 @@ import (
 
 const (
 	stores = 3
-	// readyMax is how long the cluster may take to serve, and stopMax to stop.
+	// readyMax and stopMax are the timeouts for the cluster to start and to stop.
 	readyMax, stopMax = time.Minute, 20 * time.Second
 )
 
 func TestMain(m *testing.M) {
 	if logger, properties, err := log.InitLogger(&log.Config{Level: "fatal"}); err == nil {
-		log.ReplaceGlobals(logger, properties) // the client tells of every error that it gets over
+		log.ReplaceGlobals(logger, properties) // the client logs every error that it retries
 	}
 	m.Run()
 }
 
-// cluster is six processes, and the one that has started them.
+// cluster is an `ordeal up` process with its six nodes.
 type cluster struct {
 	program, data string
 	pdMembers     []string
-	// pids are the processes of the stores.
+	// pids maps store IDs to process IDs.
 	pids map[int]int
 }
 
@@ -74,7 +74,7 @@ func start(t *testing.T, api string) *cluster {
 	return c
 }
 
-// killAndRestart kills a store, and starts it again.
+// killAndRestart kills a store and restarts it.
 func (c *cluster) killAndRestart(t *testing.T, id int) {
 	require.NoError(t, syscall.Kill(c.pids[id], syscall.SIGKILL))
 	again := exec.Command(c.program, "store", fmt.Sprintf("-config=%s/store%d.toml", c.data, id))

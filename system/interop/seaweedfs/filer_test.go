@@ -17,16 +17,17 @@ import (
 )
 
 const (
-	// folders are worked on at the same time, each until it has had filesEach files.
+	// folders is the number of directories modified concurrently, and filesEach the number of files
+	// created in each.
 	folders, filesEach = 50, 200
-	// killEvery is the time between two kills.
+	// killEvery is the interval between kills.
 	killEvery = 2 * time.Second
-	// page is how many files are listed at a time.
+	// page is the number of files listed per call.
 	page = 64
 )
 
-// TestFilesSurviveKills makes 10,000 files, renames and deletes some of them and lists them, while one store after the other is
-// killed and started again. Then everything is there that was made, and nothing else.
+// TestFilesSurviveKills creates 10,000 files, and renames, deletes and lists them, while the stores
+// are killed and restarted in rotation. Every listing must match the expected files exactly.
 func TestFilesSurviveKills(t *testing.T) {
 	c := start(t, "txn")
 	store := &tikv.TikvStore{}
@@ -55,7 +56,7 @@ func TestFilesSurviveKills(t *testing.T) {
 	}
 }
 
-// folder is a folder with the sizes of its files.
+// folder is a directory with the expected sizes of its files.
 type folder struct {
 	store *tikv.TikvStore
 	path  util.FullPath
@@ -114,7 +115,7 @@ func (f *folder) rename(ctx context.Context, from, to string) error {
 	return err
 }
 
-// compare lists the folder.
+// compare lists the directory and checks it against the expected files.
 func (f *folder) compare(ctx context.Context) error {
 	found := map[string]uint64{}
 	for last, more := "", true; more; {
@@ -144,7 +145,7 @@ func (f *folder) compare(ctx context.Context) error {
 	return nil
 }
 
-// insist repeats what may be done twice until it succeeds.
+// insist retries the idempotent function f until it succeeds or ctx ends.
 func insist(ctx context.Context, f func() error) error {
 	for {
 		err := f()
@@ -154,7 +155,7 @@ func insist(ctx context.Context, f func() error) error {
 	}
 }
 
-// settings are the filer's.
+// settings implements the filer's configuration interface.
 type settings map[string]string
 
 func (s settings) GetString(key string) string        { return s[key] }

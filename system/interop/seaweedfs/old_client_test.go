@@ -13,7 +13,7 @@ import (
 	"github.com/tikv/client-go/v2/txnkv"
 )
 
-// TestOldClientRaw makes the raw calls of TiKV's client v2.0.7, before and after each store is killed.
+// TestOldClientRaw checks the raw API of client-go v2.0.7 before and after each store is killed.
 func TestOldClientRaw(t *testing.T) {
 	t.Parallel()
 	c, ctx := start(t, "raw"), t.Context()
@@ -41,7 +41,7 @@ func TestOldClientRaw(t *testing.T) {
 	require.Equal(t, [][]byte{a, []byte("k1"), []byte("k3")}, keys)
 }
 
-// TestOldClientTransactions commits in each way that the client has, and meets a conflict.
+// TestOldClientTransactions checks each of the client's commit protocols, and write conflicts.
 func TestOldClientTransactions(t *testing.T) {
 	t.Parallel()
 	c, ctx := start(t, "txn"), t.Context()

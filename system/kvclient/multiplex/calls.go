@@ -13,39 +13,43 @@ import (
 )
 
 const (
-	// messageBytesFull is the size at which a message of calls takes no more.
+	// messageBytesFull is the size at which a batch message accepts no more calls.
 	messageBytesFull = 256 << 10
-	// unsentMax is how many full messages may wait to be sent. Further calls are refused.
+	// unsentMax is the maximum number of full messages waiting to be sent. Further calls are
+	// rejected.
 	unsentMax = 256
 )
 
-// Calls is a client's end of a stream of calls (BatchCommands): what is to be sent, and who waits for an answer. Its zero
-// value is ready. It is not safe for concurrent use, and is not used again after End.
+// Calls is the client side of a BatchCommands stream. It tracks unsent messages and the callers
+// waiting for responses. The zero value is ready to use. It is not safe for concurrent use, and
+// cannot be reused after End.
 type Calls struct {
 	lastID uint64
-	// unsent are encoded messages. Calls encode themselves, so that a caller that gives up has its keys and values back.
+	// unsent are the encoded messages. Calls are encoded when added, so that a caller that gives up
+	// may reuse its buffers.
 	unsent [][]byte
-	// usualSize is that of the last message, at most messageBytesFull.
+	// usualSize is the size of the last message, capped at messageBytesFull.
 	usualSize int
-	// rounds counts how often the sender has taken unsent.
+	// rounds counts the calls to Take.
 	rounds  uint64
 	waiting map[uint64]waiter
 	err     error
 }
 
-// Caller waits for the end of a call.
+// Caller receives the result of a call.
 type Caller interface {
-	// Answered is called once, and must not block. Its errors are those of package world.
+	// Answered is called exactly once and must not block. Its errors are those of package world.
 	Answered(resp proto.Message, err error)
 }
 
-// waiter is a call without an answer. It is sent when the stream's rounds are beyond round.
+// waiter is a pending call. The call has been sent once Calls.rounds exceeds round.
 type waiter struct {
 	Caller
 	round uint64
 }
 
-// Add queues a call, or refuses it with world.ErrRefused.
+// Add queues a call and returns its ID. It returns world.ErrRefused if the stream has ended or the
+// queue is full.
 func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	if c.err != nil {
 		return 0, fmt.Errorf("%w: %w", world.ErrRefused, c.err)
@@ -69,7 +73,7 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	return c.lastID, nil
 }
 
-// Take returns the messages to send. From now on their calls may take effect.
+// Take returns the messages to send. From then on, their calls may take effect.
 func (c *Calls) Take() [][]byte {
 	messages := c.unsent
 	c.unsent = nil
@@ -80,7 +84,7 @@ func (c *Calls) Take() [][]byte {
 	return messages
 }
 
-// Receive hands the answers of a message to their callers.
+// Receive delivers the responses in batch to their callers.
 func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 	ids, answers := batch.GetRequestIds(), batch.GetResponses()
 	for i := range min(len(ids), len(answers)) {
@@ -88,10 +92,11 @@ func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 	}
 }
 
-// GiveUp ends a call with world.ErrTimeout, unless it has ended.
+// GiveUp fails a call with world.ErrTimeout, unless it has already completed.
 func (c *Calls) GiveUp(id uint64) { c.answer(id, nil, world.ErrTimeout) }
 
-// End fails all calls. Those had no effect that were not sent, and all if the store says that it has not started them.
+// End fails all pending calls. Unsent calls had no effect and fail with world.ErrRefused, as do all
+// calls if notStarted is set. The others fail with world.ErrReset.
 func (c *Calls) End(err error, notStarted bool) {
 	c.err, c.unsent = err, nil
 	for _, id := range slices.Sorted(maps.Keys(c.waiting)) {
@@ -103,10 +108,10 @@ func (c *Calls) End(err error, notStarted bool) {
 	}
 }
 
-// Ended says whether End was called.
+// Ended reports whether End has been called.
 func (c *Calls) Ended() bool { return c.err != nil }
 
-// answer ends a call, unless it has ended.
+// answer completes a call, unless it has already completed.
 func (c *Calls) answer(id uint64, resp proto.Message, err error) {
 	if w, ok := c.waiting[id]; ok {
 		delete(c.waiting, id)

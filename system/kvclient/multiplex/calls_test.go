@@ -12,12 +12,13 @@ import (
 	"ordeal/world"
 )
 
-// ends are the errors with which a call has ended.
+// ends records the results delivered for a call.
 type ends []error
 
 func (e *ends) Answered(_ proto.Message, err error) { *e = append(*e, err) }
 
-// TestEndOfStream: each call ends once, and is refused only if the store can't have started it.
+// TestEndOfStream checks that each call completes once, and fails with ErrRefused only if the store
+// cannot have started it.
 func TestEndOfStream(t *testing.T) {
 	t.Parallel()
 	for notStarted, want := range map[bool]error{false: world.ErrReset, true: world.ErrRefused} {

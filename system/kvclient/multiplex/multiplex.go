@@ -1,8 +1,8 @@
-// Package multiplex lets many clients share one connection that speaks TiKV's protocol. Calls packs
-// their calls into the messages of a stream, matches the responses, and decides what the end of the
-// stream means for each call. Timestamps combines their requests for timestamps.
+// Package multiplex lets many clients share one connection that uses TiKV's protocol. [Calls]
+// batches their calls into stream messages, matches the responses, and determines the outcome of
+// each call when the stream ends. [Timestamps] batches their timestamp requests.
 //
-// The package has no goroutines, clocks or sockets, so that both the gRPC transport of package
+// The package uses no goroutines, clocks or sockets, so that both the gRPC transport of package
 // system/client and its simulated counterpart, cluster/simrpc, can use it.
 package multiplex
 
@@ -14,8 +14,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// Unary reports whether a call needs a gRPC call of its own instead of the shared stream.
-// BatchCommands has no compare-and-swap, and large messages would delay the calls after them.
+// Unary reports whether a call needs its own gRPC call instead of the shared stream. BatchCommands
+// has no compare-and-swap, and large messages would delay subsequent calls.
 func Unary(call wire.Call) bool {
 	switch call.(type) {
 	case *kvrpcpb.RawCASRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawDeleteRangeRequest,

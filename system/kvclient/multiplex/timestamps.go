@@ -2,21 +2,23 @@ package multiplex
 
 import "ordeal/internal/proto/pdpb"
 
-// Timestamps gathers those who ask one member of PD for a timestamp. Callers that come while a request is under way share the
-// next one; they can't share the current one, whose timestamps may be older than a commit that they know of. Its zero value is
-// ready. It is not safe for concurrent use.
+// Timestamps batches timestamp requests to one PD member. Callers that arrive while a request is in
+// flight share the next one. They cannot share the current one, whose timestamps may predate a
+// commit that they have observed. The zero value is ready to use. It is not safe for concurrent
+// use.
 type Timestamps[W any] struct{ next *TsoRound[W] }
 
 // TsoRound is one request for several timestamps.
 type TsoRound[W any] struct {
-	// Waiting is how its callers wait for Resp and Err.
+	// Waiting is the transport's mechanism by which callers wait for Resp and Err.
 	Waiting W
 	Resp    pdpb.TsoResponse
 	Err     error
 	count   uint32
 }
 
-// Join returns the round of a caller, and how many were there before. The first has to see to it that the round begins.
+// Join adds a caller to the next round. It returns the round and the number of callers that joined
+// it earlier. The first caller must arrange for Begin to be called.
 func (t *Timestamps[W]) Join() (r *TsoRound[W], before uint32) {
 	if t.next == nil {
 		t.next = &TsoRound[W]{}
@@ -25,7 +27,8 @@ func (t *Timestamps[W]) Join() (r *TsoRound[W], before uint32) {
 	return t.next, t.next.count - 1
 }
 
-// Begin closes the next round, and returns it with its request; nil if nobody waits.
+// Begin closes the next round to new callers and returns it with its request. It returns nil if no
+// caller is waiting.
 func (t *Timestamps[W]) Begin(header *pdpb.RequestHeader) (*TsoRound[W], *pdpb.TsoRequest) {
 	r := t.next
 	if r == nil {
@@ -35,7 +38,8 @@ func (t *Timestamps[W]) Begin(header *pdpb.RequestHeader) (*TsoRound[W], *pdpb.T
 	return r, &pdpb.TsoRequest{Header: header, Count: r.count}
 }
 
-// Share fills in the answer of one caller, after the round has ended. PD has told the last of the timestamps.
+// Share fills into with one caller's timestamp after the round has completed, and returns r.Err.
+// before is the value returned by Join. PD's response holds the last timestamp of the batch.
 func (r *TsoRound[W]) Share(before uint32, into *pdpb.TsoResponse) error {
 	last := r.Resp.GetTimestamp()
 	into.Header, into.Count = r.Resp.GetHeader(), 1

@@ -29,9 +29,10 @@ type Caller struct {
 	net  *Network
 	rand *rand.Rand
 	ctx  context.Context
-	// over says that the call's context was seen to have ended. No time is left then.
+	// over is set once the operation's context has been observed to be done. Now then returns a
+	// time past the deadline.
 	over bool
-	// timer and answer serve one call on a stream after the other.
+	// timer and answer are reused by successive stream calls.
 	timer  *time.Timer
 	answer answers
 }
@@ -44,13 +45,13 @@ func (n *Network) NewCaller() *Caller {
 		answer: make(answers, 1)}
 }
 
-// Begin starts an operation. ctx bounds it, and must have a deadline.
+// Begin starts an operation that is limited by ctx, which must have a deadline.
 func (p *Caller) Begin(ctx context.Context) { p.ctx, p.over = ctx, false }
 
 const (
-	// Forever is more than any call may take.
+	// Forever is longer than any call's timeout.
 	Forever = 1000 * time.Hour
-	// overBy is how much later than its deadline it is at least for a call that is over.
+	// overBy is the minimum time by which Now exceeds the deadline of an expired call.
 	overBy = 10 * time.Millisecond
 )
 
@@ -80,7 +81,7 @@ func (p *Caller) Sleep(d time.Duration) {
 	}
 }
 
-// call runs ask with a connection to a node, and makes its error one of package world.
+// call runs ask on the connection to a node, and maps its error to one of package world.
 func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()
@@ -101,7 +102,7 @@ func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Con
 	return fmt.Errorf("%w: %w", world.ErrReset, err)
 }
 
-// refuses reports whether the server's status says that it has not begun with the call.
+// refuses reports whether the gRPC status of err shows that the server did not start the call.
 func refuses(err error) bool {
 	switch status.Code(err) {
 	case codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented, codes.InvalidArgument:
@@ -118,7 +119,8 @@ func (p *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 		return multiplex.Result(call, body), err
 	}
 	if _, scan := call.(*kvrpcpb.RawScanRequest); scan {
-		// Scans queue at a store. If all of them timed out early and were retried, none would finish.
+		// Scans queue at a store. If all of them timed out early and were retried, none would
+		// finish.
 		end, _ := p.ctx.Deadline()
 		timeout = max(timeout, time.Until(end)/2)
 	}
@@ -170,13 +172,13 @@ func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	return resp, nil
 }
 
-// refusesCertificate reports whether one end of the connection does not accept the other's certificate. gRPC keeps only the
-// text of that error.
+// refusesCertificate reports whether either side rejected the other's TLS certificate. gRPC
+// preserves only the text of that error.
 func refusesCertificate(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: "))
 }
 
-// sentHandler notes for each call whether any of it left for the server: what did not had no effect.
+// sentHandler records whether any part of a call was sent. An unsent call had no effect.
 type sentHandler struct{}
 
 type sentKey struct{}

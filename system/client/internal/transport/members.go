@@ -12,23 +12,24 @@ import (
 	"ordeal/world"
 )
 
-// PD members come and go. A client that is used asks now and then who they are, so that those that
-// it was given may all leave.
+// PD's membership can change. An active client periodically refreshes the member list, so that it
+// keeps working after all of its configured members have left.
 
 const (
-	// membersEvery is the time between two questions, and membersMax how long one member may take to answer.
+	// membersEvery is the refresh interval, and membersMax is the timeout for one member's
+	// response.
 	membersEvery = 10 * time.Second
 	membersMax   = 2 * time.Second
 )
 
-// members is what a network knows of the PD members.
+// members is a Network's view of the PD members.
 type members struct {
-	// given are those that the client was created with.
+	// given are the members that the client was created with.
 	given []world.Addr
-	// finder has the ones to ask. version rises when they change.
+	// finder holds the members to call. version increases when they change.
 	finder  pdleader.Finder
 	version int
-	// asked is when they were asked last, on the clock of the network.
+	// asked is the time of the last refresh, in nanoseconds since Network.begin.
 	asked atomic.Int64
 }
 
@@ -45,7 +46,7 @@ func (n *Network) RefreshMembers() {
 	}
 }
 
-// ask asks one member after the other until one answers.
+// ask queries the members in order until one responds.
 func (n *Network) ask() {
 	n.mu.Lock()
 	finder := n.members.finder
@@ -68,8 +69,9 @@ func (n *Network) ask() {
 	}
 }
 
-// learn puts the one that has answered first, then the others, and at last those that the client was given: it may reach
-// members at other addresses than they think.
+// learn updates the member list. The member that responded comes first, then the other reported
+// members, and last the configured ones, since the client may reach members at addresses other than
+// those they advertise.
 func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -92,7 +94,7 @@ func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 	}
 }
 
-// pdMember returns the node that stands for an address of PD. n.mu must be held.
+// pdMember returns the node that represents a PD address. n.mu must be held.
 func (n *Network) pdMember(at string) world.Addr {
 	id := firstPDNode
 	for ; n.at[id] != "" && n.at[id] != at; id++ {

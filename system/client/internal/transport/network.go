@@ -1,5 +1,5 @@
-// Package transport carries the calls of a client.Client over gRPC. A Network holds the connections,
-// and each concurrent operation uses them through a Caller of its own.
+// Package transport carries the calls of a client.Client over gRPC. A Network holds the
+// connections, and each concurrent operation uses them through its own Caller.
 package transport
 
 import (
@@ -21,11 +21,11 @@ import (
 )
 
 const (
-	// aliveEvery and aliveMax find connections whose other end is gone.
+	// aliveEvery and aliveMax are the keepalive interval and timeout.
 	aliveEvery, aliveMax = 10 * time.Second, 3 * time.Second
-	// messageBytesMax bounds an answer.
+	// messageBytesMax is the maximum size of a response.
 	messageBytesMax = 64 << 20
-	// firstPDNode is what nodes count from that stand for addresses of PD; stores count from 1.
+	// firstPDNode is the first node ID assigned to PD addresses. Store IDs start at 1.
 	firstPDNode world.NodeID = 1 << 62
 )
 
@@ -33,9 +33,9 @@ const (
 type Network struct {
 	begin   time.Time
 	options []grpc.DialOption
-	// looks are questions about the PD members that are under way.
+	// looks tracks the member list refreshes in progress.
 	looks sync.WaitGroup
-	// clusterID goes with each request. It is 0 until PD has answered for the first time.
+	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
 	clusterID atomic.Uint64
 
 	mu         sync.Mutex
@@ -74,7 +74,7 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 
 var errClosed = errors.New("the client is closed")
 
-// conn returns the connection to a node, which connects by itself.
+// conn returns the connection to a node. The connection is established lazily.
 func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -96,7 +96,7 @@ func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 	return c, nil
 }
 
-// stream returns the stream to a store, a new one if the last one has ended.
+// stream returns the stream to a store, opening a new one if the previous stream has ended.
 func (n *Network) stream(id world.NodeID) (*stream, error) {
 	conn, err := n.conn(id)
 	if err != nil {
@@ -122,7 +122,8 @@ func (n *Network) timestampsOf(id world.NodeID) *timestamps {
 	return n.timestamps[id]
 }
 
-// place notes where clients reach a store, and puts the form of address into it that package system/kvclient reads.
+// place records a store's client address, and replaces it in s with the node address format that
+// package kvclient expects.
 func (n *Network) place(s *metapb.Store) {
 	if s == nil {
 		return
@@ -134,9 +135,9 @@ func (n *Network) place(s *metapb.Store) {
 	s.Address = world.Addr{Node: id}.String()
 }
 
-// Close closes all connections, which ends their calls.
+// Close closes all connections, which aborts their calls.
 func (n *Network) Close() error {
-	defer n.looks.Wait() // closed connections end them
+	defer n.looks.Wait() // closing the connections ends the refreshes
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true

@@ -18,9 +18,9 @@ import (
 	"ordeal/world"
 )
 
-// stream carries the calls to one store, many in a message (BatchCommands). It is not used again after an error.
+// stream carries batched calls to one store over BatchCommands. It is not reused after an error.
 type stream struct {
-	// opened is closed when the stream is open, or has ended.
+	// opened is closed once the stream has opened or failed.
 	opened chan struct{}
 	notify chan struct{}
 
@@ -28,7 +28,7 @@ type stream struct {
 	calls multiplex.Calls
 }
 
-// answers is where a caller waits. It has room for the one answer.
+// answers is the channel on which a caller waits. It buffers the single response.
 type answers chan batchAnswer
 
 // Answered implements multiplex.Caller.
@@ -45,7 +45,7 @@ func newStream() *stream {
 	return &stream{opened: make(chan struct{}), notify: make(chan struct{}, 1)}
 }
 
-// callBatched sends a call on the stream to a store, and waits for the response.
+// callBatched sends a call on the stream to a store and waits for the response.
 func (p *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duration) (proto.Message, error) {
 	s, err := p.net.stream(to.Node)
 	if err != nil {
@@ -101,7 +101,7 @@ func (s *stream) ended() bool {
 	return s.calls.Ended()
 }
 
-// run opens the stream and receives its answers until it breaks or the connection is closed.
+// run opens the stream and receives responses until the stream breaks or the connection is closed.
 func (s *stream) run(conn *grpc.ClientConn) {
 	ctx, cancel := context.WithCancel(context.Background())
 	defer cancel()
@@ -133,26 +133,27 @@ func (s *stream) send(ctx context.Context, rpc grpc.ClientStream) {
 		case <-ctx.Done():
 			return
 		}
-		runtime.Gosched() // callers that were answered together call again together: let them share the message
+		// callers woken by the same response tend to call again together; let them share a message
+		runtime.Gosched()
 		s.mu.Lock()
 		messages := s.calls.Take()
 		s.mu.Unlock()
 		for _, m := range messages {
 			if rpc.SendMsg(m) != nil {
-				return // RecvMsg has the reason
+				return // RecvMsg reports the error
 			}
 		}
 	}
 }
 
-// end fails all calls. With the status ABORTED a store says that it has not started them.
+// end fails all pending calls. The status ABORTED means that the store has not started them.
 func (s *stream) end(err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.calls.End(err, status.Code(err) == codes.Aborted)
 }
 
-// encodedCodec sends messages that are encoded already.
+// encodedCodec is a gRPC codec that sends already encoded messages.
 type encodedCodec struct{}
 
 func (encodedCodec) Name() string                  { return "proto" }

@@ -10,7 +10,7 @@ import (
 	"ordeal/system/kvclient/multiplex"
 )
 
-// timestamps asks one member of PD for timestamps, in one round after the other.
+// timestamps requests timestamps from one PD member, one batch at a time.
 type timestamps struct {
 	// asking is held during a request.
 	asking sync.Mutex
@@ -19,7 +19,7 @@ type timestamps struct {
 	rounds multiplex.Timestamps[chan struct{}]
 }
 
-// take fills in an answer with one timestamp.
+// take fills into with one timestamp.
 func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
 	t.mu.Lock()
 	r, before := t.rounds.Join()
