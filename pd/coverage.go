@@ -23,13 +23,13 @@ const (
 // States are the notable states that a PD member can reach.
 var States = []coverage.State{
 	stateTookOver:          {Name: "pd-took-over", About: "a new leader took over a bootstrapped cluster"},
-	statePromised:          {Name: "pd-promised", About: "the log reserved more ids or timestamps for PD's leader"},
+	statePromised:          {Name: "pd-promised", About: "the PD leader reserved more IDs or timestamps in the log"},
 	stateDeposedSpeaking:   {Name: "pd-deposed-reply", About: "a deposed leader withheld pending responses"},
-	stateSnapshot:          {Name: "pd-snapshot", About: "a member that lagged too far behind got a snapshot"},
-	stateStaleReport:       {Name: "pd-stale-report", About: "a region heartbeat was refused as stale"},
-	stateEvicted:           {Name: "pd-evicted", About: "a region heartbeat showed that other regions are out of date"},
-	stateOperatorCancelled: {Name: "pd-operator-cancelled", About: "an operator was outdated, or replaced by another"},
-	stateOperatorExpired:   {Name: "pd-operator-expired", About: "an operator ran out of time"},
+	stateSnapshot:          {Name: "pd-snapshot", About: "a lagging member received a snapshot"},
+	stateStaleReport:       {Name: "pd-stale-report", About: "a region heartbeat was rejected as stale"},
+	stateEvicted:           {Name: "pd-evicted", About: "a region heartbeat evicted overlapping regions"},
+	stateOperatorCancelled: {Name: "pd-operator-cancelled", About: "an operator became stale or was replaced"},
+	stateOperatorExpired:   {Name: "pd-operator-expired", About: "an operator timed out"},
 }
 
 // recordState publishes a coverage state. region is the affected region, or 0.

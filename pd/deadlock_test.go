@@ -29,5 +29,5 @@ func TestDeadlocks(t *testing.T) {
 	require.Empty(t, wait(1, 2, true))
 	require.Empty(t, wait(2, 3, false))
 	h.advance(2 * waitMax)
-	require.Empty(t, wait(4, 1, false), "nobody has told that the wait for 4 is over")
+	require.Empty(t, wait(4, 1, false), "the wait for 4 must expire even though its end was not reported")
 }

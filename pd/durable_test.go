@@ -20,11 +20,11 @@ func TestIDs(t *testing.T) {
 	require.Equal(t, uint64(firstID), got.GetId())
 	require.Equal(t, uint32(1), got.GetCount())
 	got = h.call(allocID(5)).GetAllocId()
-	require.Equal(t, uint64(firstID+5), got.GetId(), "the last of five")
+	require.Equal(t, uint64(firstID+5), got.GetId(), "the response must hold the last of the five IDs")
 	require.Equal(t, uint32(5), got.GetCount())
 	before := h.disk.Position()
 	h.call(allocID(100))
-	require.Equal(t, before, h.disk.Position(), "from the batch")
+	require.Equal(t, before, h.disk.Position(), "allocating from the reserved batch must not cause a write")
 	h.call(allocID(allocCountMax))
 	require.Greater(t, h.disk.Position(), before)
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
@@ -60,7 +60,7 @@ func TestAnswersWaitForEarlierTurns(t *testing.T) {
 	require.Contains(t, h.replies, first)
 	require.Contains(t, h.replies, second)
 	require.Contains(t, h.replies, third)
-	require.Contains(t, h.replies, h.ask(allocID(1)), "at once now")
+	require.Contains(t, h.replies, h.ask(allocID(1)), "the response must be immediate after the sync")
 
 	// With two pending barriers, the first releases only the responses that depend on it.
 	fourth, fifth := h.ask(putStore(1)), h.ask(putStore(2))
@@ -113,7 +113,7 @@ func TestPromisesSurviveCrashes(t *testing.T) {
 				resp := h.replies[id]
 				if a := resp.GetAllocId(); a.GetId() != 0 {
 					for i := range uint64(a.GetCount()) {
-						require.False(t, given[a.GetId()-i], "id %d given twice", a.GetId()-i)
+						require.False(t, given[a.GetId()-i], "ID %d allocated twice", a.GetId()-i)
 						given[a.GetId()-i] = true
 					}
 				}
@@ -145,7 +145,7 @@ func TestPromisesSurviveCrashes(t *testing.T) {
 				}
 				for store, call := range stores {
 					if h.replies[call] != nil {
-						require.True(t, known[store], "store %d was registered", store)
+						require.True(t, known[store], "registered store %d was lost", store)
 					}
 				}
 				require.True(t, h.m.bootstrapped || !bootstrapped)
@@ -166,7 +166,7 @@ func TestRegionsComeBack(t *testing.T) {
 	before := h.disk.Position()
 	h.report("r2 [m,) v2 c1 {s1:3} leader=1 term=6 size=9")
 	h.advance(h.cfg.ScheduleEvery, 1)
-	require.Equal(t, before, h.disk.Position(), "no other epoch, nothing to write")
+	require.Equal(t, before, h.disk.Position(), "an unchanged epoch must not cause a write")
 	h.report("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
 	h.advance(h.cfg.ScheduleEvery, 1)
 	h.report("r3 [k,) v4 c1 {s1:4} leader=1 term=1") // not flushed
@@ -174,7 +174,7 @@ func TestRegionsComeBack(t *testing.T) {
 	h.crash(0)
 	require.Len(t, h.m.Regions(), 1)
 	r := h.m.Regions()[0]
-	require.Equal(t, "r3 [k,) v3 c1 {s1:4}", r.String(), "nobody knows who leads")
+	require.Equal(t, "r3 [k,) v3 c1 {s1:4}", r.String(), "the leader must be unknown after a restart")
 	require.Nil(t, h.call(getRegion("a")).GetGetRegion().GetRegion())
 	require.Equal(t, "r3 [k,) v3 c1 {s1:4}", r.String())
 	require.Nil(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions()[0].GetLeader())
@@ -259,8 +259,8 @@ func TestUnreadableDisk(t *testing.T) {
 	}{
 		{numberedKey(prefixStore, 1), []byte{0xff}, "store/"},
 		{numberedKey(prefixRegion, 1), []byte{0xff}, "region/"},
-		{append([]byte{0x04}, keyIDs...), []byte{1}, "bound of ids: got 1 bytes, want 8"},
-		{append([]byte{0x04}, keyCluster...), []byte{8, 2}, "the disk belongs to cluster 2, this is the placement driver of cluster 1"},
+		{append([]byte{0x04}, keyIDs...), []byte{1}, "ID limit: got 1 bytes, want 8"},
+		{append([]byte{0x04}, keyCluster...), []byte{8, 2}, "cluster ID mismatch: disk has 2, configuration has 1"},
 	} {
 		h := newHost(t)
 		batch := h.m.rep.eng.NewBatch()

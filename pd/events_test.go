@@ -29,7 +29,7 @@ func TestMemberEvents(t *testing.T) {
 	all.RegionChanged.On(func(e event.RegionChanged) {
 		if c, is := changes[e.Region.GetRegionEpoch().GetConfVer()]; is && applied[e.Store] != 0 {
 			// otherwise the member started from a snapshot
-			require.Equal(t, c.Index, applied[e.Store], "an entry is told before it takes effect")
+			require.Equal(t, c.Index, applied[e.Store], "Applied must be published before the entry takes effect")
 		}
 	})
 	d := newPDGroup(t, 3, func(c *Config) { c.Events = all })
@@ -40,7 +40,7 @@ func TestMemberEvents(t *testing.T) {
 	leader := d.await(-1)
 	term := d.members[leader].Term()
 	d.change(removeMember(leader))
-	require.Len(t, changes, 3, "a learner, its vote, and the removal")
+	require.Len(t, changes, 3, "want three changes: add learner, promote, remove")
 	require.Equal(t, event.LeaderTransferStarted{
 		Store: memberAddr(leader).Node, Region: GroupID, Term: term, Applied: transfers[0].Applied, Peer: transfers[0].Peer,
 	}, transfers[0])
@@ -53,7 +53,7 @@ func TestHeartbeatEvents(t *testing.T) {
 	t.Parallel()
 	all, heard := &Events{}, 0
 	all.RegionHeartbeat.On(func(e event.RegionReported) { heard++ })
-	all.RegionReported.On(func(e event.RegionReported) { t.Errorf("told to the group: %v", e.Region) })
+	all.RegionReported.On(func(e event.RegionReported) { t.Errorf("published as an event of PD's group: %v", e.Region) })
 	h := newHost(t, func(c *Config) { c.Events = all })
 	h.found(1)
 	h.call(heartbeat("r5000 [,) v2 c1 {s1:9000} leader=1 term=5"))

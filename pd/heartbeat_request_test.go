@@ -32,7 +32,7 @@ func TestLeadersThatSleepAreAsked(t *testing.T) {
 	const line = "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
 	h.advance(9*time.Second, 1, 2, 4)
-	require.Empty(t, h.asked(1, 2, 3, 4), "nothing is wanted of the region, so it may stay silent")
+	require.Empty(t, h.asked(1, 2, 3, 4), "a region without an operator may stay hibernated")
 
 	// Store 3 is now down. The region's operator must not wait for the next regular heartbeat.
 	h.advance(2*time.Second, 1, 2, 4)
@@ -56,7 +56,7 @@ func TestNobodyKnowsTheLeaderAfterARestart(t *testing.T) {
 	asked := h.asked(1, 2, 3)
 	require.NotEmpty(t, asked[1])
 	require.NotEmpty(t, asked[3])
-	require.Empty(t, asked[2], "where it listens is not known yet")
+	require.Empty(t, asked[2], "the address of store 2 is not known yet")
 	h.advance(time.Second, 2)
 	require.NotEmpty(t, h.asked(1, 2, 3)[2])
 	require.Nil(t, h.report(line))
@@ -75,12 +75,12 @@ func TestSilentStoresGetTheListOfMembers(t *testing.T) {
 		return version
 	}
 	h.advance(2*h.cfg.StoreDisconnectAfter, 1, 2)
-	require.Zero(t, told(3), "the members are those that it was configured with")
+	require.Zero(t, told(3), "an unchanged membership must not be announced")
 
 	// The other members have been replaced, and the new leader has no heartbeat from store 3.
 	h.m.rep.members = &ordealpb.PDMembers{Version: 5, LastId: 100, Members: []*ordealpb.PDMember{{Id: 100}}}
 	h.m.addrs = map[uint64]world.Addr{}
 	h.advance(h.cfg.ScheduleEvery)
 	require.Equal(t, uint64(5), told(3))
-	require.Zero(t, told(1), "its heartbeats arrive, and are answered")
+	require.Zero(t, told(1), "a live store gets the list in heartbeat responses instead")
 }

@@ -90,7 +90,7 @@ func (h *host) step(in ...world.Event) {
 	for _, r := range out.Replies {
 		resp := &ordealpb.PDResponse{}
 		require.NoError(h.t, proto.Unmarshal(r.Payload, resp))
-		require.NotContains(h.t, h.replies, r.Call, "answered twice")
+		require.NotContains(h.t, h.replies, r.Call, "duplicate reply")
 		h.replies[r.Call] = resp
 	}
 	for _, s := range out.Sends {
@@ -137,7 +137,7 @@ func (h *host) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	req.Id = 77
 	id := h.ask(req)
 	h.sync()
-	require.Contains(h.t, h.replies, id, "no answer to %v", req)
+	require.Contains(h.t, h.replies, id, "no response to %v", req)
 	require.Equal(h.t, uint64(77), h.replies[id].GetId())
 	return h.replies[id]
 }

@@ -68,12 +68,12 @@ func TestBootstrapIsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	id := h.ask(bootstrap(1))
-	require.NotContains(t, h.replies, id, "said before it is durable")
+	require.NotContains(t, h.replies, id, "replied before the bootstrap was durable")
 	h.crash(0)
 	require.NotContains(t, h.replies, id)
 	require.Empty(t, h.m.Stores())
 	require.Empty(t, h.m.Regions())
-	require.Nil(t, h.call(bootstrap(2)).GetBootstrap().GetHeader().GetError(), "nobody was told of the first")
+	require.Nil(t, h.call(bootstrap(2)).GetBootstrap().GetHeader().GetError(), "the unacknowledged first bootstrap must not block a second")
 	require.Len(t, h.m.Stores(), 1)
 }
 
@@ -82,11 +82,11 @@ func TestStores(t *testing.T) {
 	h := newHost(t)
 	requireRefused(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, storeHeartbeat(1))
 	requireRefused(t, h, pdpb.ErrorType_ENTRY_NOT_FOUND, getStore(1))
-	require.Nil(t, h.call(putStore(1)).GetPutStore().GetHeader().GetError(), "stores may come before the bootstrap")
+	require.Nil(t, h.call(putStore(1)).GetPutStore().GetHeader().GetError(), "stores may register before the bootstrap")
 	require.Nil(t, h.call(putStore(2)).GetPutStore().GetHeader().GetError())
 	before := h.disk.Position()
 	require.Nil(t, h.call(putStore(2)).GetPutStore().GetHeader().GetError())
-	require.Equal(t, before, h.disk.Position(), "nothing new, nothing written")
+	require.Equal(t, before, h.disk.Position(), "an unchanged store must not cause a write")
 
 	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 3, Address: "2/0"}))
 	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, putStoreAs(&metapb.Store{Id: 2, Address: "3/0"}))
@@ -153,7 +153,7 @@ func TestLookups(t *testing.T) {
 	require.Equal(t, uint64(1001), got.GetRegion().GetId())
 	require.Equal(t, uint64(1002), got.GetLeader().GetId())
 	require.Equal(t, uint64(1), got.GetHeader().GetClusterId())
-	require.Nil(t, h.call(getRegion("a")).GetGetRegion().GetRegion(), "nobody has reported the left half yet")
+	require.Nil(t, h.call(getRegion("a")).GetGetRegion().GetRegion(), "the left half has not been reported yet")
 	require.Nil(t, h.call(getRegionByID(1)).GetGetRegionById().GetRegion())
 	require.Len(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions(), 1)
 
@@ -173,7 +173,7 @@ func TestHeartbeatsThatAreNotBelieved(t *testing.T) {
 	h.found(1)
 	require.Nil(t, h.report("r1 [,) v3 c3 {s1:2} leader=1 term=5"))
 	for _, line := range []string{"r1 [,) v2 c3 {s1:2} leader=1 term=5", "r1 [,) v3 c3 {s1:2} leader=1 term=4"} {
-		require.Nil(t, h.report(line), "a message gets no answer")
+		require.Nil(t, h.report(line), "a stale one-way heartbeat must get no response")
 		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, heartbeat(line))
 	}
 	for _, line := range []string{
@@ -187,7 +187,7 @@ func TestHeartbeatsThatAreNotBelieved(t *testing.T) {
 	require.Equal(t, "r1 [,) v3 c3 {s1:2} leader=1 term=5", h.m.Regions()[0].String())
 	ok := h.call(heartbeat("r1 [,) v3 c4 {s1:2} leader=1 term=5")).GetRegionHeartbeat()
 	require.Nil(t, ok.GetHeader().GetError())
-	require.Zero(t, ok.GetRegionId(), "nothing to do")
+	require.Zero(t, ok.GetRegionId(), "the response must carry no command")
 }
 
 func TestSplitIDs(t *testing.T) {
@@ -203,7 +203,7 @@ func TestSplitIDs(t *testing.T) {
 	require.Equal(t, []uint64{firstID + 1, firstID + 2, firstID + 3}, ids[0].GetNewPeerIds())
 	require.Equal(t, uint64(firstID+4), ids[1].GetNewRegionId())
 	newer := h.call(askBatchSplit("r1 [,) v3 c3 {s1:2,s2:3}", 1)).GetAskBatchSplit().GetIds()
-	require.Len(t, newer[0].GetNewPeerIds(), 2, "an epoch that is not known yet")
+	require.Len(t, newer[0].GetNewPeerIds(), 2, "a newer epoch must be accepted")
 
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v1 c3 {s1:2}", 1))
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, askBatchSplit("r1 [,) v2 c2 {s1:2}", 1))
@@ -229,7 +229,7 @@ func TestReplicasAreAdded(t *testing.T) {
 	cmd = h.report("r1 [,) v1 c2 {s1:2,s2:1001(Learner)} leader=1 term=5")
 	require.Equal(t, "r1 v1 c2 to s1:2: AddNode s2:1001", schedule.FormatCommand(cmd))
 	cmd = h.report("r1 [,) v1 c3 {s1:2,s2:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", schedule.FormatCommand(cmd), "the next plan at once")
+	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s3:1002", schedule.FormatCommand(cmd), "the next operator must start immediately")
 	require.Nil(t, h.report("r1 [,) v1 c5 {s1:2,s2:1001,s3:1002} leader=1 term=5"))
 	require.Empty(t, h.m.Operators())
 	c := h.m.Counters()
@@ -280,7 +280,7 @@ func TestManyReportsInOneTurn(t *testing.T) {
 	}
 	for id := range uint64(stores) {
 		require.Equal(t, regions/stores, leaders[id+1])
-		require.Len(t, h.messages[storeAddr(id+1)], 1, "nothing is to be done for any region")
+		require.Len(t, h.messages[storeAddr(id+1)], 1, "no region must get a command")
 		require.NotNil(t, h.messages[storeAddr(id+1)][0].GetStoreHeartbeat())
 	}
 }
@@ -293,7 +293,7 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	h.advance(9*time.Second, 1, 2, 4)
 	require.Nil(t, h.report(line))
 	h.advance(time.Second, 1, 2, 4)
-	require.Len(t, h.m.Operators(), 1, "a tick finds it even if nobody reports")
+	require.Len(t, h.m.Operators(), 1, "a tick must create the operator without a region heartbeat")
 	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.report(line)))
 	cmd := h.report("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd))
@@ -301,7 +301,7 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	h.advance(16*time.Second, 1, 2, 4)
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsExpired)
 	cmd = h.report("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd), "a new plan")
+	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd), "a new operator must replace the expired one")
 	h.report("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, uint64(1), h.m.Counters().OperatorsCancelled)
 }
@@ -352,19 +352,19 @@ func TestConfig(t *testing.T) {
 		change func(*Config)
 		want   string
 	}{
-		{func(c *Config) { c.Replicas = 9 }, "Replicas must be 1 to 8"},
+		{func(c *Config) { c.Replicas = 9 }, "Replicas must be between 1 and 8"},
 		{func(c *Config) { c.StoreDownAfter = time.Second }, "StoreDownAfter must be at least StoreDisconnectAfter"},
-		{func(c *Config) { c.IDBatch = 0 }, "IDBatch must be above 0"},
-		{func(c *Config) { c.Tick = 0 }, "Tick must be above 0"},
-		{func(c *Config) { c.LogEntriesMax = 0 }, "LogEntriesMax must be above 0"},
+		{func(c *Config) { c.IDBatch = 0 }, "IDBatch must be positive"},
+		{func(c *Config) { c.Tick = 0 }, "Tick must be positive"},
+		{func(c *Config) { c.LogEntriesMax = 0 }, "LogEntriesMax must be positive"},
 		{
 			func(c *Config) { c.Members = []world.Addr{memberAddr(0), memberAddr(1), memberAddr(1)} },
-			"Members must be at most 7 nodes, each once and not 0",
+			"Members must be at most 7 distinct nonzero nodes",
 		},
-		{func(c *Config) { c.Members = []world.Addr{memberAddr(1)} }, "at 100/0 is none of its own members, [101/0]"},
+		{func(c *Config) { c.Members = []world.Addr{memberAddr(1)} }, "at 100/0 is not in its member list [101/0]"},
 		{
 			func(c *Config) { c.Schedulers = []string{"shuffle"} },
-			`there is no "shuffle", only joint-state, replica, isolation, split, merge, balance-region, balance-leader, `,
+			`unknown name "shuffle" (valid: joint-state, replica, isolation, split, merge, balance-region, balance-leader, `,
 		},
 	} {
 		cfg := DefaultConfig()

@@ -65,7 +65,7 @@ func TestPolicyChangesAndIsKept(t *testing.T) {
 		return names
 	}
 	h.now = h.now.Add(59 * time.Second)
-	require.Equal(t, []string{"evict-leader-3", "hot-region", "scatter"}, running(), "the pause begins anew")
+	require.Equal(t, []string{"evict-leader-3", "hot-region", "scatter"}, running(), "the pause must restart with the new leader")
 	h.now = h.now.Add(time.Second)
 	require.Contains(t, running(), "balance-region")
 	h.call(pause("balance-region", 0))
@@ -108,12 +108,12 @@ func TestOrders(t *testing.T) {
 		req  *ordealpb.OperatorRequest
 		want string // the resulting operator
 	}{
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}}, "r1 ordered (asked for): transfer s1 to s2"},
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}}, "r1 ordered (asked for): add s4:1001, then remove s3:4"},
-		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}, "r1 ordered (asked for): split in the middle"},
+		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_LeadFrom{LeadFrom: 2}}, "r1 ordered (admin request): transfer s1 to s2"},
+		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}}, "r1 ordered (admin request): add s4:1001, then remove s3:4"},
+		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}, "r1 ordered (admin request): split in the middle"},
 	} {
 		require.Equal(t, c.want, h.call(order(c.req)).GetOperator().GetOperator())
-		require.NotNil(t, h.report(healthy), "it is carried out")
+		require.NotNil(t, h.report(healthy), "the operator must be dispatched")
 		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, order(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
 		cancel := order(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Cancel{Cancel: true}})
 		require.Equal(t, c.want, h.call(cancel).GetOperator().GetOperator())

@@ -22,8 +22,8 @@ import (
 )
 
 var (
-	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500), "how many random scripts TestMajorityIsKept runs")
-	quorumSeed    = flag.Int("quorum-seed", 1, "the seed of the first one")
+	quorumScripts = flag.Int("quorum-scripts", testutil.Size(50, 1500), "number of random scripts that TestMajorityIsKept runs")
+	quorumSeed    = flag.Int("quorum-seed", 1, "seed of the first random script")
 )
 
 // quorumScript is a random sequence of membership changes, disk losses, delayed messages and
@@ -177,7 +177,7 @@ func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 		return l.GetVersion() < s.members[leader].Members().GetVersion()
 	})
 	if id := memberID(memberAddr(i)); s.rng.IntN(2) == 0 {
-		s.tell("%d is taken away", i)
+		s.tell("shut down %d", i)
 		s.off[id] = true
 		if s.w.Up(memberAddr(i).Node) {
 			s.crash(i)
@@ -241,7 +241,7 @@ func (s *quorumScript) boot(i int) {
 
 // finish heals all faults and requires that a leader is elected.
 func (s *quorumScript) finish() {
-	s.tell("all faults end")
+	s.tell("heal all faults")
 	s.w.RestoreLinks("script")
 	for i := range s.members {
 		s.boot(i)
@@ -250,7 +250,7 @@ func (s *quorumScript) finish() {
 	for end := s.w.Now().Add(20 * time.Second); s.w.Now() < end && s.leader() < 0; {
 		s.pass(100 * time.Millisecond)
 	}
-	require.GreaterOrEqual(s.t, s.leader(), 0, "nobody leads")
+	require.GreaterOrEqual(s.t, s.leader(), 0, "no leader")
 	require.NotZero(s.t, s.must(allocID(1)).GetAllocId().GetId())
 }
 

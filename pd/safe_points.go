@@ -25,7 +25,7 @@ func (m *Member) loadSafePoints() error {
 	m.safePoints = &pdpb.GCState{}
 	if raw, ok := m.rep.eng.Get(engine.PDKey(keySafePoints)); ok {
 		if err := proto.Unmarshal(raw, m.safePoints); err != nil {
-			return fmt.Errorf("safe points: %w", err)
+			return fmt.Errorf("decode safe points: %w", err)
 		}
 	}
 	return nil
@@ -47,8 +47,8 @@ func (m *Member) raiseSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCSt
 	}
 	if b := req.GetBarrier(); b.GetTtlSeconds() > 0 {
 		if b.GetBarrierTs() < old.GetTxnSafePoint() || len(now.GetGcBarriers()) >= gcBarriersMax {
-			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "barrier %s at %d: want it at or above the safe point %d, "+
-				"and at most %d barriers", b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
+			return nil, requestErrorf(pdpb.ErrorType_INVALID_VALUE, "invalid GC barrier %s at %d: it must be at or above the safe point %d, "+
+				"and at most %d barriers may exist", b.GetBarrierId(), b.GetBarrierTs(), old.GetTxnSafePoint(), gcBarriersMax)
 		}
 		b = proto.CloneOf(b)
 		b.TtlSeconds = begun + min(b.GetTtlSeconds(), math.MaxInt64-begun)

@@ -24,7 +24,7 @@ func TestSafePointsOnlyRise(t *testing.T) {
 	}
 	require.Equal(t, [2]uint64{0, 0}, raise(0, 0))
 	require.Equal(t, [2]uint64{10, 0}, raise(10, 0))
-	require.Equal(t, [2]uint64{10, 10}, raise(5, 20), "transactions may still read what is before their own safe point")
+	require.Equal(t, [2]uint64{10, 10}, raise(5, 20), "the GC safe point must not exceed the transaction safe point")
 	h.crash(0)
 	require.Equal(t, [2]uint64{10, 10}, raise(0, 0))
 }

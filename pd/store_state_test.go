@@ -37,7 +37,7 @@ func TestStoreIsEmptiedAndBuried(t *testing.T) {
 	add := h.report("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5")
 	require.Equal(t, uint64(4), add.GetChangePeer().GetPeer().GetStoreId())
 	h.advance(time.Second, 1, 2, 3, 4)
-	require.Equal(t, core.StoreOffline, h.state(1), "it has a peer")
+	require.Equal(t, core.StoreOffline, h.state(1), "the store still has a peer")
 
 	// Once a heartbeat shows that the store is empty, it becomes a tombstone.
 	h.report("r1 [,) v1 c7 {s4:1004,s2:3,s3:4} leader=2 term=6")
@@ -58,10 +58,10 @@ func TestStoreIsNotBuriedOnOldNews(t *testing.T) {
 	h.now = h.now.Add(time.Millisecond)
 	h.call(emptyStore(1, false))
 	h.advance(time.Second, 1, 2, 3, 4)
-	require.Equal(t, core.StoreOffline, h.state(1), "nobody has reported since")
+	require.Equal(t, core.StoreOffline, h.state(1), "no region has reported since the store went offline")
 	h.report("r1 [,m) v2 c4 {s2:3,s3:4,s4:5} leader=2 term=5")
 	h.advance(time.Second, 1, 2, 3, 4)
-	require.Equal(t, core.StoreOffline, h.state(1), "what is at m may have a peer there")
+	require.Equal(t, core.StoreOffline, h.state(1), "the unreported range from m may have a peer on the store")
 	h.call(emptyStore(1, true))
 	require.Equal(t, core.StoreUp, h.state(1))
 	h.call(emptyStore(1, false))

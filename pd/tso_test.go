@@ -28,17 +28,17 @@ func TestTimestamps(t *testing.T) {
 	require.Equal(t, [2]int64{5, 11}, get(10))
 	written := h.disk.Position()
 	h.now = world.Time(3 * time.Millisecond)
-	require.Equal(t, [2]int64{5, 12}, get(1), "clocks may go back, timestamps do not")
+	require.Equal(t, [2]int64{5, 12}, get(1), "timestamps must not follow the clock backward")
 	for range 3 {
 		get(tsoCountMax)
 	}
-	require.Equal(t, [2]int64{6, tsoCountMax}, get(tsoCountMax), "a millisecond that is used up is followed by the next")
-	require.Equal(t, written, h.disk.Position(), "from the batch")
+	require.Equal(t, [2]int64{6, tsoCountMax}, get(tsoCountMax), "an exhausted millisecond must roll over to the next")
+	require.Equal(t, written, h.disk.Position(), "allocating from the reserved batch must not cause a write")
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, tso(tsoCountMax+1))
 	h.crash(0)
 	require.Equal(t, [2]int64{5 + tsoBatchMS + 1, 1}, get(1))
 	h.now = h.now.Add(100 * time.Millisecond)
-	require.Equal(t, [2]int64{5 + tsoBatchMS + 1 + 50, 1}, get(1), "timestamps that are ahead of the clock don't stand still")
+	require.Equal(t, [2]int64{5 + tsoBatchMS + 1 + 50, 1}, get(1), "timestamps ahead of the clock must advance at half speed")
 }
 
 // TestTimestampsOnlyRise checks that timestamps strictly increase despite crashes and clock jumps.

@@ -150,7 +150,7 @@ func BenchmarkLookup(b *testing.B) {
 		b.Run(bench.name, func(b *testing.B) {
 			for range b.N {
 				if bench.look() == nil {
-					b.Fatal("found nothing")
+					b.Fatal("region not found")
 				}
 			}
 		})

@@ -94,13 +94,13 @@ func (c *Cluster) overlapped(r *RegionInfo) ([]*RegionInfo, error) {
 		return nil, staleError(r, newer)
 	}
 	if last, ok := c.evicted.version[r.ID()]; ok && version <= last {
-		return nil, fmt.Errorf("%w: got %s, which has changed since version %d", ErrStale, r, last)
+		return nil, fmt.Errorf("%w: got %s, which was evicted at version %d", ErrStale, r, last)
 	}
 	return evicted, nil
 }
 
 func staleError(r, known *RegionInfo) error {
-	return fmt.Errorf("%w: got %s, known %s", ErrStale, r, known)
+	return fmt.Errorf("%w: got %s, have %s", ErrStale, r, known)
 }
 
 // Reported returns the time of a region's last heartbeat since this PD leader was elected, or 0 if

@@ -128,26 +128,26 @@ func (r *RegionInfo) validate() error {
 	fault := ""
 	switch {
 	case m.GetId() == 0:
-		fault = "it has no id"
+		fault = "missing ID"
 	case m.GetRegionEpoch() == nil || m.GetRegionEpoch().GetVersion() == 0 || m.GetRegionEpoch().GetConfVer() == 0:
-		fault = "it has no epoch"
+		fault = "missing epoch"
 	case len(m.GetEndKey()) > 0 && bytes.Compare(m.GetStartKey(), m.GetEndKey()) >= 0:
-		fault = "its range is empty"
+		fault = "empty key range"
 	case len(m.GetPeers()) == 0 || len(m.GetPeers()) > region.PeersMax:
-		fault = fmt.Sprintf("it has %d peers, want 1..%d", len(m.GetPeers()), region.PeersMax)
+		fault = fmt.Sprintf("%d peers (want 1..%d)", len(m.GetPeers()), region.PeersMax)
 	case r.Leader != nil && !isPeer(m, r.Leader):
-		fault = fmt.Sprintf("its leader %s is no peer of it", region.FormatPeer(r.Leader))
+		fault = fmt.Sprintf("leader %s is not a peer", region.FormatPeer(r.Leader))
 	}
 	for i, p := range m.GetPeers() {
 		if fault != "" {
 			break
 		}
 		if p.GetId() == 0 || p.GetStoreId() == 0 {
-			fault = fmt.Sprintf("peer %s has no id or no store", region.FormatPeer(p))
+			fault = fmt.Sprintf("peer %s lacks an ID or a store", region.FormatPeer(p))
 		}
 		for _, q := range m.GetPeers()[:i] {
 			if p.GetStoreId() == q.GetStoreId() || p.GetId() == q.GetId() {
-				fault = fmt.Sprintf("peers %s and %s collide", region.FormatPeer(q), region.FormatPeer(p))
+				fault = fmt.Sprintf("peers %s and %s share an ID or a store", region.FormatPeer(q), region.FormatPeer(p))
 			}
 		}
 	}

@@ -100,7 +100,7 @@ func (s *script) heartbeats(t *testing.T, d *datadriven.TestData) string {
 		}
 		change, err := s.cluster.ProcessHeartbeat(r)
 		if err == nil && change.Now == change.Old {
-			out.WriteString("ok, nothing new\n")
+			out.WriteString("ok, unchanged\n")
 			continue
 		}
 		out.WriteString(verdict(err))
@@ -192,7 +192,7 @@ func consistent(c *core.Cluster, now world.Time) error {
 	}
 	for _, s := range c.Stores(now) {
 		if s.Counts != counts[s.ID()] {
-			return fmt.Errorf("store %d: counts %+v kept, %+v recounted", s.ID(), s.Counts, counts[s.ID()])
+			return fmt.Errorf("store %d: counts are %+v, want %+v", s.ID(), s.Counts, counts[s.ID()])
 		}
 	}
 	return sameRoles(c.View(now), roles)
@@ -208,7 +208,7 @@ func sameRoles(s *core.Snapshot, want map[string][]uint64) error {
 				return true
 			})
 			if !slices.Equal(got, want[fmt.Sprint(id, role)]) || s.CountOf(id, role) != len(got) {
-				return fmt.Errorf("store %d, role %d: regions %v kept, %v recounted", id, role, got, want[fmt.Sprint(id, role)])
+				return fmt.Errorf("store %d, role %d: regions are %v, want %v", id, role, got, want[fmt.Sprint(id, role)])
 			}
 		}
 	}

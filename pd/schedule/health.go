@@ -54,7 +54,7 @@ func quorumHazard(s *core.Snapshot, r *core.RegionInfo, without []uint64, added 
 		return fmt.Sprintf("only %d of %d voters are healthy", up, voters)
 	}
 	if upAfter < quorum(votersAfter) {
-		return fmt.Sprintf("only %d of %d voters would be healthy after it", upAfter, votersAfter)
+		return fmt.Sprintf("only %d of %d voters would be healthy afterward", upAfter, votersAfter)
 	}
 	return ""
 }

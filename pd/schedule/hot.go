@@ -63,7 +63,7 @@ func (in Input) coolReads() *Operator {
 			if region.FindPeer(r.Region, to.ID()) == nil {
 				continue
 			}
-			why := fmt.Sprintf("%d B/s are read, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
+			why := fmt.Sprintf("read load %d B/s, s%d serves %d B/s more than s%d", read(r), from.ID(), diff, to.ID())
 			if op := in.transfer([]*core.RegionInfo{r}, KindHotRegion, from.ID(), to.ID(), why); op != nil {
 				return op
 			}
@@ -90,7 +90,7 @@ func (in Input) coolWrites() *Operator {
 			if !in.fits(r, from.ID(), to.ID()) {
 				continue
 			}
-			why := fmt.Sprintf("%d B/s are written, s%d takes %d B/s more than s%d", written(r), from.ID(), diff, to.ID())
+			why := fmt.Sprintf("write load %d B/s, s%d serves %d B/s more than s%d", written(r), from.ID(), diff, to.ID())
 			if op := in.move(r, KindHotRegion, why, from.ID(), to.ID()); op != nil {
 				return op
 			}

@@ -60,5 +60,5 @@ func CheckIsolation(in Input, r *core.RegionInfo) *Operator {
 	if gain == 0 {
 		return nil
 	}
-	return in.move(r, KindIsolation, fmt.Sprintf("s%d stands farther apart than s%d", to, from), from, to)
+	return in.move(r, KindIsolation, fmt.Sprintf("s%d is more isolated than s%d", to, from), from, to)
 }

@@ -13,7 +13,7 @@ func TestPlanChangesWhileItRuns(t *testing.T) {
 	t.Parallel()
 	p, err := NewPlan("balance-leader", "replica", "evict-leader-3", "joint-state", "balance-region")
 	require.NoError(t, err)
-	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"}, p.Names(), "in order")
+	require.Equal(t, []string{"joint-state", "replica", "evict-leader-3", "balance-region", "balance-leader"}, p.Names(), "names must be in execution order")
 	require.Equal(t, []uint64{3}, p.NoLeaders())
 	running := func(now world.Time) (names []string) {
 		for _, s := range p.Running(now) {
@@ -36,6 +36,6 @@ func TestPlanChangesWhileItRuns(t *testing.T) {
 	} {
 		require.ErrorIs(t, err, ErrScheduler)
 	}
-	require.EqualError(t, p.Add("balance"), `scheduler: there is no "balance", only joint-state, replica, isolation, split, `+
-		`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE`)
+	require.EqualError(t, p.Add("balance"), `scheduler: unknown name "balance" (valid: joint-state, replica, isolation, split, `+
+		`merge, balance-region, balance-leader, hot-region, scatter, evict-leader-STORE, grant-leader-STORE)`)
 }

@@ -19,7 +19,7 @@ func (m *model) rest(t testing.TB, ticksMax int) (evenAfter int) {
 	for quiet := 0; quiet < restTicks; quiet++ {
 		started, err := m.tick()
 		require.NoError(t, err)
-		require.Less(t, m.ticks, ticksMax, "regions still move")
+		require.Less(t, m.ticks, ticksMax, "regions are still moving")
 		if started > 0 || len(m.ctl.Operators()) > 0 {
 			quiet = 0
 		}
@@ -27,8 +27,8 @@ func (m *model) rest(t testing.TB, ticksMax int) (evenAfter int) {
 			evenAfter = m.ticks + 1
 		}
 	}
-	require.LessOrEqual(t, evenAfter, m.ticks, "the stores did not become even")
-	require.Zero(t, m.swings, "a region came back to a store that it had left")
+	require.LessOrEqual(t, evenAfter, m.ticks, "the stores did not become balanced")
+	require.Zero(t, m.swings, "a region returned to a store that it had left")
 	return evenAfter
 }
 
@@ -43,7 +43,7 @@ func TestBalanceAtScale(t *testing.T) {
 	require.NoError(t, err)
 	necessary := m.necessary()
 	even := m.rest(t, 2000)
-	t.Logf("even after %d ticks, at rest after %d; %d moves (%.0f necessary), %d transfers", even, m.ticks, m.moves, necessary, m.transfers)
+	t.Logf("balanced after %d ticks, quiescent after %d; %d moves (%.0f necessary), %d transfers", even, m.ticks, m.moves, necessary, m.transfers)
 	require.Less(t, m.redundantPercent(necessary), 30.0)
 }
 

@@ -51,7 +51,7 @@ func (c SplitRegion) CheckInProgress(_ *core.Snapshot, r *core.RegionInfo) strin
 	}
 	if c.BytesMin+c.KeysMin > 0 && r.ApproximateSize > 0 && !outgrown(r.ApproximateSize, c.BytesMin) &&
 		!outgrown(r.ApproximateKeys, c.KeysMin) {
-		return fmt.Sprintf("the region has %d B and %d keys only", r.ApproximateSize, r.ApproximateKeys)
+		return fmt.Sprintf("the region has only %d B and %d keys", r.ApproximateSize, r.ApproximateKeys)
 	}
 	return ""
 }
@@ -97,7 +97,7 @@ func (m MergeInto) CheckInProgress(s *core.Snapshot, r *core.RegionInfo) string 
 	case t == nil || !region.SameEpoch(t.Region.GetRegionEpoch(), m.Target.GetRegionEpoch()):
 		return fmt.Sprintf("r%d has changed", m.Target.GetId())
 	case !sameStores(r.Region, t.Region):
-		return fmt.Sprintf("r%d has its peers elsewhere", t.ID())
+		return fmt.Sprintf("r%d has its peers on other stores", t.ID())
 	case !allHealthy(s, r) || !allHealthy(s, t):
 		return "not all peers are healthy"
 	}

@@ -71,9 +71,9 @@ func (t *tokens) lacks(o *Operator) (store uint64, what string) {
 		switch {
 		case store != 0:
 		case !t.adds[id].has(t.add, adds, o.Start):
-			store, what = id, "take peers in"
+			store, what = id, "adding peers"
 		case !t.removes[id].has(t.remove, removes, o.Start):
-			store, what = id, "give peers away"
+			store, what = id, "removing peers"
 		}
 	})
 	return store, what

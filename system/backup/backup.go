@@ -119,7 +119,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	case errors.Is(err, ErrNone):
 		found, err := os.ReadDir(j.Dir)
 		if err == nil && len(found) > 0 {
-			err = fmt.Errorf("%s holds other things, such as %s: take a folder that is empty or new", j.Dir, found[0].Name())
+			err = fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory", j.Dir, found[0].Name())
 		}
 		if err != nil {
 			return fresh, err
@@ -128,12 +128,12 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	case err != nil:
 		return m, err
 	case !m.Unfinished:
-		return m, fmt.Errorf("%s has a backup of %s already: take another folder", j.Dir, m.Ended.Format(time.DateTime))
+		return m, fmt.Errorf("%s already contains a backup from %s; use another directory", j.Dir, m.Ended.Format(time.DateTime))
 	case j.isOtherCluster(m):
-		return m, fmt.Errorf("%s has an unfinished backup of cluster %d, and this is cluster %d: go on with that cluster, or take "+
-			"another folder", j.Dir, m.Cluster, j.Cluster)
+		return m, fmt.Errorf("%s contains an unfinished backup of cluster %d, not %d; resume it on that cluster or use "+
+			"another directory", j.Dir, m.Cluster, j.Cluster)
 	case !bytes.Equal(m.From, from) || !bytes.Equal(m.To, to):
-		return m, fmt.Errorf("%s has an unfinished backup of another range, %s: name that range, or take another folder", j.Dir,
+		return m, fmt.Errorf("%s contains an unfinished backup of another range, %s; specify that range or use another directory", j.Dir,
 			rangeText(m.From, m.To))
 	}
 	return m, sweep(j.Dir)

@@ -52,24 +52,24 @@ func TestDamage(t *testing.T) {
 		hurt func(t *testing.T, dir string)
 		want string
 	}{
-		"a file is missing":   {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, second))) }, "can't be read"},
-		"a file is cut short": {change(second, func(b []byte) []byte { return b[:len(b)-5] }), "is damaged"},
-		"a file is empty":     {change(second, func([]byte) []byte { return nil }), "is damaged"},
-		"a file is longer":    {change(second, func(b []byte) []byte { return append(b, 0) }), "is damaged"},
-		"a bit has changed":   {change(second, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), "is damaged"},
-		"a file of another backup": {func(t *testing.T, dir string) {
+		"missing file":   {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, second))) }, "read backup file"},
+		"truncated file": {change(second, func(b []byte) []byte { return b[:len(b)-5] }), "is corrupt"},
+		"empty file":     {change(second, func([]byte) []byte { return nil }), "is corrupt"},
+		"trailing data":  {change(second, func(b []byte) []byte { return append(b, 0) }), "is corrupt"},
+		"flipped bit":    {change(second, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), "is corrupt"},
+		"file from another backup": {func(t *testing.T, dir string) {
 			other, err := os.ReadFile(filepath.Join(made(t, "y"), second))
 			require.NoError(t, err)
 			require.NoError(t, os.WriteFile(filepath.Join(dir, second), other, 0o644))
 		}, "belongs to another backup"},
-		"a file too many": {func(t *testing.T, dir string) {
+		"extra file": {func(t *testing.T, dir string) {
 			require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(2)), nil, 0o644))
-		}, "does not belong to it"},
-		"no manifest":              {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, manifestFile))) }, "there is no backup"},
-		"a changed manifest":       {change(manifestFile, replace(`"to": "eg=="`, `"to": "eQ=="`)), "its checksum"},
-		"half a manifest":          {change(manifestFile, func(b []byte) []byte { return b[:len(b)/2] }), "is damaged"},
-		"a manifest of other data": {change(manifestFile, replace(kind, "other")), "is not the manifest of a backup"},
-		"a later version":          {change(manifestFile, replace(`"version": 2`, `"version": 3`)), "is of version 3"},
+		}, "unexpected file"},
+		"missing manifest":         {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, manifestFile))) }, "no backup found"},
+		"modified manifest":        {change(manifestFile, replace(`"to": "eg=="`, `"to": "eQ=="`)), "checksum mismatch"},
+		"truncated manifest":       {change(manifestFile, func(b []byte) []byte { return b[:len(b)/2] }), "is corrupt"},
+		"manifest of another kind": {change(manifestFile, replace(kind, "other")), "is not a backup manifest"},
+		"newer version":            {change(manifestFile, replace(`"version": 2`, `"version": 3`)), "unsupported version 3"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -123,11 +123,11 @@ func FuzzFile(f *testing.F) {
 		dir := t.TempDir()
 		require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(0)), packed, 0o644))
 		if (File{Name: fileName(0)}).read(dir, func(pair) error { return nil }) == nil && len(packed) > 0 {
-			t.Fatal("a file without a checksum was taken")
+			t.Fatal("accepted a file without a checksum")
 		}
 		if m, err := parse(manifest); err == nil {
 			for _, f := range m.Files {
-				require.Equal(t, f.Name, filepath.Base(f.Name), "a file outside of the folder")
+				require.Equal(t, f.Name, filepath.Base(f.Name), "file outside the backup directory")
 			}
 		}
 	})

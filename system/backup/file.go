@@ -98,7 +98,7 @@ func (want File) read(dir string, f func(pair) error) error {
 	path := filepath.Join(dir, want.Name)
 	file, err := os.Open(path)
 	if err != nil {
-		return fmt.Errorf("a file of the backup can't be read: %w. Take another copy", err)
+		return fmt.Errorf("read backup file: %w; use another copy of the backup", err)
 	}
 	defer file.Close()
 	sum := sha256.New()
@@ -118,10 +118,10 @@ func (want File) read(dir string, f func(pair) error) error {
 		err = errRest
 	}
 	if err == nil && (got != want.Total || hex.EncodeToString(sum.Sum(nil)) != want.SHA256) {
-		err = fmt.Errorf("it has %d pairs of %d, and its checksum is not that of the manifest", got.Pairs, want.Pairs)
+		err = fmt.Errorf("checksum or totals differ from the manifest (read %d of %d pairs)", got.Pairs, want.Pairs)
 	}
 	if err != nil {
-		return fmt.Errorf("%s is damaged, or belongs to another backup: %w. Take another copy", path, err)
+		return fmt.Errorf("%s is corrupt or belongs to another backup: %w; use another copy of the backup", path, err)
 	}
 	return nil
 }

@@ -21,7 +21,7 @@ const (
 	// MiB each.
 	manifestBytesMax = 4 << 20
 	// consistency is the description of the backup's consistency that is stored in the manifest.
-	consistency = "Each page of up to 4 MiB is what one region held at one moment between began and ended; writes may lie " +
+	consistency = "Each page of up to 4 MiB is a snapshot of one region, taken between began and ended. Writes may occur " +
 		"between two pages."
 )
 
@@ -75,7 +75,7 @@ func (m Manifest) sum() string {
 	text, err := json.Marshal(m)
 	if err != nil {
 		// unreachable: all fields can be marshaled
-		panic(fmt.Sprintf("backup: marshal a manifest: %v", err))
+		panic(fmt.Sprintf("backup: marshal manifest: %v", err))
 	}
 	sum := sha256.Sum256(text)
 	return hex.EncodeToString(sum[:])
@@ -113,7 +113,7 @@ func keep(f *os.File, path string, err error) error {
 }
 
 // ErrNone indicates that a directory contains no backup.
-var ErrNone = errors.New("there is no backup")
+var ErrNone = errors.New("no backup found")
 
 // Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNone if
 // there is no manifest.
@@ -121,13 +121,13 @@ func Read(dir string) (Manifest, error) {
 	path := filepath.Join(dir, manifestFile)
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Manifest{}, fmt.Errorf("%w in %s: it has no %s", ErrNone, dir, manifestFile)
+		return Manifest{}, fmt.Errorf("%w in %s: missing %s", ErrNone, dir, manifestFile)
 	}
 	if err != nil {
 		return Manifest{}, err
 	}
 	if info.Size() > manifestBytesMax {
-		return Manifest{}, fmt.Errorf("%s is no manifest: it has %d bytes, and none has more than %d", path, info.Size(), manifestBytesMax)
+		return Manifest{}, fmt.Errorf("%s is not a backup manifest: its size of %d bytes exceeds the maximum of %d", path, info.Size(), manifestBytesMax)
 	}
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -147,18 +147,18 @@ func parse(text []byte) (m Manifest, err error) {
 		Version int    `json:"version"`
 	}
 	if err := json.Unmarshal(text, &begin); err != nil || begin.Kind != kind {
-		return m, errors.New("is not the manifest of a backup, or is damaged: take another folder or copy")
+		return m, errors.New("is not a backup manifest or is corrupt; use another directory or copy")
 	}
 	if begin.Version < 1 || begin.Version > version {
-		return m, fmt.Errorf("is of version %d, and this program knows version %d: take the program that wrote it, or a later one",
+		return m, fmt.Errorf("has unsupported version %d (latest supported: %d); use the program that wrote it or a newer one",
 			begin.Version, version)
 	}
 	if err := json.Unmarshal(text, &m); err != nil || m.Sum != m.sum() {
-		return m, errors.New("is damaged, as its checksum says: take another copy of the backup")
+		return m, errors.New("is corrupt: checksum mismatch; use another copy of the backup")
 	}
 	for i, f := range m.Files {
 		if f.Name != fileName(i) {
-			return m, fmt.Errorf("names file %q where %s belongs: take another copy of the backup", f.Name, fileName(i))
+			return m, fmt.Errorf("lists file %q instead of %s; use another copy of the backup", f.Name, fileName(i))
 		}
 	}
 	return m, nil

@@ -23,7 +23,7 @@ func Verify(dir string) (Manifest, error) {
 		return m, err
 	}
 	if m.Unfinished {
-		return m, fmt.Errorf("the backup in %s is not finished: make it again, with the same range, and it goes on", dir)
+		return m, fmt.Errorf("the backup in %s is unfinished; run the backup again with the same range to resume it", dir)
 	}
 	if err := m.strangers(dir); err != nil {
 		return m, err
@@ -33,7 +33,7 @@ func Verify(dir string) (Manifest, error) {
 	for _, f := range m.Files {
 		if err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || bytes.Compare(p.Key, m.From) < 0 || len(m.To) > 0 && bytes.Compare(p.Key, m.To) >= 0 {
-				return &damage{fmt.Sprintf("key %s is not in its place", region.FormatKey(p.Key))}
+				return &damage{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
 			}
 			last = p.Key
 			return nil
@@ -43,7 +43,7 @@ func Verify(dir string) (Manifest, error) {
 		total.add(f.Total)
 	}
 	if total != m.Total {
-		return m, fmt.Errorf("the files in %s have %d pairs, and the manifest says %d: take another copy", dir, total.Pairs, m.Pairs)
+		return m, fmt.Errorf("the files in %s contain %d pairs, but the manifest lists %d; use another copy of the backup", dir, total.Pairs, m.Pairs)
 	}
 	return m, nil
 }
@@ -56,7 +56,7 @@ func (m Manifest) strangers(dir string) error {
 	}
 	for _, one := range found {
 		if one.Name() != manifestFile && !slices.ContainsFunc(m.Files, func(f File) bool { return f.Name == one.Name() }) {
-			return fmt.Errorf("%s is in the folder of the backup and does not belong to it: move it away", one.Name())
+			return fmt.Errorf("unexpected file %s in the backup directory; move it elsewhere", one.Name())
 		}
 	}
 	return nil
@@ -74,7 +74,7 @@ const roundsMax = 5
 func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	m, err := Verify(j.Dir)
 	if err == nil && replace && j.isOtherCluster(m) && !j.ClusterNamed {
-		err = fmt.Errorf("the backup is of cluster %d, and replace would delete data of cluster %d: if that is meant, add -cluster=%[2]d",
+		err = fmt.Errorf("the backup is from cluster %d, and replace would delete data in cluster %d; to confirm, add -cluster=%[2]d",
 			m.Cluster, j.Cluster)
 	}
 	if err == nil && replace {
@@ -90,7 +90,7 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 		}
 		err = j.write(ctx, m, from)
 	}
-	return m, errors.Join(err, errors.New("what was restored is gone again: somebody deletes keys of this range. Have that end first"))
+	return m, errors.Join(err, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range"))
 }
 
 // write writes all pairs except the first from.
@@ -172,8 +172,8 @@ func (j *Job) there(ctx context.Context, m Manifest) (int64, error) {
 }
 
 func occupied(m Manifest, key []byte) error {
-	return fmt.Errorf("the cluster holds something else in the range of the backup, %s, such as key %s: say replace to delete all that "+
-		"is there, or restore into an empty cluster", rangeText(m.From, m.To), region.FormatKey(key))
+	return fmt.Errorf("the cluster contains other data in the backup's range (%s), such as key %s; specify replace to delete all keys "+
+		"in the range, or restore into an empty cluster", rangeText(m.From, m.To), region.FormatKey(key))
 }
 
 // cursor iterates over the cluster's pairs.

@@ -90,7 +90,7 @@ type session struct {
 // first call. New returns an error if pdMembers is empty.
 func New(pdMembers []string, o Options) (*Client, error) {
 	if len(pdMembers) == 0 {
-		return nil, errors.New("client: want the address of a member of the placement driver, as host:port")
+		return nil, errors.New("client: missing placement driver address (host:port)")
 	}
 	if o.Timeout <= 0 {
 		o.Timeout = TimeoutDefault

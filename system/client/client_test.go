@@ -95,7 +95,7 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 				}
 				n, err := strconv.Atoi(string(seen.Value))
 				if err != nil {
-					t.Errorf("the counter holds %q", seen.Value)
+					t.Errorf("invalid counter value %q", seen.Value)
 					return
 				}
 				ctx, cancel := context.WithTimeout(t.Context(), 300*time.Millisecond)
@@ -134,8 +134,8 @@ func TestSwapsAreCountedOnce(t *testing.T) {
 		}
 		n, err := strconv.ParseInt(string(value), 10, 64)
 		require.NoError(t, err)
-		require.GreaterOrEqual(t, n, swaps.Load(), "swaps that were reported are gone")
-		require.LessOrEqual(t, n, swaps.Load()+unknown.Load(), "swaps were applied that nobody was told of")
+		require.GreaterOrEqual(t, n, swaps.Load(), "acknowledged swaps were lost")
+		require.LessOrEqual(t, n, swaps.Load()+unknown.Load(), "swaps reported as failed were applied")
 		return true
 	}, time.Minute, 10*time.Millisecond)
 	t.Logf("%d swaps, %d with an unknown outcome", swaps.Load(), unknown.Load())

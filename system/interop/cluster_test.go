@@ -54,12 +54,12 @@ func runAll(m *testing.M) int {
 	}
 	running, err = start(filepath.Join(dir, "data"))
 	if err != nil {
-		fmt.Fprintln(os.Stderr, "start a cluster:", err)
+		fmt.Fprintln(os.Stderr, "start cluster:", err)
 		return 1
 	}
 	code := m.Run()
 	if err := running.stop(); err != nil {
-		fmt.Fprintln(os.Stderr, "stop the cluster:", err)
+		fmt.Fprintln(os.Stderr, "stop cluster:", err)
 		return 1
 	}
 	return code
@@ -193,7 +193,7 @@ func (c *cluster) http(method, path string, body, answer any) error {
 		}
 		return nil
 	}
-	return fmt.Errorf("%s %s: nobody answers", method, path)
+	return fmt.Errorf("%s %s: no member responded", method, path)
 }
 
 // connect returns a raw client of TiKV's client-go.

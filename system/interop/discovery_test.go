@@ -39,7 +39,7 @@ func TestQueryRegion(t *testing.T) {
 		require.NotZero(t, got.GetHeader().GetClusterId())
 		require.Len(t, got.GetKeyIdMap(), 3)
 		require.Equal(t, got.GetKeyIdMap()[0], got.GetKeyIdMap()[2])
-		require.Equal(t, []uint64{0}, got.GetPrevKeyIdMap(), "nothing is before the first region")
+		require.Equal(t, []uint64{0}, got.GetPrevKeyIdMap(), "the first region must have no predecessor")
 		first := got.GetRegionsById()[got.GetKeyIdMap()[1]]
 		require.Empty(t, first.GetRegion().GetStartKey())
 		require.NotZero(t, first.GetLeader().GetStoreId())
@@ -54,7 +54,7 @@ func TestEtcdBesideTheDriver(t *testing.T) {
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: running.pdMembers, DialTimeout: opMax})
 	require.NoError(t, err)
 	defer etcd.Close()
-	require.NoError(t, etcd.Sync(t.Context()), "it takes over the addresses of the members")
+	require.NoError(t, etcd.Sync(t.Context()), "Sync must return the member addresses")
 	require.ElementsMatch(t, urls(running.pdMembers), etcd.Endpoints())
 
 	got, err := meta_storagepb.NewMetaStorageClient(dial(t)).Get(t.Context(), &meta_storagepb.GetRequest{Key: []byte("a")})

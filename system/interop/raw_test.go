@@ -36,14 +36,14 @@ func TestRawCallsOneByOne(t *testing.T) {
 	require.NoError(t, err)
 	require.Nil(t, got)
 
-	t.Log("an empty value is a value")
+	t.Log("empty values")
 	require.NoError(t, c.Put(ctx, key("empty"), nil))
 	got, err = c.Get(ctx, key("empty"))
 	require.NoError(t, err)
 	require.NotNil(t, got)
 	require.Empty(t, got)
 
-	t.Log("what is not there is refused with a sentence")
+	t.Log("unsupported features")
 	require.ErrorContains(t, c.PutWithTTL(ctx, key("ttl"), []byte("1"), 60), "pairs do not expire")
 	ttl, err := c.GetKeyTTL(ctx, key("a"))
 	require.NoError(t, err)
@@ -59,7 +59,7 @@ func TestRawCallsOneByOne(t *testing.T) {
 	require.Equal(t, rawkv.RawChecksum{Crc64Xor: crc, TotalKvs: 1, TotalBytes: 6}, sum)
 
 	t.Log("compare-and-swap")
-	require.NoError(t, c.Delete(ctx, key("cas")), "the cluster outlives a test that is repeated")
+	require.NoError(t, c.Delete(ctx, key("cas")), "clean up after an earlier run on the same cluster")
 	seen, swapped, err := c.CompareAndSwap(ctx, key("cas"), nil, []byte("1"))
 	require.NoError(t, err)
 	require.True(t, swapped)
@@ -129,7 +129,7 @@ func TestRawCallsWhileRegionsChange(t *testing.T) {
 	missing := changeRegions(ctx, "churn/")
 	close(changed)
 	work.Wait()
-	require.Empty(t, missing, "changes that never succeeded within %v, so the calls were not tried under them", changesMax)
+	require.Empty(t, missing, "these changes did not succeed within %v, so they were not tested", changesMax)
 }
 
 func closed(c <-chan struct{}) bool {
@@ -207,7 +207,7 @@ func allCalls(t *testing.T, c *rawkv.Client, prefix string) {
 	seen, swapped, err := c.CompareAndSwap(ctx, keys[0], []byte("new"), []byte("newer"))
 	require.NoError(t, err)
 	// The client retries a call whose response was lost, and then sees its own value.
-	require.True(t, swapped || string(seen) == "newer", "not swapped, because of %q", seen)
+	require.True(t, swapped || string(seen) == "newer", "not swapped: found %q", seen)
 	one, err := c.Get(ctx, keys[0])
 	require.NoError(t, err)
 	require.Equal(t, "newer", string(one))

@@ -31,10 +31,10 @@ func TestStoresRefuseInTiKVsWords(t *testing.T) {
 		elsewhere bool
 		want      func(*errorpb.Error) bool
 	}{
-		{"leader elsewhere", func(*kvrpcpb.RawPutRequest) {}, true, func(e *errorpb.Error) bool {
+		{"not leader", func(*kvrpcpb.RawPutRequest) {}, true, func(e *errorpb.Error) bool {
 			return e.GetNotLeader().GetLeader().GetStoreId() > 0
 		}},
-		{"old epoch", func(r *kvrpcpb.RawPutRequest) { r.Context.RegionEpoch.Version-- }, false, func(e *errorpb.Error) bool {
+		{"stale epoch", func(r *kvrpcpb.RawPutRequest) { r.Context.RegionEpoch.Version-- }, false, func(e *errorpb.Error) bool {
 			return len(e.GetEpochNotMatch().GetCurrentRegions()) > 0
 		}},
 		{"unknown region", func(r *kvrpcpb.RawPutRequest) { r.Context.RegionId = 1 << 40 }, false, func(e *errorpb.Error) bool {
@@ -43,10 +43,10 @@ func TestStoresRefuseInTiKVsWords(t *testing.T) {
 		{"key of another region", func(r *kvrpcpb.RawPutRequest) { r.Key = border }, false, func(e *errorpb.Error) bool {
 			return string(e.GetKeyNotInRegion().GetKey()) == string(border)
 		}},
-		{"another store", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.StoreId = 77 }, false, func(e *errorpb.Error) bool {
+		{"different store", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.StoreId = 77 }, false, func(e *errorpb.Error) bool {
 			return e.GetStoreNotMatch().GetRequestStoreId() == 77
 		}},
-		{"another peer", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.Id = 1 << 40 }, false, func(e *errorpb.Error) bool {
+		{"peer mismatch", func(r *kvrpcpb.RawPutRequest) { r.Context.Peer.Id = 1 << 40 }, false, func(e *errorpb.Error) bool {
 			return e.GetMismatchPeerId().GetRequestPeerId() == 1<<40
 		}},
 	} {
@@ -104,7 +104,7 @@ func TestClientGetsOverEveryRefusal(t *testing.T) {
 		refused string
 	}{
 		{"not leader", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, soon, ""},
-		{"not leader, unknown one", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}}, soon, ""},
+		{"not leader, unknown peer", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}}, soon, ""},
 		{"region not found", &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 1}}, soon, ""},
 		{"key not in region", &errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{RegionId: 1}}, soon, ""},
 		{"epoch not match", &errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{}}, soon, ""},
@@ -116,9 +116,9 @@ func TestClientGetsOverEveryRefusal(t *testing.T) {
 		{"merging", &errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{RegionId: 1}}, soon, ""},
 		{"region not initialized", &errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{RegionId: 1}}, soon, ""},
 		{"disk full", &errorpb.Error{DiskFull: &errorpb.DiskFull{StoreId: []uint64{1}}}, afterPause, ""},
-		{"another peer", &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}}, soon, ""},
+		{"peer mismatch", &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}}, soon, ""},
 		{"undetermined result", &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{}}, soon, ""},
-		{"a sentence alone", &errorpb.Error{Message: "test"}, soon, ""},
+		{"message only", &errorpb.Error{Message: "test"}, soon, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
@@ -132,7 +132,7 @@ func TestClientGetsOverEveryRefusal(t *testing.T) {
 			next.Store(row.err)
 			begin := time.Now()
 			err := c.Put(ctx, key, []byte("2"))
-			require.Nil(t, next.Load(), "the client was not given the error")
+			require.Nil(t, next.Load(), "the error was not injected")
 			if row.refused != "" {
 				require.ErrorContains(t, err, row.refused)
 				return

@@ -31,6 +31,6 @@ func TestPDSplitsRegions(t *testing.T) {
 
 	resp, err = pdMember.SplitRegions(t.Context(), req)
 	require.NoError(t, err)
-	require.EqualValues(t, 100, resp.GetFinishedPercentage(), "what is done already is done")
+	require.EqualValues(t, 100, resp.GetFinishedPercentage(), "repeating a completed split must succeed")
 	require.Empty(t, resp.GetRegionsId())
 }

@@ -54,7 +54,7 @@ func TestNoFileIsLost(t *testing.T) {
 					return fmt.Errorf("%s: %w", f.name, err)
 				}
 			}
-			t.Logf("%s: %d changes, %d files, %d times without an answer", f.name, f.changes, len(f.files), f.unknown)
+			t.Logf("%s: %d changes, %d files, %d indeterminate commits", f.name, f.changes, len(f.files), f.unknown)
 			return f.compare(ctx)
 		})
 	}
@@ -228,7 +228,7 @@ func (f *folder) compare(ctx context.Context) error {
 			}
 		}
 		if len(found) != len(f.files) {
-			return fmt.Errorf("%d files were found, want %d", len(found), len(f.files))
+			return fmt.Errorf("found %d files, want %d", len(found), len(f.files))
 		}
 		return nil
 	}

@@ -46,16 +46,16 @@ func TestYCSB(t *testing.T) {
 			db := &counted{DB: tikv}
 			set("dotransactions", "false")
 			run(t, p, db)
-			require.EqualValues(t, records, db.done.Load(), "records that were loaded")
+			require.EqualValues(t, records, db.done.Load(), "number of loaded records")
 			set("dotransactions", "true")
 			db.done.Store(0)
 			run(t, p, db)
-			require.EqualValues(t, operations, db.done.Load(), "operations that were done")
+			require.EqualValues(t, operations, db.done.Load(), "number of completed operations")
 			db.inserted.Range(func(key, _ any) bool {
 				_, _ = db.Read(db.InitThread(t.Context(), 0, 1), "ycsb"+name, key.(string), nil) // db records any failure
 				return true
 			})
-			require.Nil(t, db.failure.Load(), "the first operation that failed")
+			require.Nil(t, db.failure.Load(), "first failed operation")
 			require.NoError(t, db.Close())
 		})
 	}

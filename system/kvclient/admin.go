@@ -56,7 +56,7 @@ func checkSplitKeys(keys [][]byte) error {
 			return err
 		}
 		if i > 0 && bytes.Compare(keys[i-1], k) >= 0 {
-			return fmt.Errorf("%w: the keys must ascend, but %s comes before %s", ErrInvalid,
+			return fmt.Errorf("%w: keys are not in ascending order: %s precedes %s", ErrInvalid,
 				region.FormatKey(keys[i-1]), region.FormatKey(k))
 		}
 	}
@@ -77,7 +77,7 @@ func cuts(r *metapb.Region, keys [][]byte) bool {
 // changed region, or nil if the leader did not return it.
 func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) (*metapb.Region, error) {
 	body := &ordealpb.AdminRequest_ChangePeer{ChangePeer: &ordealpb.ChangePeerRequest{ChangeType: change, Peer: peer}}
-	what := fmt.Sprintf("%s of %s to or from %s", change, region.FormatPeer(peer), region.Format(r))
+	what := fmt.Sprintf("%s %s in %s", change, region.FormatPeer(peer), region.Format(r))
 	return c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
 }
 
@@ -86,7 +86,7 @@ func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *
 // target changes first, the merge is rolled back. PD's regions show the final outcome.
 func (c *Client) Merge(source, target *metapb.Region) error {
 	body := &ordealpb.AdminRequest_Merge{Merge: &ordealpb.MergeRequest{Target: target}}
-	what := fmt.Sprintf("merge of %s into %s", region.Format(source), region.Format(target))
+	what := fmt.Sprintf("merge %s into %s", region.Format(source), region.Format(target))
 	_, err := c.changeRegion(source, what, &ordealpb.AdminRequest{Body: body})
 	return err
 }
@@ -111,7 +111,7 @@ func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, expli
 
 // LeaveJoint makes r leave its joint configuration.
 func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
-	return c.changePeers(r, &ordealpb.ChangePeerV2Request{}, "end of the joint configuration")
+	return c.changePeers(r, &ordealpb.ChangePeerV2Request{}, "leave joint configuration")
 }
 
 func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, what string) (*metapb.Region, error) {
@@ -123,7 +123,7 @@ func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Reques
 // means that the transfer has started; Status shows whether it succeeded.
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
-	what := fmt.Sprintf("leadership of %s to %s", region.Format(r), region.FormatPeer(to))
+	what := fmt.Sprintf("transfer leader of %s to %s", region.Format(r), region.FormatPeer(to))
 	_, err := c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
 	return err
 }
@@ -132,7 +132,7 @@ func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 // started. A replica with divergent data is replaced.
 func (c *Client) CheckConsistency(r *metapb.Region) error {
 	body := &ordealpb.AdminRequest_ConsistencyCheck{ConsistencyCheck: &ordealpb.ConsistencyCheckRequest{}}
-	_, err := c.changeRegion(r, "comparison of the replicas of "+region.Format(r), &ordealpb.AdminRequest{Body: body})
+	_, err := c.changeRegion(r, "check consistency of "+region.Format(r), &ordealpb.AdminRequest{Body: body})
 	return err
 }
 
@@ -171,7 +171,7 @@ func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.Admin
 		leader = known.leader
 	}
 	e := newEntry(r, leader)
-	o := c.begin(admin, "change of the region", nil)
+	o := c.begin(admin, "change region", nil)
 	var resp *ordealpb.Response
 	err := o.run(func() (f *failure) {
 		resp, f = o.change(e, req)

@@ -14,7 +14,7 @@ import (
 
 // ErrSpansRegions indicates that a batch cannot be written atomically because its keys span several
 // regions. Errors that wrap it also wrap ErrNotExecuted.
-var ErrSpansRegions = errors.New("the batch lies in more than one region")
+var ErrSpansRegions = errors.New("batch spans multiple regions")
 
 // Value is the state of a key. Found is false if the key does not exist.
 type Value struct {
@@ -81,7 +81,7 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			if region.Contains(e.region, p.GetKey()) {
 				continue
 			}
-			f := &failure{cause: keyNotInRegion, entry: e, err: fmt.Errorf("%w: %s lies outside of %s", ErrSpansRegions,
+			f := &failure{cause: keyNotInRegion, entry: e, err: fmt.Errorf("%w: %s is outside %s", ErrSpansRegions,
 				region.FormatKey(p.GetKey()), region.Format(e.region))}
 			if looked {
 				f.cause = rejected
@@ -133,7 +133,7 @@ func (c *Client) DeleteRange(start, end []byte) (done []byte, positions []*ordea
 			return &kvrpcpb.RawDeleteRangeRequest{Context: e.context(), StartKey: cursor, EndKey: to}
 		})
 		if errors.Is(err, ErrNotExecuted) && !bytes.Equal(cursor, start) {
-			return cursor, positions, fmt.Errorf("%w: only keys in front of %s were deleted: %v", ErrOutcomeUnknown,
+			return cursor, positions, fmt.Errorf("%w: only keys before %s were deleted: %v", ErrOutcomeUnknown,
 				region.FormatKey(cursor), err)
 		}
 		if err != nil {

@@ -36,14 +36,14 @@ func TestBatches(t *testing.T) {
 		require.NoError(t, err)
 		values, positions, err := cl.BatchGet([][]byte{key(600), key(3), key(4), key(1), key(3)})
 		require.NoError(t, err)
-		require.Len(t, positions, 2, "one for each region")
+		require.Len(t, positions, 2, "want one position per region")
 		x := kvclient.Value{Value: []byte("x"), Found: true}
 		require.Equal(t, []kvclient.Value{{Found: true}, x, {}, x, x}, values)
 
 		_, err = cl.BatchPut(pairsAt("y", 1, 600))
 		require.ErrorIs(t, err, kvclient.ErrSpansRegions)
 		require.ErrorIs(t, err, kvclient.ErrNotExecuted)
-		require.ErrorContains(t, err, "k600 lies outside of r", "the error names the border")
+		require.ErrorContains(t, err, "k600 is outside r", "the error must name the region's range")
 		require.ErrorContains(t, err, ",k500)")
 		require.Empty(t, c.applied["y"])
 		_, err = cl.Split(key(2))
@@ -152,9 +152,9 @@ func TestDeleteRange(t *testing.T) {
 				found := slices.Contains(keysOf(left), string(key(i)))
 				switch {
 				case bytes.Compare(key(i), from) < 0, bytes.Compare(key(i), to) >= 0:
-					require.True(t, found, "round %d: key %d is outside", round, i)
+					require.True(t, found, "round %d: key %d outside the range was deleted", round, i)
 				case bytes.Compare(key(i), done) < 0:
-					require.False(t, found, "round %d: key %d was deleted", round, i)
+					require.False(t, found, "round %d: key %d was not deleted", round, i)
 				case !errors.Is(err, kvclient.ErrOutcomeUnknown):
 					require.Equal(t, err != nil, found, "round %d: key %d", round, i)
 				}

@@ -44,7 +44,7 @@ func (c procCaller) roundTrip(to world.Addr, req, resp proto.Message, timeout ti
 		return err
 	}
 	if err := proto.Unmarshal(reply, resp); err != nil {
-		return fmt.Errorf("unreadable answer: %w", err)
+		return fmt.Errorf("decode response: %w", err)
 	}
 	return nil
 }

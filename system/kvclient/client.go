@@ -130,7 +130,7 @@ func New(p world.Proc, pd []world.Addr, opts Options) *Client {
 // NewCaller is like New, but sends requests through a Caller.
 func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	if len(pd) == 0 {
-		panic("client: no address of the placement driver")
+		panic("client: missing placement driver address")
 	}
 	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), stores: map[uint64]storeAddr{}}
 }

@@ -52,7 +52,7 @@ func TestOperations(t *testing.T) {
 		require.NotZero(t, w.GetApplyIndex())
 		value, found, _, err := cl.Get(k)
 		require.NoError(t, err)
-		require.True(t, found, "an empty value is not an absent key")
+		require.True(t, found, "an empty value must count as found")
 		require.Empty(t, value)
 
 		swapped, seen, seenFound, _, err := cl.CompareAndSwap(k, nil, true, []byte("x"))
@@ -107,7 +107,7 @@ func TestAdmin(t *testing.T) {
 		merged, leader, err := cl.LocateRegion(key(100))
 		require.NoError(t, err)
 		require.Equal(t, r.GetId(), merged.GetId())
-		require.ErrorIs(t, cl.Merge(halves[0], merged), kvclient.ErrNotExecuted, "it is gone")
+		require.ErrorIs(t, cl.Merge(halves[0], merged), kvclient.ErrNotExecuted, "the source region no longer exists")
 
 		peers := merged.GetPeers()
 		to := peers[slices.IndexFunc(peers, func(m *metapb.Peer) bool { return m.GetId() != leader.GetId() })]
@@ -130,7 +130,7 @@ func TestAdmin(t *testing.T) {
 		_, err = cl.Split(key(300))
 		require.NoError(t, err)
 		_, err = cl.ChangePeer(grown, pdpb.ConfChangeType_RemoveNode, leader)
-		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "the region it was meant for has changed")
+		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "the region's epoch has changed")
 	})
 }
 
@@ -207,7 +207,7 @@ func TestScanOfLargeValues(t *testing.T) {
 		pairs, positions, err = cl.Scan(key(0), append(key(3), 0), 100)
 		require.NoError(t, err)
 		require.Equal(t, want[:4], keysOf(pairs))
-		require.Len(t, positions, 1, "the last pair ends the range")
+		require.Len(t, positions, 1, "a pair at the end of the range must end the scan")
 	})
 }
 

@@ -71,7 +71,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 		next = got.GetRegions()[0].GetEndKey()
 	}
 	if len(next) > 0 && bytes.Compare(next, from) <= 0 {
-		return nil, false, fmt.Errorf("%w: collect garbage from %s: the answer ends at %s", ErrNotExecuted,
+		return nil, false, fmt.Errorf("%w: collect garbage from %s: no progress, the response ends at %s", ErrNotExecuted,
 			region.FormatKey(from), region.FormatKey(next))
 	}
 	return next, len(next) > 0, nil
@@ -88,7 +88,7 @@ func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
 		if keys[start] == nil {
 			continue // already resolved with the transaction's first lock
 		}
-		t := &Txn{o: c.begin(read, "resolve the lock of", l.GetKey())}
+		t := &Txn{o: c.begin(read, "resolve lock on", l.GetKey())}
 		is, err := t.status(l, 0, latest)
 		if err == nil {
 			err = t.endLocks(start, is.GetCommitVersion(), keys[start])

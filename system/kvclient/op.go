@@ -204,7 +204,7 @@ func (o *op) failed(as error, last *failure) error {
 	if last.cause == pdRejected {
 		return fmt.Errorf("%s: %w: %w", what, as, last.err)
 	}
-	return fmt.Errorf("%s: %w after %d attempts in %v, the last: %w", what, as, o.attempts,
+	return fmt.Errorf("%s: %w after %d attempts in %v; last error: %w", what, as, o.attempts,
 		o.c.p.Now().Sub(o.start), last.err)
 }
 
@@ -252,13 +252,13 @@ func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	regionErr, reason, ok := wire.Errors(call, resp)
 	switch {
 	case !ok:
-		return fail(malformed, fmt.Errorf("answer %T to request %T", wire.Inner(resp), call))
+		return fail(malformed, fmt.Errorf("unexpected response %T to request %T", wire.Inner(resp), call))
 	case regionErr != nil:
 		_, f := fail(regionCause(regionErr, o.c.learnFrom(e, storeID, regionErr)), reasonOf(regionErr))
 		f.waitMin = time.Duration(regionErr.GetServerIsBusy().GetBackoffMs()) * time.Millisecond
 		return nil, f
 	case reason != "":
-		return fail(rejected, fmt.Errorf("refused: %s", reason))
+		return fail(rejected, fmt.Errorf("rejected: %s", reason))
 	}
 	if o.replica == nil {
 		e.asked, e.busy = 0, 0
@@ -294,8 +294,8 @@ func (c *Client) remember(regions []*metapb.Region, storeID uint64) bool {
 // reasonOf converts a region error to an error.
 func reasonOf(e *errorpb.Error) error {
 	if e.GetMessage() != "" {
-		return fmt.Errorf("refused: %s", e.GetMessage())
+		return fmt.Errorf("rejected: %s", e.GetMessage())
 	}
 	// Do not format e: the protobuf text format differs between builds.
-	return errors.New("refused without a word")
+	return errors.New("rejected without a message")
 }

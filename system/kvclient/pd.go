@@ -54,7 +54,7 @@ func (c *Client) Stores() ([]*metapb.Store, error) {
 // AllocID allocates a unique ID from PD. It retries if a response is lost, which only wastes an ID.
 func (c *Client) AllocID() (uint64, error) {
 	req := &pdpb.AllocIDRequest{Count: 1}
-	resp, err := askPD[*pdpb.AllocIDResponse](c, "allocate an id", req)
+	resp, err := askPD[*pdpb.AllocIDResponse](c, "allocate ID", req)
 	return resp.GetId(), err
 }
 
@@ -62,7 +62,7 @@ func (c *Client) AllocID() (uint64, error) {
 // member, which may be a follower, does not know it.
 func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 	req := &pdpb.GetMembersRequest{}
-	resp, err := askPD[*pdpb.GetMembersResponse](c, "list the members of the placement driver", req)
+	resp, err := askPD[*pdpb.GetMembersResponse](c, "list placement driver members", req)
 	for _, m := range resp.GetMembers() {
 		members = append(members, m.GetMemberId())
 	}
@@ -73,7 +73,7 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 // means that the transfer has started.
 func (c *Client) TransferPDLeader(member uint64) error {
 	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
-	_, err := askPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("make member %d lead the placement driver", member), req)
+	_, err := askPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("transfer placement driver leadership to member %d", member), req)
 	return err
 }
 
@@ -81,13 +81,13 @@ func (c *Client) TransferPDLeader(member uint64) error {
 // once it has caught up. id must be higher than every member ID used before.
 func (c *Client) AddPDMember(id uint64, peers, clients string) error {
 	add := &ordealpb.PDMember{Id: id, Peers: peers, Clients: clients}
-	return c.changePD("add a member to the placement driver",
+	return c.changePD("add placement driver member",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Add{Add: add}})
 }
 
 // RemovePDMember permanently removes a PD member.
 func (c *Client) RemovePDMember(id uint64) error {
-	return c.changePD("remove a member from the placement driver",
+	return c.changePD("remove placement driver member",
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: id}})
 }
 
@@ -130,7 +130,7 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 		return nil, f
 	}
 	if !region.Contains(got.GetRegion(), key) || len(got.GetRegion().GetPeers()) == 0 {
-		err := fmt.Errorf("the placement driver knows no region with key %s, but %s", region.FormatKey(key),
+		err := fmt.Errorf("the placement driver has no region for key %s (got %s)", region.FormatKey(key),
 			region.Format(got.GetRegion()))
 		return nil, &failure{cause: pdRefused, err: err}
 	}
@@ -228,7 +228,7 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	}
 	var none B
 	if no := resp.GetNotLeader(); no != nil {
-		f := fail(pdNotLeader, fmt.Errorf("does not lead, but %q", no.GetLeader()))
+		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", no.GetLeader()))
 		f.deposed = no.GetDeposed()
 		if c.pd.Follow(no.GetLeader()) && c.pd.Leader() != at {
 			f.cause = pdElsewhere
@@ -238,9 +238,9 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	got, _ = wire.Inner(resp).(B)
 	switch e := got.GetHeader().GetError(); {
 	case got == none:
-		return none, fail(pdSilent, fmt.Errorf("answer %T to request %T", resp.GetBody(), req.GetBody()))
+		return none, fail(pdSilent, fmt.Errorf("unexpected response %T to request %T", resp.GetBody(), req.GetBody()))
 	case e != nil && e.GetType() != pdpb.ErrorType_OK:
-		f := fail(pdCause(e), fmt.Errorf("refused: %s: %s", e.GetType(), e.GetMessage()))
+		f := fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
 		f.notFound = e.GetType() == pdpb.ErrorType_ENTRY_NOT_FOUND || e.GetType() == pdpb.ErrorType_STORE_TOMBSTONE
 		return none, f
 	}

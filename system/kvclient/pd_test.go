@@ -64,8 +64,8 @@ func TestTheLeaderOfPDIsFound(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, uint64(7), id)
 	}
-	require.Equal(t, []world.NodeID{100, 102, 102}, m.asked, "who leads is remembered")
-	require.Zero(t, m.now, "and nothing was waited for")
+	require.Equal(t, []world.NodeID{100, 102, 102}, m.asked, "the leader must be cached")
+	require.Zero(t, m.now, "a redirect must not cause a backoff")
 
 	// The leader fails, and the next member does not know its successor.
 	m.down[102], m.leader, m.asked = true, 101, nil
@@ -87,7 +87,7 @@ func TestMembersThatAreWrong(t *testing.T) {
 	m.says[100], m.says[101], m.says[102] = "101/0", "100/0", "77/0"
 	_, err := m.client(Options{OpTimeout: time.Second}).AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted)
-	require.ErrorContains(t, err, "does not lead, but")
+	require.ErrorContains(t, err, "not the leader (leader hint:")
 	require.Less(t, len(m.asked), 40)
 	require.LessOrEqual(t, m.now, world.Time(time.Second))
 }
@@ -98,11 +98,11 @@ func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
 	t.Parallel()
 	m := newMembers(0)
 	m.says[100], m.says[101], m.says[102] = "", "", ""
-	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "none has ever led")
+	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
 	m.deposed = 101
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown)
 	_, err := m.client(Options{}).AllocID()
-	require.ErrorIs(t, err, ErrNotExecuted, "nobody misses an id")
+	require.ErrorIs(t, err, ErrNotExecuted, "a lost ID allocation has no visible effect")
 }
 
 // TestSilentPDMayHaveChanged checks that a change to which PD does not respond has an unknown
@@ -119,7 +119,7 @@ func TestSilentPDMayHaveChanged(t *testing.T) {
 	_, err = c.Order(&ordealpb.OperatorRequest{RegionId: 1})
 	require.ErrorIs(t, err, ErrOutcomeUnknown)
 	_, err = c.Policy(&ordealpb.PolicyRequest{})
-	require.ErrorIs(t, err, ErrNotExecuted, "nothing was to change")
+	require.ErrorIs(t, err, ErrNotExecuted, "a read has no effect")
 	_, err = c.AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted)
 }
@@ -147,7 +147,7 @@ func TestNewMembersOfPDAreLearned(t *testing.T) {
 	c := New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, Options{})
 	_, err := c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{100, 104}, m.asked, "a member that has left knows who leads")
+	require.Equal(t, []world.NodeID{100, 104}, m.asked, "a removed member must redirect to the leader")
 	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
 
 	// The client tries the new members in order, skipping the learner.

@@ -161,8 +161,8 @@ func TestPolicy(t *testing.T) {
 	}{
 		{"NotLeader with a hint", refusing(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""), retried, retried, retried, retried},
 		{"NotLeader", refusing(region.NotLeader(1, nil), ""), retried, retried, retried, retried},
-		{"NotLeader that names the one asked", refusing(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""), retried, retried, retried, retried},
-		{"EpochNotMatch with news", refusing(region.EpochNotMatch(newer), ""), retried, retried, retried, refusal},
+		{"NotLeader with a hint to itself", refusing(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""), retried, retried, retried, retried},
+		{"EpochNotMatch with a newer region", refusing(region.EpochNotMatch(newer), ""), retried, retried, retried, refusal},
 		{"EpochNotMatch", refusing(region.EpochNotMatch(), ""), retried, retried, retried, refusal},
 		{"RegionNotFound", refusing(region.RegionNotFound(1), ""), retried, retried, retried, retried},
 		{"RegionNotInitialized", refusing(&errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{}}, ""), retried, retried, retried, retried},
@@ -176,15 +176,15 @@ func TestPolicy(t *testing.T) {
 		{"ProposalInMergingMode", refusing(&errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{}}, ""), retried, retried, retried, retried},
 		{"DiskFull", refusing(&errorpb.Error{DiskFull: &errorpb.DiskFull{}}, ""), retried, retried, retried, retried},
 		{"UndeterminedResult", refusing(region.UndeterminedResult("x"), ""), retried, lost, lost, lost},
-		{"UndeterminedResult beside another", refusing(&errorpb.Error{
+		{"UndeterminedResult with another error", refusing(&errorpb.Error{
 			UndeterminedResult: &errorpb.UndeterminedResult{}, StaleCommand: &errorpb.StaleCommand{},
 		}, ""), retried, lost, lost, lost},
-		{"a reason of the future", refusing(&errorpb.Error{Message: "x"}, ""), retried, lost, lost, lost},
+		{"unknown region error", refusing(&errorpb.Error{Message: "x"}, ""), retried, lost, lost, lost},
 		{"refused", failing(world.ErrRefused), retried, retried, retried, retried},
 		{"timeout", failing(world.ErrTimeout), retried, lost, lost, lost},
 		{"reset", failing(world.ErrReset), retried, lost, lost, lost},
-		{"another error", failing(errors.New("the cable is cut")), retried, lost, lost, lost},
-		{"an answer to something else", wrongKind, retried, lost, lost, lost},
+		{"unknown transport error", failing(errors.New("network is unreachable")), retried, lost, lost, lost},
+		{"response of the wrong kind", wrongKind, retried, lost, lost, lost},
 	} {
 		want := [4]string{read: tc.read, write: tc.write, split: tc.split, admin: tc.admin}
 		for class, do := range ops {
@@ -248,7 +248,7 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 		require.ErrorContains(t, err, "full")
 		require.LessOrEqual(t, s.waited, 3*time.Second)
 		require.Greater(t, s.waited, 2*time.Second)
-		require.InDelta(t, 25, len(s.asked), 15, "waits grow, class %d", class)
+		require.InDelta(t, 25, len(s.asked), 15, "the backoff must grow, class %d", class)
 	}
 }
 
@@ -264,7 +264,7 @@ func TestFirstPieceTakesTheTime(t *testing.T) {
 	}}
 	_, _, err := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 3 * time.Second}).Scan(nil, nil, 10)
 	require.ErrorIs(t, err, ErrNotExecuted)
-	require.ErrorContains(t, err, "after 1 attempts in 2.999s, the last: only 1ms left for the next request")
+	require.ErrorContains(t, err, "after 1 attempts in 2.999s; last error: only 1ms left for the next request")
 	require.Len(t, s.asked, 1)
 }
 
@@ -290,7 +290,7 @@ func TestNextPeer(t *testing.T) {
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.NoError(t, err)
 	require.Equal(t, []uint64{1, 2, 3, 1, 2}, s.asked)
-	require.Equal(t, 2+3, s.pdAsked, "the region twice, the address of each store once")
+	require.Equal(t, 2+3, s.pdAsked, "want two region lookups and one address lookup per store")
 }
 
 // TestAnswerEndsTheSearch checks that a successful response resets the count of failed peers.
@@ -304,7 +304,7 @@ func TestAnswerEndsTheSearch(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Equal(t, []uint64{1, 2, 2, 3, 1}, s.asked)
-	require.Equal(t, 1+3, s.pdAsked, "the region once, the address of each store once")
+	require.Equal(t, 1+3, s.pdAsked, "want one region lookup and one address lookup per store")
 }
 
 // TestMovedStores checks that store addresses are looked up again once all peers have failed, but
@@ -389,7 +389,7 @@ func TestBusyStoreLeadsNoMore(t *testing.T) {
 	t.Parallel()
 	busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		if req.GetPut().GetContext().GetPeer().GetStoreId() == 1 {
-			return refusing(region.BusyFor("the disk is behind", 20*time.Millisecond), "")(req)
+			return refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")(req)
 		}
 		return succeed(req)
 	}
@@ -400,14 +400,14 @@ func TestBusyStoreLeadsNoMore(t *testing.T) {
 		require.NoError(t, err)
 	}
 	require.Less(t, s.waited, time.Second)
-	require.Equal(t, []uint64{2, 2}, s.asked[len(s.asked)-2:], "the next operation begins where this one was answered")
+	require.Equal(t, []uint64{2, 2}, s.asked[len(s.asked)-2:], "the next operation must start at the store that responded")
 }
 
 // TestBusyStoreAndImpatientClient checks that busy errors accumulate across operations that are
 // each too short to switch peers.
 func TestBusyStoreAndImpatientClient(t *testing.T) {
 	t.Parallel()
-	s := newScript(slices.Repeat([]answer{refusing(region.BusyFor("the disk is behind", 20*time.Millisecond), "")}, busyTriesMax)...)
+	s := newScript(slices.Repeat([]answer{refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 50 * time.Millisecond})
 	for tries := 0; ; tries++ {
 		require.Less(t, tries, busyTriesMax)
@@ -462,7 +462,7 @@ func TestInvalidArguments(t *testing.T) {
 		}
 	}
 	require.Empty(t, s.asked)
-	require.NoError(t, put(k, nil), "an empty value is a value")
+	require.NoError(t, put(k, nil), "empty values")
 }
 
 func TestBatchSplitKeys(t *testing.T) {

@@ -38,7 +38,7 @@ func collect(direction string, cursor []byte, limit int, read func(cursor []byte
 	for {
 		p, err := read(cursor, min(limit-len(pairs), region.ScanLimitMax))
 		if err != nil {
-			return nil, nil, fmt.Errorf("%w (in the piece %s %s)", err, direction, region.FormatKey(cursor))
+			return nil, nil, fmt.Errorf("%w (while reading %s %s)", err, direction, region.FormatKey(cursor))
 		}
 		pairs = append(pairs, p.pairs...)
 		positions = append(positions, p.position)
@@ -75,7 +75,7 @@ func (c *Client) Probe(start []byte, txn bool) error {
 
 func checkScan(start, end []byte, limit int) error {
 	if limit < 1 {
-		return fmt.Errorf("%w: limit %d, want 1 at least", ErrInvalid, limit)
+		return fmt.Errorf("%w: limit %d, want at least 1", ErrInvalid, limit)
 	}
 	return invalid(region.CheckRange(start, end))
 }

@@ -52,7 +52,7 @@ type TxnOptions struct {
 
 // ErrClientDied indicates that a transaction simulated a client crash before it committed; see
 // TxnOptions.
-var ErrClientDied = errors.New("the client died")
+var ErrClientDied = errors.New("client crashed")
 
 const (
 	// lockPause is the interval at which a transaction polls another transaction's lock.
@@ -148,7 +148,7 @@ func txnError(e *kvrpcpb.KeyError) error {
 	case e.GetLocked() != nil:
 		why = fmt.Sprintf("%s is locked by transaction %d", region.FormatKey(e.GetLocked().GetKey()), e.GetLocked().GetLockVersion())
 	case e.GetTxnLockNotFound() != nil:
-		why = "somebody has rolled the transaction back"
+		why = "rolled back by another transaction"
 	case e.GetAbort() != "":
 		why = e.GetAbort()
 	}
@@ -160,7 +160,7 @@ func txnError(e *kvrpcpb.KeyError) error {
 
 // ErrConflict indicates that another transaction wrote one of this transaction's keys or rolled it
 // back.
-var ErrConflict = errors.New("another transaction was faster")
+var ErrConflict = errors.New("transaction conflict")
 
 // Get returns the values of keys in the transaction's snapshot, in the same order.
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {

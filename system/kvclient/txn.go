@@ -43,7 +43,7 @@ func Elapsed(from, to uint64) time.Duration {
 
 // Timestamp allocates a timestamp from PD.
 func (c *Client) Timestamp() (uint64, error) {
-	return c.begin(read, "take a timestamp", nil).timestamp()
+	return c.begin(read, "get timestamp", nil).timestamp()
 }
 
 func (o *op) timestamp() (uint64, error) {

@@ -39,7 +39,7 @@ func permitted(has, needs secure.Role) error {
 		return nil
 	}
 	return status.Errorf(codes.PermissionDenied,
-		"your certificate has the role %s, and this needs %s: the role is its organizational unit (OU)", has, needs)
+		"the client certificate has role %s, but this call requires %s (the role is the certificate's organizational unit, OU)", has, needs)
 }
 
 // needs returns the role that a call requires.
@@ -66,7 +66,7 @@ func (c Config) guarded(pages http.Handler) http.Handler {
 		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
 			// A site can make its own name resolve to loopback (DNS rebinding); its requests then
 			// look same-origin.
-			tell(w, http.StatusForbidden, "open this page as localhost or 127.0.0.1, not as "+r.Host)
+			tell(w, http.StatusForbidden, "use localhost or 127.0.0.1 to open this page, not "+r.Host)
 			return
 		}
 		needs := secure.Administer
@@ -123,6 +123,6 @@ func (c Config) exposed(at net.Addr) error {
 	if c.Identity != nil || c.Insecure || !ok || tcp.IP.IsLoopback() {
 		return nil
 	}
-	return fmt.Errorf("server: %s can be reached from other machines, where everybody could read and change everything: "+
-		"use certificates, or say that it may be insecure", at)
+	return fmt.Errorf("server: %s is reachable from other machines without authentication; "+
+		"configure certificates, or explicitly allow insecure access", at)
 }

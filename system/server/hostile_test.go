@@ -52,7 +52,7 @@ func TestStrangersKeepNobodyFromWorking(t *testing.T) {
 		require.NoError(t, kv.Put(t.Context(), fmt.Append(nil, i), nil))
 	}
 
-	t.Log("connections that say nothing end, and make room for others")
+	t.Log("idle connections time out and free their slots")
 	require.Eventually(t, func() bool {
 		late, err := net.Dial("tcp", c.Stores[1])
 		require.NoError(t, err)
@@ -92,7 +92,7 @@ func TestWhatIsNotThereIsSaid(t *testing.T) {
 	for _, method := range []string{"/tikvpb.Tikv/Coprocessor", "/pdpb.PD/GetRegion", "/other.Service/Call"} {
 		err = conn.Invoke(t.Context(), method, &kvrpcpb.RawGetRequest{}, &kvrpcpb.RawGetResponse{})
 		require.Equal(t, codes.Unimplemented, status.Code(err))
-		require.ErrorContains(t, err, "there is no call "+method+" here")
+		require.ErrorContains(t, err, "unsupported method "+method+": ")
 	}
 	stream, err := conn.NewStream(t.Context(), &grpc.StreamDesc{ClientStreams: true, ServerStreams: true}, "/tikvpb.Tikv/BatchCommands")
 	require.NoError(t, err)
@@ -108,5 +108,5 @@ func TestOtherMachinesNeedCertificates(t *testing.T) {
 	require.NoError(t, err)
 	ln, err := net.Listen("tcp", "0.0.0.0:0")
 	require.NoError(t, err)
-	require.ErrorContains(t, s.Serve(ln), "can be reached from other machines")
+	require.ErrorContains(t, s.Serve(ln), "is reachable from other machines")
 }

@@ -49,7 +49,7 @@ func (d *pdService) pages(mux *http.ServeMux) {
 		mux.HandleFunc(path, d.page(show))
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
-		tell(w, http.StatusNotFound, "there is no "+r.Method+" "+r.URL.Path+" here: docs/wire.md lists what there is")
+		tell(w, http.StatusNotFound, "unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
 	})
 }
 
@@ -101,7 +101,7 @@ func refusedBy(header *pdpb.ResponseHeader) error {
 func number(r *http.Request, name string) (uint64, error) {
 	n, err := strconv.ParseUint(r.PathValue(name), 10, 64)
 	if err != nil {
-		return 0, &badRequest{http.StatusBadRequest, strconv.Quote(r.PathValue(name)) + " is no " + name + ": want a number"}
+		return 0, &badRequest{http.StatusBadRequest, strconv.Quote(r.PathValue(name)) + " is not a valid " + name + ": want a number"}
 	}
 	return n, nil
 }
@@ -119,7 +119,7 @@ func (d *pdService) showMembers(r *http.Request) (any, error) {
 func (d *pdService) showLeader(r *http.Request) (any, error) {
 	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	if err == nil && got.GetLeader() == nil {
-		err = errors.New("this member knows no leader")
+		err = errors.New("this member does not know the leader")
 	}
 	return got.GetLeader(), err
 }
@@ -246,7 +246,7 @@ func (d *pdService) showRegionOf(r *http.Request) (any, error) {
 	if r.URL.Query().Get("format") == "hex" {
 		var err error
 		if key, err = hex.DecodeString(string(key)); err != nil {
-			return nil, &badRequest{http.StatusBadRequest, "the key is not in hexadecimal: " + err.Error()}
+			return nil, &badRequest{http.StatusBadRequest, "invalid hexadecimal key: " + err.Error()}
 		}
 	}
 	got, err := d.getRegion(r.Context(), &pdpb.GetRegionRequest{RegionKey: key})
@@ -258,7 +258,7 @@ func oneRegion(got *pdpb.GetRegionResponse, err error) (any, error) {
 		err = refusedBy(got.GetHeader())
 	}
 	if err == nil && got.GetRegion() == nil {
-		err = &badRequest{http.StatusNotFound, "the region is not known"}
+		err = &badRequest{http.StatusNotFound, "region not found"}
 	}
 	if err != nil {
 		return nil, err

@@ -52,8 +52,8 @@ func (d *pdService) order(r *http.Request) (any, error) {
 		}
 		req.What = &ordealpb.OperatorRequest_Split{Split: true}
 	default:
-		return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("there is no operator %q: want transfer-leader, "+
-			"transfer-peer, merge-region, scatter-region or split-region", o.Name)}
+		return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("unknown operator %q (valid: transfer-leader, "+
+			"transfer-peer, merge-region, scatter-region, split-region)", o.Name)}
 	}
 	return d.operator(r.Context(), req)
 }
@@ -87,7 +87,7 @@ func (d *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
 	for i, text := range texts {
 		var err error
 		if keys[i], err = hex.DecodeString(text); err != nil {
-			return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("key %q is not in hexadecimal: %v", text, err)}
+			return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("invalid hexadecimal key %q: %v", text, err)}
 		}
 	}
 	_, err := d.ask.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
@@ -103,7 +103,7 @@ func (d *pdService) emptyStore(r *http.Request) (any, error) {
 		return nil, err
 	}
 	_, err = d.command(r.Context(), &ordealpb.RemoveStoreRequest{StoreId: id})
-	return "the store is being emptied", err
+	return "the store is offline and its peers are being moved", err
 }
 
 func (d *pdService) showSchedulers(r *http.Request) (any, error) {
@@ -156,15 +156,15 @@ func (d *pdService) policy(ctx context.Context, req *ordealpb.PolicyRequest) (*o
 func (d *pdService) transferLeader(r *http.Request) (any, error) {
 	var id uint64
 	if _, err := fmt.Sscanf(r.PathValue("name"), "pd-%d", &id); err != nil {
-		return nil, &badRequest{http.StatusBadRequest, "there is no member " + r.PathValue("name") + ": want a name like pd-100"}
+		return nil, &badRequest{http.StatusBadRequest, "invalid member name " + r.PathValue("name") + " (example: pd-100)"}
 	}
 	_, err := d.command(r.Context(), &ordealpb.TransferPDLeaderRequest{MemberId: id})
-	return "the transfer has begun", err
+	return "leader transfer started", err
 }
 
 func decode(r *http.Request, into any) error {
 	if err := json.NewDecoder(r.Body).Decode(into); err != nil {
-		return &badRequest{http.StatusBadRequest, "the body is not the JSON that is wanted: " + err.Error()}
+		return &badRequest{http.StatusBadRequest, "invalid JSON body: " + err.Error()}
 	}
 	return nil
 }

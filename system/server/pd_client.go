@@ -52,8 +52,8 @@ func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordeal
 }
 
 var (
-	errBusy  = errors.New("too many calls to the placement driver wait for an answer: come again later")
-	errEnded = errors.New("this member of the placement driver is shutting down")
+	errBusy  = errors.New("too many pending placement driver requests; retry later")
+	errEnded = errors.New("this placement driver member is shutting down")
 )
 
 // run runs f as a proc and waits until it returns or ctx ends.

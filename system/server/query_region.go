@@ -17,7 +17,7 @@ const queryMax = 10_000
 // queryRegion serves a batch of region lookups. The results equal those of individual calls.
 func (d *pdService) queryRegion(ctx context.Context, req *pdpb.QueryRegionRequest) (*pdpb.QueryRegionResponse, error) {
 	if n := len(req.GetIds()) + len(req.GetKeys()) + len(req.GetPrevKeys()); n > queryMax {
-		return nil, status.Errorf(codes.InvalidArgument, "%d regions: want %d at most", n, queryMax)
+		return nil, status.Errorf(codes.InvalidArgument, "too many region lookups: %d (maximum %d)", n, queryMax)
 	}
 	q := &regionQuery{resp: &pdpb.QueryRegionResponse{}, found: map[uint64]bool{}}
 	for _, key := range req.GetKeys() {

@@ -122,7 +122,7 @@ func (d *pdService) etcdRange(ctx context.Context, req *pdpb.EtcdRangeRequest) (
 func (d *pdService) etcdPut(ctx context.Context, req *pdpb.EtcdPutRequest) (*pdpb.EtcdPutResponse, error) {
 	ts, err := strconv.ParseUint(string(req.GetValue()), 10, 64)
 	if err != nil || string(req.GetKey()) != savedSafePoint {
-		return nil, status.Errorf(codes.InvalidArgument, "the only key is %s, and its value a timestamp", savedSafePoint)
+		return nil, status.Errorf(codes.InvalidArgument, "unsupported put: the key must be %s and the value a timestamp", savedSafePoint)
 	}
 	now, err := d.safePoints(ctx, nil, &pdpb.GCState{TxnSafePoint: ts})
 	return &pdpb.EtcdPutResponse{Header: d.etcdHeader(now.GetHeader())}, err

@@ -50,7 +50,7 @@ func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Messa
 	who, _ := peer.FromContext(ctx)
 	c := who.Addr.(connAddr).conn
 	if !s.admit(ctx, c) {
-		return wire.Reject(req, region.ServerIsBusy("too many scans wait, or their answers are not read"), "")
+		return wire.Reject(req, region.ServerIsBusy("too many pending scans or unread scan responses"), "")
 	}
 	defer func() { <-s.running }()
 	resp := scan()

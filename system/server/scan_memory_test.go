@@ -64,5 +64,5 @@ func TestUnreadScansWait(t *testing.T) {
 	}
 	got := &kvrpcpb.RawScanResponse{}
 	require.NoError(t, conn.Invoke(t.Context(), "/tikvpb.Tikv/RawScan", &kvrpcpb.RawScanRequest{Context: about, Limit: values}, got))
-	require.Nil(t, got.GetRegionError().GetServerIsBusy(), "answers that were read still count")
+	require.Nil(t, got.GetRegionError().GetServerIsBusy(), "responses that were read must no longer count")
 }

@@ -46,7 +46,7 @@ func TestCertificatesSayWhatOneMayDo(t *testing.T) {
 	require.Equal(t, "1", string(value))
 	err = reader.Put(ctx, key, []byte("2"))
 	require.ErrorIs(t, err, client.ErrNotDone)
-	require.ErrorContains(t, err, "your certificate has the role read, and this needs write")
+	require.ErrorContains(t, err, "the client certificate has role read, but this call requires write")
 
 	for name, config := range map[string]*tls.Config{
 		"no role": open(t, ours.Issue(t, "")).Client(), "another authority": open(t, stranger.Issue(t, "node")).Client(),
@@ -62,7 +62,7 @@ func TestCertificatesSayWhatOneMayDo(t *testing.T) {
 		})
 	}
 
-	t.Log("the same over HTTP")
+	t.Log("roles over HTTP")
 	for _, row := range []struct {
 		role, method string
 		want         int

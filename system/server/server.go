@@ -81,11 +81,11 @@ type Config struct {
 func (c Config) validate() error {
 	switch {
 	case c.World == nil:
-		return errors.New("server: there is no World")
+		return errors.New("server: Config.World is nil")
 	case c.Members == nil:
-		return errors.New("server: want Members, which are those of the placement driver")
+		return errors.New("server: Config.Members is nil")
 	case !c.IsStore && c.Members()[c.Node] == "":
-		return fmt.Errorf("server: Members does not have node %d itself", c.Node)
+		return fmt.Errorf("server: Config.Members does not include this node (%d)", c.Node)
 	}
 	return nil
 }
@@ -193,6 +193,6 @@ func (s *Server) Stop() {
 func notThere(_ any, stream grpc.ServerStream) error {
 	name, _ := grpc.MethodFromServerStream(stream)
 	return status.Errorf(codes.Unimplemented,
-		"there is no call %s here: stores have raw calls, without times to live, and transactions, and the "+
-			"placement driver has what those need", name)
+		"unsupported method %s: stores support the raw API without TTLs and the transactional API, and the "+
+			"placement driver supports the methods that those APIs need", name)
 }

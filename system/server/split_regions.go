@@ -28,7 +28,7 @@ func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequ
 	}
 	keys := req.GetSplitKeys()
 	if len(keys) == 0 || len(keys) > cutKeysMax {
-		return nil, status.Errorf(codes.InvalidArgument, "%d keys: want 1 to %d", len(keys), cutKeysMax)
+		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), cutKeysMax)
 	}
 	resp, done := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}, 0
 	_, err := d.ask.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {

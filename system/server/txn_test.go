@@ -71,7 +71,7 @@ func (c *caller) batch(req proto.Message) *tikvpb.BatchCommandsResponse_Response
 	// The unsupported call fails on its own. In coprocessor.Response, field 1 is data and field 2
 	// is region_error.
 	refusal := protowire.AppendBytes(protowire.AppendTag(nil, 2, protowire.BytesType),
-		wire.Marshal(region.Invalid(0, "stores don't have this call")))
+		wire.Marshal(region.Invalid(0, "unsupported call")))
 	require.EqualValues(c, protowire.AppendBytes(protowire.AppendTag(nil, coprocessor, protowire.BytesType), refusal),
 		all[1].ProtoReflect().GetUnknown())
 	return all[2]

@@ -58,7 +58,7 @@ func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsReque
 		}
 		s.Start(ctx, call, then)
 	default:
-		then(wire.Refuse(one, region.Invalid(0, "stores don't have this call")))
+		then(wire.Refuse(one, region.Invalid(0, "unsupported call")))
 	}
 }
 

@@ -38,7 +38,7 @@ func FuzzBatch(f *testing.F) {
 				continue
 			}
 			if m, _ := new(Encoder).Encode([]Answer{{Response: wire.Reject(req, nil, "no")}}); len(m.Bytes) == 0 {
-				t.Fatalf("%T has no answer", req)
+				t.Fatalf("%T has no response type", req)
 			}
 			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {
 				continue
@@ -46,10 +46,10 @@ func FuzzBatch(f *testing.F) {
 			plain(req.GetContext())
 			sent, read := wire.Wrap(&ordealpb.Request{}, req), &ordealpb.Request{}
 			if err := proto.Unmarshal(wire.Marshal(sent), read); err != nil {
-				t.Fatalf("a store can't read %v: %v", req, err)
+				t.Fatalf("decode %v: %v", req, err)
 			}
 			if !proto.Equal(read, sent) {
-				t.Fatalf("%v was read as %v", req, read)
+				t.Fatalf("%v was decoded as %v", req, read)
 			}
 		}
 	})

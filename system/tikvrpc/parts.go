@@ -41,7 +41,7 @@ func (s *Store) scan(ctx context.Context, req *kvrpcpb.RawScanRequest) *kvrpcpb.
 		}
 		if size += proto.Size(got); size > scanBytesMax {
 			return &kvrpcpb.RawScanResponse{RegionError: region.Invalid(req.GetContext().GetRegionId(),
-				"the pairs have more than 32 MiB: ask for fewer with a lower limit")}
+				"scan result exceeds 32 MiB; use a lower limit")}
 		}
 		last := kvs[len(kvs)-1].GetKey()
 		if next.Limit -= min(next.Limit, uint32(len(kvs))); !next.GetReverse() {

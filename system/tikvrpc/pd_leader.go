@@ -35,10 +35,10 @@ func AskLeader(ctx context.Context, p world.Proc, first world.NodeID, members fu
 			return resp, at, nil
 		}
 		if err == nil {
-			err = fmt.Errorf("member %d of the placement driver does not lead", at)
+			err = fmt.Errorf("placement driver member %d is not the leader", at)
 		}
 		if p.Now() >= end || ctx.Err() != nil {
-			return nil, 0, fmt.Errorf("the placement driver has no leader that answers; the last error: %w", err)
+			return nil, 0, fmt.Errorf("no placement driver leader responded; last error: %w", err)
 		}
 		finder.Use(members())
 		if !finder.Follow(no.GetLeader()) {
@@ -58,7 +58,7 @@ func AskMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealp
 	}
 	reply, err := p.Call(world.Addr{Node: id}, payload, MemberMax)
 	if err != nil {
-		return nil, fmt.Errorf("member %d of the placement driver: %w", id, err)
+		return nil, fmt.Errorf("placement driver member %d: %w", id, err)
 	}
 	resp := &ordealpb.PDResponse{}
 	return resp, proto.Unmarshal(reply, resp)

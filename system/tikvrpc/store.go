@@ -100,7 +100,7 @@ func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Res
 	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
 		wrong := region.StoreNotMatch(about.GetPeer().GetStoreId(), 0)
-		wrong.Message = fmt.Sprintf("the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
+		wrong.Message = fmt.Sprintf("cluster ID mismatch: the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
 		then(wire.Failure(req, wrong, ""))
 		return
 	}
@@ -157,7 +157,7 @@ func withoutAnswer(err error) *errorpb.Error {
 	if errors.Is(err, world.ErrRefused) {
 		return region.ServerIsBusy(err.Error())
 	}
-	return region.UndeterminedResult(fmt.Sprintf("the store did not answer: %v", err))
+	return region.UndeterminedResult(fmt.Sprintf("no response from the store: %v", err))
 }
 
 // errorReason returns the protocol field name of the error in resp, such as not_leader, or "" if

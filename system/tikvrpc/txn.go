@@ -59,7 +59,7 @@ func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 	case *kvrpcpb.PessimisticRollbackRequest:
 		return s.pessimisticRollback(ctx, r)
 	}
-	panic(fmt.Sprintf("tikvrpc: %T has no parts", req))
+	panic(fmt.Sprintf("tikvrpc: unexpected multi-part call %T", req))
 }
 
 // eachPart requests the parts of a call in sequence. It passes each part and the continuation key
@@ -72,7 +72,7 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 			return err
 		}
 		if size += proto.Size(resp); size > scanBytesMax {
-			return region.Invalid(req.GetContext().GetRegionId(), "the answer has more than 32 MiB: ask for less")
+			return region.Invalid(req.GetContext().GetRegionId(), "response exceeds 32 MiB; request fewer keys")
 		}
 		if !resp.GetMore() {
 			take(resp.GetTxn(), nil)

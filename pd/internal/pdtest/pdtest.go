@@ -20,7 +20,7 @@ var regionLine = regexp.MustCompile(`^r(\d+) \[([^,]*),([^)]*)\) v(\d+) c(\d+) \
 func Region(line string) (*core.RegionInfo, error) {
 	m := regionLine.FindStringSubmatch(strings.TrimSpace(line))
 	if m == nil {
-		return nil, fmt.Errorf("region %q: want such as r1001 [a,m) v2 c3 {s1:1002,s2:1003} leader=1", line)
+		return nil, fmt.Errorf("invalid region %q (example: r1001 [a,m) v2 c3 {s1:1002,s2:1003} leader=1)", line)
 	}
 	r := &core.RegionInfo{Region: &metapb.Region{
 		Id: number(m[1]), StartKey: []byte(m[2]), EndKey: []byte(m[3]),
@@ -32,7 +32,7 @@ func Region(line string) (*core.RegionInfo, error) {
 		}
 		store, id, ok := strings.Cut(strings.TrimPrefix(peer, "s"), ":")
 		if !ok {
-			return nil, fmt.Errorf("peer %q: want such as s1:1002", peer)
+			return nil, fmt.Errorf("invalid peer %q (example: s1:1002)", peer)
 		}
 		id, role, _ := strings.Cut(id, "(")
 		r.Region.Peers = append(r.Region.Peers, &metapb.Peer{
@@ -71,7 +71,7 @@ func set(r *core.RegionInfo, attr string) error {
 			r.Down = append(r.Down, &pdpb.PeerStats{Peer: peerOn(r, store)})
 		}
 	default:
-		return fmt.Errorf("attribute %q: want leader, term, size, keys, read, write, pending or down", attr)
+		return fmt.Errorf("unknown attribute %q (valid: leader, term, size, keys, read, write, pending, down)", attr)
 	}
 	return nil
 }

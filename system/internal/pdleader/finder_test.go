@@ -32,15 +32,15 @@ func search(f *Finder, times int, names map[world.NodeID]string) (asked []world.
 func TestFinderAsksAllMembers(t *testing.T) {
 	t.Parallel()
 	f := New(at(1, 2, 3, 4))
-	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1, 2, 3, 4, 1}, search(&f, 9, nil), "nobody answers")
+	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1, 2, 3, 4, 1}, search(&f, 9, nil), "no member responds")
 
 	f = New(at(1, 2, 3, 4))
 	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1}, search(&f, 5, map[world.NodeID]string{1: "", 2: "", 3: "", 4: ""}),
-		"nobody knows the leader")
+		"no member knows the leader")
 
 	f = New(at(1, 2, 3))
 	require.Equal(t, []world.NodeID{1, 3, 2, 3, 1}, search(&f, 5, map[world.NodeID]string{1: "3/0", 2: "3/0"}),
-		"the leader that two name is down: both are asked, as one may know the next leader first")
+		"two members redirect to a failed leader; both must be retried, since either may learn the next leader first")
 }
 
 func TestFinderBeginsAnew(t *testing.T) {
@@ -48,7 +48,7 @@ func TestFinderBeginsAnew(t *testing.T) {
 	f := New(at(1, 2, 3))
 	require.True(t, f.Follow("3/0"))
 	f.Found()
-	require.Equal(t, []world.NodeID{3, 1, 2}, search(&f, 3, nil), "that 1 did not lead then means nothing now")
+	require.Equal(t, []world.NodeID{3, 1, 2}, search(&f, 3, nil), "Found must clear the earlier failure of member 1")
 }
 
 // TestFinderSkipsNoNewMember checks that the first member of a new list from a follower's response

@@ -46,7 +46,7 @@ func TestFilesSurviveKills(t *testing.T) {
 		select {
 		case err := <-done:
 			require.NoError(t, err)
-			require.Greater(t, kills, stores, "there was less to get over than there should be")
+			require.Greater(t, kills, stores, "too few stores were killed during the workload")
 			t.Logf("%d kills", kills)
 			return
 		case <-time.After(killEvery):

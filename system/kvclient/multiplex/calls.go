@@ -56,7 +56,7 @@ func (c *Calls) Add(call wire.Call, from Caller) (id uint64, err error) {
 	}
 	if n := len(c.unsent); n == 0 || len(c.unsent[n-1]) >= messageBytesFull {
 		if n == unsentMax {
-			return 0, fmt.Errorf("%w: %d messages wait to be sent", world.ErrRefused, n)
+			return 0, fmt.Errorf("%w: send queue is full (%d messages)", world.ErrRefused, n)
 		}
 		c.unsent = append(c.unsent, make([]byte, 0, c.usualSize))
 	}

@@ -156,7 +156,7 @@ func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 			resp.Body, answered = &ordealpb.PDResponse_Tso{Tso: got}, &got.Header
 			err = p.net.timestampsOf(to.Node).take(ctx, conn, header, got)
 		default:
-			panic(fmt.Sprintf("client: the placement driver is asked %T", b))
+			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
 		}
 		if refuses(err) || refusesCertificate(err) {
 			*answered = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}

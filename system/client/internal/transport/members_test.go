@@ -24,7 +24,7 @@ func TestMembersAreLearned(t *testing.T) {
 		{ClientUrls: []string{"http://b:1"}}, {ClientUrls: []string{"https://c:1"}},
 	}}
 	n.learn(given[1], answer)
-	require.Equal(t, []string{"b:1", "c:1", "a:1"}, names(), "the one that answers comes first")
+	require.Equal(t, []string{"b:1", "c:1", "a:1"}, names(), "the responding member must come first")
 	_, version := n.PDMembers()
 	n.learn(given[1], answer)
 	_, again := n.PDMembers()

@@ -86,7 +86,7 @@ func (n *Network) conn(id world.NodeID) (*grpc.ClientConn, error) {
 		return nil, errClosed
 	}
 	if at == "" {
-		return nil, fmt.Errorf("store %d tells no address for clients", id)
+		return nil, fmt.Errorf("store %d has no client address", id)
 	}
 	c, err := grpc.NewClient("passthrough:///"+at, n.options...)
 	if err != nil {
