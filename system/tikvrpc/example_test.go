@@ -1,0 +1,28 @@
+package tikvrpc_test
+
+import (
+	"fmt"
+	"log"
+
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/kvrpcpb"
+	"ordeal/internal/proto/tikvpb"
+	"ordeal/system/tikvrpc"
+)
+
+// An Encoder packs the responses to two calls into one BatchCommands message.
+func Example() {
+	var encoder tikvrpc.Encoder
+	message, n := encoder.Encode([]tikvrpc.Answer{
+		{ID: 7, Response: &kvrpcpb.RawPutResponse{}},
+		{ID: 8, Response: &kvrpcpb.RawGetResponse{Value: []byte("blue")}},
+	})
+
+	var batch tikvpb.BatchCommandsResponse
+	if err := proto.Unmarshal(message.Bytes, &batch); err != nil {
+		log.Fatal(err)
+	}
+	fmt.Println(n, batch.GetRequestIds(), string(batch.GetResponses()[1].GetRawGet().GetValue()))
+	// Output: 2 [7 8] blue
+}
