@@ -12,14 +12,14 @@ import (
 func TestDeadlocks(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	wait := func(txn, holder uint64, ended bool) (circle []uint64) {
+	wait := func(txn, holder uint64, ended bool) (cycle []uint64) {
 		resp := h.call(&ordealpb.PDRequest{Body: &ordealpb.PDRequest_WaitFor{WaitFor: &ordealpb.WaitForRequest{
 			Entry: &kvrpcpb.WaitForEntry{Txn: txn, WaitForTxn: holder, Key: []byte{byte(holder)}}, Ended: ended,
 		}}})
 		for _, e := range resp.GetWaitFor().GetChain() {
-			circle = append(circle, e.GetTxn())
+			cycle = append(cycle, e.GetTxn())
 		}
-		return circle
+		return cycle
 	}
 	require.Empty(t, wait(1, 2, false))
 	require.Empty(t, wait(1, 4, false), "a transaction may wait for several keys at once")

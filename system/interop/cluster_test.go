@@ -75,12 +75,12 @@ type cluster struct {
 
 func start(data string, args ...string) (*cluster, error) {
 	c := &cluster{up: exec.Command(program, append([]string{"up", "-port=0", "-data=" + data}, args...)...)}
-	said, err := os.Create(data + ".txt")
+	output, err := os.Create(data + ".txt")
 	if err != nil {
 		return nil, err
 	}
-	defer said.Close() // the child process has its own descriptor
-	c.up.Stdout, c.up.Stderr = said, os.Stderr
+	defer output.Close() // the child process has its own descriptor
+	c.up.Stdout, c.up.Stderr = output, os.Stderr
 	if err := c.up.Start(); err != nil {
 		return nil, err
 	}

@@ -111,10 +111,10 @@ func TestOperatorOfTransactions(t *testing.T) {
 // killAndRestart kills a store and restarts it.
 func killAndRestart(t *testing.T, data string, id int) {
 	t.Helper()
-	said, err := os.ReadFile(data + ".txt")
+	output, err := os.ReadFile(data + ".txt")
 	require.NoError(t, err)
-	found := regexp.MustCompile(fmt.Sprintf(`store%d +process (\d+)`, id)).FindSubmatch(said)
-	require.NotNil(t, found, "%s", said)
+	found := regexp.MustCompile(fmt.Sprintf(`store%d +process (\d+)`, id)).FindSubmatch(output)
+	require.NotNil(t, found, "%s", output)
 	pid, err := strconv.Atoi(string(found[1]))
 	require.NoError(t, err)
 	require.NoError(t, syscall.Kill(pid, syscall.SIGKILL))

@@ -77,8 +77,8 @@ func cuts(r *metapb.Region, keys [][]byte) bool {
 // changed region, or nil if the leader did not return it.
 func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *metapb.Peer) (*metapb.Region, error) {
 	body := &ordealpb.AdminRequest_ChangePeer{ChangePeer: &ordealpb.ChangePeerRequest{ChangeType: change, Peer: peer}}
-	what := fmt.Sprintf("%s %s in %s", change, region.FormatPeer(peer), region.Format(r))
-	return c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
+	label := fmt.Sprintf("%s %s in %s", change, region.FormatPeer(peer), region.Format(r))
+	return c.changeRegion(r, label, &ordealpb.AdminRequest{Body: body})
 }
 
 // Merge merges source into target, which must be adjacent and have its peers on the same stores.
@@ -86,8 +86,8 @@ func (c *Client) ChangePeer(r *metapb.Region, change pdpb.ConfChangeType, peer *
 // target changes first, the merge is rolled back. PD's regions show the final outcome.
 func (c *Client) Merge(source, target *metapb.Region) error {
 	body := &ordealpb.AdminRequest_Merge{Merge: &ordealpb.MergeRequest{Target: target}}
-	what := fmt.Sprintf("merge %s into %s", region.Format(source), region.Format(target))
-	_, err := c.changeRegion(source, what, &ordealpb.AdminRequest{Body: body})
+	label := fmt.Sprintf("merge %s into %s", region.Format(source), region.Format(target))
+	_, err := c.changeRegion(source, label, &ordealpb.AdminRequest{Body: body})
 	return err
 }
 
@@ -98,15 +98,15 @@ func (c *Client) Merge(source, target *metapb.Region) error {
 // learner, and remove it afterward. See ChangePeer for the result.
 func (c *Client) ChangePeers(r *metapb.Region, changes []*pdpb.ChangePeer, explicitLeave bool) (*metapb.Region, error) {
 	body := &ordealpb.ChangePeerV2Request{ExplicitLeave: explicitLeave}
-	var what []string
+	var label []string
 	for _, one := range changes {
 		body.Changes = append(body.Changes, &ordealpb.ChangePeerRequest{ChangeType: one.GetChangeType(), Peer: one.GetPeer()})
-		what = append(what, one.GetChangeType().String()+" "+region.FormatPeer(one.GetPeer()))
+		label = append(label, one.GetChangeType().String()+" "+region.FormatPeer(one.GetPeer()))
 	}
-	if len(what) == 0 {
+	if len(label) == 0 {
 		return nil, fmt.Errorf("%w: no changes", ErrInvalid)
 	}
-	return c.changePeers(r, body, strings.Join(what, ", "))
+	return c.changePeers(r, body, strings.Join(label, ", "))
 }
 
 // LeaveJoint makes r leave its joint configuration.
@@ -114,17 +114,17 @@ func (c *Client) LeaveJoint(r *metapb.Region) (*metapb.Region, error) {
 	return c.changePeers(r, &ordealpb.ChangePeerV2Request{}, "leave joint configuration")
 }
 
-func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, what string) (*metapb.Region, error) {
+func (c *Client) changePeers(r *metapb.Region, body *ordealpb.ChangePeerV2Request, label string) (*metapb.Region, error) {
 	req := &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: body}}
-	return c.changeRegion(r, what+" in "+region.Format(r), req)
+	return c.changeRegion(r, label+" in "+region.Format(r), req)
 }
 
 // TransferLeader requests that the leader of r transfer leadership to another peer. A nil error
 // means that the transfer has started; Status shows whether it succeeded.
 func (c *Client) TransferLeader(r *metapb.Region, to *metapb.Peer) error {
 	body := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: to}}
-	what := fmt.Sprintf("transfer leader of %s to %s", region.Format(r), region.FormatPeer(to))
-	_, err := c.changeRegion(r, what, &ordealpb.AdminRequest{Body: body})
+	label := fmt.Sprintf("transfer leader of %s to %s", region.Format(r), region.FormatPeer(to))
+	_, err := c.changeRegion(r, label, &ordealpb.AdminRequest{Body: body})
 	return err
 }
 
@@ -162,9 +162,9 @@ func firstRegion(resp *ordealpb.Response) *metapb.Region {
 
 // changeRegion sends an admin request for exactly r, trying its peers until it finds the leader. It
 // returns the changed region if the response includes it. The label argument prefixes errors.
-func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.AdminRequest) (*metapb.Region, error) {
+func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.AdminRequest) (*metapb.Region, error) {
 	if len(r.GetPeers()) == 0 {
-		return nil, fmt.Errorf("%s: %w: the region has no peers", what, ErrInvalid)
+		return nil, fmt.Errorf("%s: %w: the region has no peers", label, ErrInvalid)
 	}
 	var leader *metapb.Peer
 	if known := c.cache.find(r.GetStartKey()); known != nil && known.region.GetId() == r.GetId() {
@@ -178,7 +178,7 @@ func (c *Client) changeRegion(r *metapb.Region, what string, req *ordealpb.Admin
 		return f
 	})
 	if err != nil {
-		return nil, fmt.Errorf("%s: %w", what, err)
+		return nil, fmt.Errorf("%s: %w", label, err)
 	}
 	return firstRegion(resp), nil
 }

@@ -125,7 +125,7 @@ func TestReverseScan(t *testing.T) {
 // correctly.
 func TestDeleteRange(t *testing.T) {
 	t.Parallel()
-	told := map[string]int{}
+	counts := map[string]int{}
 	c := newCluster(t, 1, 4, key(300), key(600))
 	for round := range 60 {
 		all := putEvery(c, 50)
@@ -135,11 +135,11 @@ func TestDeleteRange(t *testing.T) {
 			done, positions, err := cl.DeleteRange(from, to)
 			switch {
 			case err == nil:
-				told["done"]++
+				counts["done"]++
 				require.Equal(t, to, done)
 				require.NotEmpty(t, positions)
 			case errors.Is(err, kvclient.ErrOutcomeUnknown):
-				told["unknown"]++
+				counts["unknown"]++
 			default:
 				require.ErrorIs(t, err, kvclient.ErrNotExecuted)
 				done = from
@@ -161,6 +161,6 @@ func TestDeleteRange(t *testing.T) {
 			}
 		})
 	}
-	require.NotZero(t, told["done"], fmt.Sprint(told))
-	require.NotZero(t, told["unknown"], fmt.Sprint(told))
+	require.NotZero(t, counts["done"], fmt.Sprint(counts))
+	require.NotZero(t, counts["unknown"], fmt.Sprint(counts))
 }

@@ -209,13 +209,13 @@ func (c *Client) CompareAndDelete(key, expect []byte) (
 	return c.compare("compare-and-delete", &kvrpcpb.RawCASRequest{Key: key, PreviousValue: expect, Delete: true})
 }
 
-func (c *Client) compare(what string, req *kvrpcpb.RawCASRequest) (
+func (c *Client) compare(label string, req *kvrpcpb.RawCASRequest) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
 	if err := invalid(region.CheckKey(req.GetKey()), region.CheckValue(req.GetPreviousValue())); err != nil {
-		return false, nil, false, nil, fmt.Errorf("%s: %w", what, err)
+		return false, nil, false, nil, fmt.Errorf("%s: %w", label, err)
 	}
-	o := c.begin(write, what, req.GetKey())
+	o := c.begin(write, label, req.GetKey())
 	resp, err := o.atKey(req.GetKey(), func(e *entry) wire.Call {
 		req.Context = e.context()
 		return req

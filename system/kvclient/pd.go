@@ -91,8 +91,8 @@ func (c *Client) RemovePDMember(id uint64) error {
 		&ordealpb.ChangePDMemberRequest{Change: &ordealpb.ChangePDMemberRequest_Remove{Remove: id}})
 }
 
-func (c *Client) changePD(what string, req *ordealpb.ChangePDMemberRequest) error {
-	_, err := askPD[*ordealpb.ChangePDMemberResponse](c, what, req)
+func (c *Client) changePD(label string, req *ordealpb.ChangePDMemberRequest) error {
+	_, err := askPD[*ordealpb.ChangePDMemberResponse](c, label, req)
 	return err
 }
 
@@ -180,9 +180,9 @@ type pdBody interface {
 }
 
 // askPD runs an operation that consists of a single PD request, whose response has type B.
-func askPD[B pdBody](c *Client, what string, body proto.Message) (B, error) {
+func askPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	var got B
-	o := c.begin(read, what, nil)
+	o := c.begin(read, label, nil)
 	err := o.run(func() (f *failure) {
 		got, f = pdCall[B](o, body)
 		o.unsure = o.unsure || f != nil && (f.cause == pdSilent || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))

@@ -23,11 +23,11 @@ import (
 // authorize returns a PermissionDenied error if the caller lacks the required role. Without TLS,
 // every call is allowed.
 func authorize(ctx context.Context, needs secure.Role) error {
-	who, _ := peer.FromContext(ctx)
-	if who == nil {
+	remote, _ := peer.FromContext(ctx)
+	if remote == nil {
 		return nil
 	}
-	shown, ok := who.AuthInfo.(credentials.TLSInfo)
+	shown, ok := remote.AuthInfo.(credentials.TLSInfo)
 	if !ok {
 		return nil
 	}

@@ -47,8 +47,8 @@ func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Messa
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= fewKeys {
 		return scan()
 	}
-	who, _ := peer.FromContext(ctx)
-	c := who.Addr.(connAddr).conn
+	remote, _ := peer.FromContext(ctx)
+	c := remote.Addr.(connAddr).conn
 	if !s.admit(ctx, c) {
 		return wire.Reject(req, region.ServerIsBusy("too many pending scans or unread scan responses"), "")
 	}

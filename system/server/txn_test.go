@@ -183,9 +183,9 @@ func TestDeadlock(t *testing.T) {
 		}()
 	}
 	victim := <-ends
-	circle := victim.GetDeadlock().GetWaitChain()
-	require.Len(t, circle, 2, "%v", victim.KeyError)
-	require.Equal(t, [2]uint64{3 - victim.start, victim.start}, [2]uint64{circle[0].GetTxn(), circle[1].GetTxn()})
+	cycle := victim.GetDeadlock().GetWaitChain()
+	require.Len(t, cycle, 2, "%v", victim.KeyError)
+	require.Equal(t, [2]uint64{3 - victim.start, victim.start}, [2]uint64{cycle[0].GetTxn(), cycle[1].GetTxn()})
 	require.Equal(t, key(int(victim.start)), victim.GetDeadlock().GetDeadlockKey())
 	call(c, &kvrpcpb.PessimisticRollbackRequest{
 		StartVersion: victim.start, ForUpdateTs: victim.start, Keys: [][]byte{key(int(victim.start))},

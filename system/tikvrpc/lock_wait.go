@@ -34,13 +34,13 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 		if len(got.GetErrors()) == 0 || got.GetErrors()[0].GetLocked() == nil {
 			return got
 		}
-		met := got.GetErrors()[0].GetLocked()
+		lock := got.GetErrors()[0].GetLocked()
 		grace := s.Host.Now().Add(lockGrace)
-		if grace.Before(end) && s.lockEnds(ctx, grace, req, met) {
+		if grace.Before(end) && s.lockEnds(ctx, grace, req, lock) {
 			continue
 		}
-		why := s.awaitLock(ctx, end, req, met, &kvrpcpb.WaitForEntry{
-			Txn: req.GetStartVersion(), WaitForTxn: met.GetLockVersion(), Key: met.GetKey(), KeyHash: keyHash(met.GetKey()),
+		why := s.awaitLock(ctx, end, req, lock, &kvrpcpb.WaitForEntry{
+			Txn: req.GetStartVersion(), WaitForTxn: lock.GetLockVersion(), Key: lock.GetKey(), KeyHash: keyHash(lock.GetKey()),
 			ResourceGroupTag: tag,
 		})
 		if why != nil {
@@ -56,19 +56,19 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 // should not retry: either there is a deadlock, or the client must first observe the other
 // transaction's write. As in TiKV, the latter does not apply if the client accepts a lock on a key
 // that has changed.
-func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, met *kvrpcpb.LockInfo,
+func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
 	resp, err := s.Host.AskPD(ctx, waitFor(w, false), end.Sub(s.Host.Now()))
-	if circle := resp.GetWaitFor().GetChain(); len(circle) > 0 {
-		held := circle[max(len(circle)-2, 0)]
+	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
+		held := cycle[max(len(cycle)-2, 0)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
-			LockTs: w.GetWaitForTxn(), LockKey: w.GetKey(), WaitChain: circle, DeadlockKey: held.GetKey(), DeadlockKeyHash: held.GetKeyHash(),
+			LockTs: w.GetWaitForTxn(), LockKey: w.GetKey(), WaitChain: cycle, DeadlockKey: held.GetKey(), DeadlockKeyHash: held.GetKeyHash(),
 		}}
 	}
 	if err == nil {
 		defer s.Host.Go(func() { _, _ = s.Host.AskPD(context.WithoutCancel(ctx), waitFor(w, true), CallMax) })
 	}
-	if !s.lockEnds(ctx, end, req, met) || forced(req) {
+	if !s.lockEnds(ctx, end, req, lock) || forced(req) {
 		return nil
 	}
 	return &kvrpcpb.KeyError{Conflict: &kvrpcpb.WriteConflict{
@@ -87,12 +87,12 @@ func waitFor(w *kvrpcpb.WaitForEntry, ended bool) *ordealpb.PDRequest {
 }
 
 // lockEnds waits until a lock is released, and reports whether that happened before end.
-func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, met *kvrpcpb.LockInfo) bool {
+func (s *Store) lockEnds(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo) bool {
 	for s.Host.Now().Before(end) && ctx.Err() == nil {
 		s.Host.Sleep(lockPause)
 		now := s.wait(ctx, &kvrpcpb.ScanLockRequest{
-			Context: req.GetContext(), StartKey: met.GetKey(), MaxVersion: met.GetLockVersion(), Limit: 1,
-			EndKey: append(bytes.Clone(met.GetKey()), 0),
+			Context: req.GetContext(), StartKey: lock.GetKey(), MaxVersion: lock.GetLockVersion(), Limit: 1,
+			EndKey: append(bytes.Clone(lock.GetKey()), 0),
 		}).GetTxn().GetScanLock()
 		if len(now.GetLocks()) == 0 {
 			return true // or the region has changed, which the next attempt detects

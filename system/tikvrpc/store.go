@@ -96,22 +96,22 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 // after a response without a region error. then is called once, with a response of the call's kind,
 // and must not block. The response to a put is shared, and must not be modified.
 func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
-	req, about := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
-	if id := about.GetClusterId(); s.Host.IsOtherCluster(id) {
+	req, reqCtx := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
+	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
-		wrong := region.StoreNotMatch(about.GetPeer().GetStoreId(), 0)
+		wrong := region.StoreNotMatch(reqCtx.GetPeer().GetStoreId(), 0)
 		wrong.Message = fmt.Sprintf("cluster ID mismatch: the request is for cluster %d, this is a store of cluster %d", id, s.Host.ClusterID())
 		then(wire.Failure(req, wrong, ""))
 		return
 	}
 	limit := CallMax
-	if ms := about.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallMax/time.Millisecond) {
+	if ms := reqCtx.GetMaxExecutionDurationMs(); ms > 0 && ms < uint64(CallMax/time.Millisecond) {
 		limit = time.Duration(ms) * time.Millisecond
 	}
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, end.Sub(s.Host.Now()))
 	}
-	plain(about)
+	plain(reqCtx)
 	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
 			reply = wire.Failure(req, withoutAnswer(err), "")

@@ -45,10 +45,10 @@ func start(t *testing.T, api string) *cluster {
 	build.Dir = "../../.."
 	out, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", out)
-	said, err := os.Create(filepath.Join(dir, "up.txt"))
+	output, err := os.Create(filepath.Join(dir, "up.txt"))
 	require.NoError(t, err)
 	up := exec.Command(c.program, "up", "-api="+api, "-port=0", "-data="+c.data)
-	up.Stdout, up.Stderr = said, os.Stderr
+	up.Stdout, up.Stderr = output, os.Stderr
 	require.NoError(t, up.Start())
 	t.Cleanup(func() {
 		_ = up.Process.Signal(syscall.SIGTERM)
@@ -57,7 +57,7 @@ func start(t *testing.T, api string) *cluster {
 		_ = up.Wait()
 	})
 	require.Eventually(t, func() bool {
-		text, err := os.ReadFile(said.Name())
+		text, err := os.ReadFile(output.Name())
 		for _, found := range regexp.MustCompile(`store(\d+) +process (\d+)`).FindAllSubmatch(text, -1) {
 			id, _ := strconv.Atoi(string(found[1]))
 			c.pids[id], _ = strconv.Atoi(string(found[2]))
