@@ -13,9 +13,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestRegionsAreFoundByStream checks region lookup through QueryRegion, which clients from 2026 on
+// TestQueryRegionDiscovery checks region lookup through QueryRegion, which clients from 2026 on
 // require. The test enables it in the older pinned client.
-func TestRegionsAreFoundByStream(t *testing.T) {
+func TestQueryRegionDiscovery(t *testing.T) {
 	t.Parallel()
 	c := connect(t, rawkv.WithPDOptions(opt.WithEnableRouterClient(true)))
 	allCalls(t, c, "stream/")
@@ -47,9 +47,9 @@ func TestQueryRegion(t *testing.T) {
 	}
 }
 
-// TestEtcdBesideTheDriver checks the etcd member list and metadata storage that newer clients query
-// on PD's port.
-func TestEtcdBesideTheDriver(t *testing.T) {
+// TestEmbeddedEtcdServices checks the etcd member list and metadata storage that newer clients
+// query on PD's port.
+func TestEmbeddedEtcdServices(t *testing.T) {
 	t.Parallel()
 	etcd, err := clientv3.New(clientv3.Config{Endpoints: running.pdMembers, DialTimeout: opMax})
 	require.NoError(t, err)

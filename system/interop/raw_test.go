@@ -70,9 +70,9 @@ func TestRawCallsOneByOne(t *testing.T) {
 	require.Equal(t, "1", string(seen))
 }
 
-// TestScanIsCompleteBeyondTheStoresBound checks that a scan is not cut short at a store's response
+// TestScanExceedingResponseLimit checks that a scan is not cut short at a store's response
 // size limit, since clients treat a short response as the end of the region.
-func TestScanIsCompleteBeyondTheStoresBound(t *testing.T) {
+func TestScanExceedingResponseLimit(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
 	within := func(do func(context.Context) error) {

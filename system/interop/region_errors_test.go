@@ -17,9 +17,9 @@ import (
 	"google.golang.org/grpc/credentials/insecure"
 )
 
-// TestStoresRefuseInTiKVsWords sends requests with a wrong region, epoch, peer or store, and checks
-// the region errors using TiKV's protobuf types.
-func TestStoresRefuseInTiKVsWords(t *testing.T) {
+// TestStoresReturnTiKVRegionErrors sends requests with a wrong region, epoch, peer or store, and
+// checks the region errors using TiKV's protobuf types.
+func TestStoresReturnTiKVRegionErrors(t *testing.T) {
 	t.Parallel()
 	border := []byte("refused/m")
 	split := map[string]any{"name": "split-region", "policy": "usekey", "keys": []string{hex.EncodeToString(border)}}
@@ -90,9 +90,9 @@ func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), elsewhere bool) (
 	return tikvpb.NewTikvClient(conn).RawPut(t.Context(), req)
 }
 
-// TestClientGetsOverEveryRefusal replaces the response to a successful put with each region error
-// that a store can return, and checks how TiKV's client handles it.
-func TestClientGetsOverEveryRefusal(t *testing.T) {
+// TestClientHandlesEveryRegionError replaces the response to a successful put with each region
+// error that a store can return, and checks how TiKV's client handles it.
+func TestClientHandlesEveryRegionError(t *testing.T) {
 	t.Parallel()
 	peer := &metapb.Peer{Id: 1 << 40, StoreId: 1 << 40}
 	for _, row := range []struct {

@@ -67,9 +67,9 @@ func TestNoFileIsLost(t *testing.T) {
 	require.NoError(t, work.Wait())
 }
 
-// TestOperatorOfTransactions checks ctl on a transactional cluster: ctl and clients see each
+// TestCtlOnTransactionalCluster checks ctl on a transactional cluster: ctl and clients see each
 // other's writes, backups are snapshots, and old versions are garbage collected.
-func TestOperatorOfTransactions(t *testing.T) {
+func TestCtlOnTransactionalCluster(t *testing.T) {
 	t.Parallel()
 	data := filepath.Join(t.TempDir(), "data")
 	c, err := start(data, "-api=txn", "-gc-life-time=2s")

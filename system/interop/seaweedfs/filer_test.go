@@ -66,7 +66,7 @@ type folder struct {
 func (f *folder) fill(ctx context.Context) error {
 	for i := range filesEach {
 		name := fmt.Sprintf("file%04d", i)
-		if err := insist(ctx, func() error { return f.store.InsertEntry(ctx, f.entry(name, uint64(i))) }); err != nil {
+		if err := retry(ctx, func() error { return f.store.InsertEntry(ctx, f.entry(name, uint64(i))) }); err != nil {
 			return err
 		}
 		f.files[name] = uint64(i)
@@ -76,7 +76,7 @@ func (f *folder) fill(ctx context.Context) error {
 				return err
 			}
 		case 7:
-			if err := insist(ctx, func() error { return f.store.DeleteEntry(ctx, f.path.Child(name)) }); err != nil {
+			if err := retry(ctx, func() error { return f.store.DeleteEntry(ctx, f.path.Child(name)) }); err != nil {
 				return err
 			}
 			delete(f.files, name)
@@ -96,7 +96,7 @@ func (f *folder) entry(name string, size uint64) *filer.Entry {
 // rename moves a file in one transaction, as the filer does.
 func (f *folder) rename(ctx context.Context, from, to string) error {
 	size := f.files[from]
-	err := insist(ctx, func() error {
+	err := retry(ctx, func() error {
 		txn, err := f.store.BeginTransaction(ctx)
 		if err != nil {
 			return err
@@ -120,7 +120,7 @@ func (f *folder) compare(ctx context.Context) error {
 	found := map[string]uint64{}
 	for last, more := "", true; more; {
 		before := len(found)
-		if err := insist(ctx, func() error {
+		if err := retry(ctx, func() error {
 			next, err := f.store.ListDirectoryEntries(ctx, f.path, last, false, page, func(e *filer.Entry) (bool, error) {
 				found[e.Name()] = e.FileSize
 				return true, nil
@@ -145,8 +145,8 @@ func (f *folder) compare(ctx context.Context) error {
 	return nil
 }
 
-// insist retries the idempotent function f until it succeeds or ctx ends.
-func insist(ctx context.Context, f func() error) error {
+// retry retries the idempotent function f until it succeeds or ctx ends.
+func retry(ctx context.Context, f func() error) error {
 	for {
 		err := f()
 		if err == nil || ctx.Err() != nil {
