@@ -1,5 +1,5 @@
-// Package browsertest shows pages in a headless browser, for tests. Any Chromium will do; tools/browser.sh installs
-// one on Debian.
+// Package browsertest opens pages in a headless browser for tests. It works with any Chromium;
+// tools/browser.sh installs one on Debian.
 package browsertest
 
 import (
@@ -19,27 +19,29 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// browsers are the names under which a browser is looked for.
+// browsers lists the executable names to search for.
 var browsers = []string{"chromium", "chromium-browser", "google-chrome-stable", "google-chrome", "chrome"}
 
-// Timeout is how long one test may take. It takes a few seconds, but many more to start a browser on a busy machine.
+// Timeout bounds the duration of one test. A test takes a few seconds, but starting a browser on a
+// busy machine takes much longer.
 const Timeout = 2 * time.Minute
 
-// Screen is what a page is shown on, in pixels.
+// Screen describes an emulated display. Width and Height are in pixels.
 type Screen struct {
 	Name          string
 	Width, Height int64
 	Dark, Touch   bool
 }
 
-// Desktop is the screen that a page opens on.
+// Desktop is the default screen.
 var Desktop = Screen{"1400", 1400, 900, false, false}
 
-// screens are those that every page is looked at on.
+// screens lists the screens on which every page is checked.
 var screens = []Screen{{"phone", 390, 844, false, true}, {"800", 800, 900, false, false}, {"800-dark", 800, 900, true, false},
 	{"1400-dark", 1400, 900, true, false}, Desktop}
 
-// shared is the browser of the test process. Starting one costs more than most tests do.
+// shared is the browser shared by all tests in the process, because starting one takes longer than
+// most tests.
 var shared struct {
 	once sync.Once
 	ctx  context.Context
@@ -47,7 +49,8 @@ var shared struct {
 	stop func()
 }
 
-// Close ends the browser, if one was started. A package that calls Open calls Close from TestMain.
+// Close stops the browser, if one was started. A package that calls Open must call Close from
+// TestMain.
 func Close() {
 	if shared.stop != nil {
 		shared.stop()
@@ -72,8 +75,8 @@ func start(path string) {
 	shared.err = chromedp.Do(ctx)
 }
 
-// Open shows a page on Desktop, in a window that closes with the test. If there is no browser, the
-// test is skipped, or fails if the variable CI is true.
+// Open loads a page on Desktop, in a window that is closed when the test ends. If no browser is
+// installed, it skips the test, or fails it if the environment variable CI is "true".
 func Open(t *testing.T, address string, options ...chromedp.ContextOption) context.Context {
 	t.Helper()
 	path := find(t)
@@ -102,9 +105,10 @@ func show(t *testing.T, ctx context.Context, s Screen) {
 	))
 }
 
-// OnScreens shows the open page on a phone, and at 800 and 1,400 pixels in light and dark; it ends on Desktop. On each
-// screen the page must fit, follow the colour scheme, and pass check, which may be nil. Screenshots go to the folder that
-// ORDEAL_SCREENSHOTS names. The short form uses each width once.
+// OnScreens renders the open page on a phone and at 800 and 1,400 pixels in light and dark mode,
+// ending with Desktop. On each screen the page must fit, follow the color scheme, and pass check,
+// which may be nil. Screenshots are saved to the directory in ORDEAL_SCREENSHOTS, if set. In short
+// mode each width is used once.
 func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen)) {
 	t.Helper()
 	for i := 0; i < len(screens); i += testutil.Size(2, 1) {
@@ -126,7 +130,8 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 	}
 }
 
-// Ask returns the value of a JavaScript expression, or of the promise that it is.
+// Ask evaluates a JavaScript expression and returns its value. If the value is a promise, it is
+// awaited.
 func Ask[T any](t *testing.T, ctx context.Context, expression string) T {
 	t.Helper()
 	answer, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
@@ -134,14 +139,14 @@ func Ask[T any](t *testing.T, ctx context.Context, expression string) T {
 	return answer
 }
 
-// Await waits until a JavaScript expression is true, at most until the test's Timeout.
+// Await waits until a JavaScript expression is true, or until Timeout expires.
 func Await(t *testing.T, ctx context.Context, expression string) {
 	t.Helper()
 	_, err := chromedp.Run(ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
 	require.NoError(t, err, expression)
 }
 
-// command is an action that gives the browser a command whose answer is of no interest.
+// command returns an action that sends a command to the browser and discards the response.
 func command[P, R any](c cdp.Command[P, R], params P) chromedp.Action[chromedp.Void] {
 	return chromedp.Func(func(ctx context.Context, t *chromedp.Target) error {
 		_, err := cdp.Call(ctx, t, c, params)

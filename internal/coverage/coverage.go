@@ -1,28 +1,28 @@
-// Package coverage names what a run may come to. A harness that never brings a store into the states in which bugs live
-// finds none, and looks exactly like one that does. So the code declares such states, in a table beside itself, and
-// says when one is reached; a run counts how often, and over many runs a state that none has reached is a hole in the
-// harness.
+// Package coverage declares and counts the interesting states that a run can reach. A harness that
+// never drives a store into the states where bugs occur finds no bugs, yet looks the same as one
+// that does. Code therefore declares such states in a table and records when it reaches one. Each
+// run counts them, and a state that many runs never reach is a gap in the harness.
 //
-// A state is reached at a moment: it is what somebody has just come to do or to be, and a fault can wait for it.
+// Reaching a state is an event at a point in time, so it can also trigger a fault.
 package coverage
 
 import (
 	"fmt"
 )
 
-// State is something that a run may come to.
+// State describes a situation that a run can reach.
 type State struct {
-	// Name is unique among all tables: lower-case words joined by hyphens.
+	// Name consists of lower-case words joined by hyphens, and is unique across all tables.
 	Name string
-	// About says in one line what has happened then.
+	// About is a one-line description of the state.
 	About string
 }
 
-// Counts is how often each state was reached, by name. It belongs to one run and holds a row for every state that is
-// declared, so that one that was never reached is there as well.
+// Counts maps each state's name to the number of times one run reached it. It has an entry for
+// every declared state, including those never reached.
 type Counts map[string]uint64
 
-// NewCounts returns counts of 0 for all states of the tables.
+// NewCounts returns a zero count for every state in tables.
 func NewCounts(tables ...[]State) Counts {
 	c := Counts{}
 	for _, t := range tables {
@@ -33,7 +33,8 @@ func NewCounts(tables ...[]State) Counts {
 	return c
 }
 
-// Reached counts one state. It panics if no table of NewCounts declares it: a count that nobody knows of would be lost.
+// Reached increments the count of a state. It panics if the state was not passed to NewCounts,
+// because its count would never be reported.
 func (c Counts) Reached(name string) {
 	n, ok := c[name]
 	if !ok {

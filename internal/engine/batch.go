@@ -5,15 +5,18 @@ import (
 	"fmt"
 )
 
-// Batch collects writes that take effect together, in the order in which they were added: a later write to a key hides
-// an earlier one. Keys and values are copied. A batch belongs to the engine that made it and to one goroutine.
+// Batch collects writes that are applied atomically and in order: a later write to a key overrides
+// an earlier one. Keys and values are copied. A batch may only be used with the engine that created
+// it, and is not safe for concurrent use.
 type Batch struct {
 	batch writeBatch
-	// entries are operations on Raft entries, which are not kept in Pebble; see entryops.go.
+	// entries holds the encoded operations on Raft entries, which are not stored in Pebble; see
+	// entryops.go.
 	entries []byte
-	// count is how many operations there are in all.
+	// count is the total number of operations.
 	count int
-	// payload is the bytes of keys and values, and data those of them that go to Pebble, for the pacer.
+	// payload is the total size of keys and values in bytes. data is the part written to Pebble,
+	// which the pacer needs.
 	payload, data int
 }
 
@@ -27,7 +30,7 @@ func (b *Batch) Put(key, value []byte) {
 	b.addedData(len(key)+len(value), b.batch.Set(key, value, nil))
 }
 
-// Delete removes key if it is there.
+// Delete removes key if it exists.
 func (b *Batch) Delete(key []byte) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
 		at := position{region, index}
@@ -38,8 +41,8 @@ func (b *Batch) Delete(key []byte) {
 	b.addedData(len(key), b.batch.Delete(key, nil))
 }
 
-// DeleteRange removes all keys in [start, end). It removes nothing if start is not below end, and panics if end is
-// empty: a range without an end is probably a mistake.
+// DeleteRange removes all keys in [start, end). It does nothing if start >= end. It panics if end
+// is empty, because an unbounded range is probably a bug.
 func (b *Batch) DeleteRange(start, end []byte) {
 	if len(end) == 0 {
 		panic(fmt.Sprintf("engine: DeleteRange from %x without an end", start))
@@ -57,7 +60,7 @@ func (b *Batch) DeleteRange(start, end []byte) {
 	b.addedData(len(start)+len(end), b.batch.DeleteRange(start, end, nil))
 }
 
-// addedData counts an operation that Pebble has taken.
+// addedData accounts for an operation that was added to the Pebble batch.
 func (b *Batch) addedData(payload int, err error) {
 	if err != nil {
 		panic(fmt.Sprintf("engine: operation %d of a batch of %d bytes: %v", b.Count(), b.Size(), err))
@@ -71,16 +74,17 @@ func (b *Batch) added(payload int) {
 	b.count++
 }
 
-// Empty reports whether the batch has no operation.
+// Empty reports whether the batch has no operations.
 func (b *Batch) Empty() bool { return b.count == 0 }
 
-// Count returns the number of operations; a DeleteRange is one.
+// Count returns the number of operations. A DeleteRange counts as one.
 func (b *Batch) Count() int { return b.count }
 
-// Size returns about how many bytes the batch will take in the log. An empty batch has a size.
+// Size returns the approximate size of the batch in the log, in bytes. It is nonzero even for an
+// empty batch.
 func (b *Batch) Size() int { return b.batch.Len() + len(b.entries) }
 
-// Reset drops everything that was added since the last commit.
+// Reset discards all operations added since the last commit.
 func (b *Batch) Reset() {
 	b.batch.Reset()
 	b.entries, b.count, b.payload, b.data = b.entries[:0], 0, 0, 0

@@ -24,7 +24,7 @@ func benchKey(buf []byte, i int) []byte {
 	return binary.BigEndian.AppendUint64(append(buf[:0], spaceData), uint64(i))
 }
 
-// BenchmarkCommit writes one small pair a commit, flushes and compactions included.
+// BenchmarkCommit writes one small pair per commit, including the cost of flushes and compactions.
 func BenchmarkCommit(b *testing.B) {
 	_, e := openSim(b)
 	batch, key, value := e.NewBatch(), make([]byte, 0, 16), make([]byte, 64)
@@ -36,7 +36,8 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkCommitTurn writes what a turn of a store does: entries, hard states, apply state and data.
+// BenchmarkCommitTurn simulates the writes of one iteration of a store's loop: entries, hard
+// states, apply state and data.
 func BenchmarkCommitTurn(b *testing.B) {
 	_, e := openSim(b)
 	batch, key, value := e.NewBatch(), make([]byte, 0, 16), make([]byte, 100)
@@ -57,8 +58,8 @@ func BenchmarkCommitTurn(b *testing.B) {
 	}
 }
 
-// BenchmarkBusyDisk is a store with much to do, on a real disk: turns of 200 writes to any of 100,000 keys in 48 regions.
-// It ends after flushes and compactions have had their share.
+// BenchmarkBusyDisk simulates a heavily loaded store on a real disk: batches of 200 writes to
+// 100,000 random keys in 48 regions. It runs long enough to include flushes and compactions.
 func BenchmarkBusyDisk(b *testing.B) {
 	const writes, keys, regions = 200, 100_000, 48
 	d := NewDirDisk(b.TempDir())
@@ -98,7 +99,7 @@ func BenchmarkBusyDisk(b *testing.B) {
 	require.NoError(b, d.Close())
 }
 
-// cpuTime is what this process has used so far.
+// cpuTime returns the CPU time that this process has used.
 func cpuTime(b *testing.B) time.Duration {
 	var u syscall.Rusage
 	require.NoError(b, syscall.Getrusage(syscall.RUSAGE_SELF, &u))
@@ -159,7 +160,8 @@ func BenchmarkOpenFresh(b *testing.B) {
 	}
 }
 
-// BenchmarkCrashReopen loses half of what is in the log, with a torn record, and recovers the rest.
+// BenchmarkCrashReopen measures recovery after a crash that loses half of the log and leaves a torn
+// record.
 func BenchmarkCrashReopen(b *testing.B) {
 	for _, n := range []int{10, 500, 10_000} {
 		b.Run(fmt.Sprint(n), func(b *testing.B) {

@@ -8,7 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Chunks behave like one slice, also around the boundaries between chunks.
+// TestChunksMatchASlice checks that chunks behave like a single slice, especially at chunk
+// boundaries.
 func TestChunksMatchASlice(t *testing.T) {
 	t.Parallel()
 	position := rapid.Custom(func(t *rapid.T) int {

@@ -13,27 +13,29 @@ import (
 	"ordeal/world"
 )
 
-// Block is one block of a table that is in use: the bytes [From, To) of the file Table.
+// Block describes a data block of a live table: the bytes [From, To) of the file Table.
 type Block struct {
 	Table    string
 	From, To int
-	// First and Last are its first and its last key. After is the table's last key before the block, and Before its
-	// first key after it; nil if there is none. A read of any key in between needs this block.
+	// First and Last are the block's first and last keys. After is the table's last key before the
+	// block, and Before is its first key after the block; each is nil if there is no such key.
+	// Reading any key between After and Before requires this block.
 	First, Last   []byte
 	After, Before []byte
-	// keys are all of its keys.
+	// keys holds all keys in the block.
 	keys [][]byte
 }
 
-// Meets says whether a read of [start, end) may need the block. An empty end is the end of everything.
+// Meets reports whether a read of [start, end) may need the block. An empty end means no upper
+// bound.
 func (b *Block) Meets(start, end []byte) bool {
 	return (b.Before == nil || bytes.Compare(start, b.Before) < 0) && (len(end) == 0 || bytes.Compare(b.After, end) < 0)
 }
 
-// CorruptBlock corrupts the disk while it is closed (bit rot): it flips a bit in a block of user data for which fits is true and
-// which has at least one live key, so that a read of all keys finds it. Of several such blocks it takes the one
-// numbered n, modulo their number, and returns it; nil if there is none. It first flushes the log into tables, and
-// skips tables of which a part was excised.
+// CorruptBlock simulates bit rot on a closed disk. It flips a bit in a block of user data that
+// satisfies fits and contains at least one live key, so that a full scan detects the corruption. It
+// chooses the nth candidate, modulo their number, and returns it, or nil if there is none. It first
+// flushes the log to tables, and skips tables that were partly excised.
 func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error) {
 	found, err := d.blocks(func(e *Engine, b *Block) bool { return b.First[0] == spaceData && fits(b) && e.hasAny(b.keys) })
 	if err != nil || len(found) == 0 {
@@ -44,8 +46,8 @@ func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error)
 	return b, nil
 }
 
-// Has says whether the disk, which is open, still has a part of a block in a table that is in use. As long as it does,
-// a read may find it.
+// Has reports whether a live table still contains part of b, in which case a read may encounter it.
+// The disk must be open.
 func (d *SimDisk) Has(b *Block) bool {
 	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
@@ -58,7 +60,8 @@ func (d *SimDisk) Has(b *Block) bool {
 	})
 }
 
-// CorruptKey is Rot for all blocks with one key, whatever else they hold.
+// CorruptKey is like CorruptBlock, but corrupts every block that contains key, regardless of its
+// other contents.
 func (d *SimDisk) CorruptKey(key []byte) error {
 	found, err := d.blocks(func(_ *Engine, b *Block) bool {
 		return slices.ContainsFunc(b.keys, func(k []byte) bool { return bytes.Equal(k, key) })
@@ -75,7 +78,7 @@ func (d *SimDisk) CorruptKey(key []byte) error {
 	return nil
 }
 
-// hasAny says whether one of keys is there.
+// hasAny reports whether any of keys exists.
 func (e *Engine) hasAny(keys [][]byte) bool {
 	return slices.ContainsFunc(keys, func(key []byte) bool {
 		_, ok, err := e.Read(key)
@@ -83,12 +86,12 @@ func (e *Engine) hasAny(keys [][]byte) bool {
 	})
 }
 
-// blocks finds the blocks that fit in all tables of a disk that is closed, in the order of levels and keys.
+// blocks returns the blocks that satisfy fits, ordered by level and key. The disk must be closed.
 func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err error) {
 	if d.db != nil {
 		return nil, errors.New("rot: the simulated disk is open")
 	}
-	// Opening moves the log into tables.
+	// Opening the disk flushes the log to tables.
 	e, err := d.Open()
 	if err != nil {
 		return nil, err
@@ -107,17 +110,18 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 			if err != nil && !pebble.IsCorruptionError(err) {
 				return nil, fmt.Errorf("rot: table %s: %w", tableName(t), err)
 			}
-			// Of a table that is damaged already, those up to the damage will do.
+			// If the table is already corrupt, use the blocks that precede the corruption.
 			found = append(found, slices.DeleteFunc(blocks, func(b *Block) bool { return !fits(e, b) })...)
 		}
 	}
 	return found, nil
 }
 
-// blockTrailer is the length of what follows each block: how it is compressed, and its checksum.
+// blockTrailer is the length of the trailer after each block: compression type and checksum.
 const blockTrailer = 5
 
-// blocksOf finds the blocks of a table. If one of them is damaged it returns those before it, and an error.
+// blocksOf returns the data blocks of a table. If a block is corrupt, it returns the preceding
+// blocks and an error.
 func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
 	r, err := openTable(d.fs, folder+"/"+tableName(t))
 	if err != nil {
@@ -128,7 +132,8 @@ func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
 	if err != nil {
 		return nil, err
 	}
-	// Tables begin with their blocks of data, so what lies up to the end of a key's block tells where that ends.
+	// A table starts with its data blocks, so the disk usage up to a key equals the end offset of
+	// that key's block.
 	at := map[uint64]int{}
 	for i, h := range layout.Data {
 		at[h.Offset+h.Length+blockTrailer] = i
@@ -159,10 +164,10 @@ func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
 	return found, it.Error()
 }
 
-// flip turns one bit of a file round, on the disk and in every open copy.
+// flip inverts one bit of a file, on disk and for all open handles.
 func (fs *crashFS) flip(name string, at int) { fs.flipBit(name, at, 0) }
 
-// flipBit is flip for one of the eight bits of a byte.
+// flipBit inverts the given bit (0 to 7) of the byte at offset at.
 func (fs *crashFS) flipBit(name string, at int, bit uint) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

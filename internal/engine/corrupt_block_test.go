@@ -14,7 +14,7 @@ import (
 
 func anyBlock(*Block) bool { return true }
 
-// rotten returns a disk with keys k000 to k499, of which those in one block are lost, and one of these.
+// rotten returns a disk with the keys k000 to k499 and one corrupt block, and a key in that block.
 func rotten(t *testing.T, n uint64) (*SimDisk, *Engine, string) {
 	t.Helper()
 	d := NewSimDisk()
@@ -63,7 +63,7 @@ func TestRotIsNoticed(t *testing.T) {
 func TestExciseRemovesRot(t *testing.T) {
 	t.Parallel()
 	d, e, key := rotten(t, 5)
-	// Cutting through the damaged block fails and changes nothing.
+	// An excision that splits the corrupt block fails and has no effect.
 	lo, hi := DataRange([]byte(key+"+"), []byte("k499"))
 	require.True(t, corrupt(e.Excise(lo, hi)))
 	lo, hi = DataRange([]byte("k010"), []byte("k490"))
@@ -77,7 +77,7 @@ func TestExciseRemovesRot(t *testing.T) {
 		return pairs
 	}
 	require.Equal(t, 20, count(e))
-	// Life goes on, through flushes, compactions and crashes.
+	// The engine keeps working through flushes, compactions and crashes.
 	b := e.NewBatch()
 	for i := range 3000 {
 		b.Put(DataKey(fmt.Appendf(nil, "k%05d", i)), bytes.Repeat([]byte{1}, 1000))
@@ -89,8 +89,8 @@ func TestExciseRemovesRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestRotBesideWhatAStoreNeeds: the first block of the data is damaged. Reads of other key spaces do not come to it,
-// though what they look for is nowhere and would be next to it.
+// TestRotBesideWhatAStoreNeeds corrupts the first data block and checks that reads of other key
+// spaces do not touch it, even for missing keys that would sort next to it.
 func TestRotBesideWhatAStoreNeeds(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -115,7 +115,8 @@ func TestRotBesideWhatAStoreNeeds(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestExciseAtTheEndOfATable: a damaged block at which a table ends can be cut out with all that may lie behind it.
+// TestExciseAtTheEndOfATable checks that a corrupt last block can be excised together with all keys
+// after it.
 func TestExciseAtTheEndOfATable(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -124,7 +125,7 @@ func TestExciseAtTheEndOfATable(t *testing.T) {
 	for i := range 500 {
 		b.Put(DataKey(fmt.Appendf(nil, "k%03d", i)), bytes.Repeat([]byte{byte(i)}, 40))
 	}
-	// What was deleted reaches as far as data can, and so does the table.
+	// The range tombstone extends to the end of the data key space, and so does the table.
 	lo, hi := DataRange([]byte("l"), nil)
 	b.DeleteRange(lo, hi)
 	e.Commit(b)
@@ -141,8 +142,8 @@ func TestExciseAtTheEndOfATable(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestExciseBehindWhatWasExcised: a damaged block that was cut out is still in the file, and the last thing there
-// before the next cut.
+// TestExciseBehindWhatWasExcised checks an excision that directly follows a corrupt block which was
+// already excised but is still in the file.
 func TestExciseBehindWhatWasExcised(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -156,7 +157,7 @@ func TestExciseBehindWhatWasExcised(t *testing.T) {
 	for i := range 500 {
 		b.Put(DataKey(fmt.Appendf(nil, "k%03d", i)), bytes.Repeat([]byte{byte(i)}, 40))
 	}
-	b.Put(DataKey([]byte("k5")), make([]byte, 10_000)) // ends its block
+	b.Put(DataKey([]byte("k5")), make([]byte, 10_000)) // last key of its block
 	b.Put(DataKey([]byte("q")), []byte("stays"))
 	lo, hi := DataRange([]byte("l"), []byte("q"))
 	b.DeleteRange(lo, hi)
@@ -193,8 +194,8 @@ func TestLifeWithRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestCompactionMeetsRot: nobody reads the block but a compaction, and it tells of it, each time anew until the block
-// is gone.
+// TestCompactionMeetsRot checks that a compaction reports a corrupt block that no read has touched,
+// and reports it again until the block is excised.
 func TestCompactionMeetsRot(t *testing.T) {
 	t.Parallel()
 	d, e, key := rotten(t, 5)
@@ -226,7 +227,7 @@ func TestCompactionMeetsRot(t *testing.T) {
 	}
 	lo, hi := DataRange([]byte("k010"), []byte("k490"))
 	require.NoError(t, e.Excise(lo, hi))
-	e.TakeDamages() // it flushes first, and a compaction may have come to the block once more
+	e.TakeDamages() // Excise flushes first, so a compaction may have hit the block again
 	fill()
 	require.False(t, e.Damaged())
 	require.NoError(t, d.Close())
@@ -258,8 +259,8 @@ func TestRotWithoutData(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// rottenIn returns a disk with the keys k000 to k499, in one table, and a damaged block that has some of those from one
-// to another.
+// rottenIn returns a disk with the keys k000 to k499 in one table, and a corrupt block that
+// overlaps [from, to).
 func rottenIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 	d := NewSimDisk()
 	e := open(t, d)
@@ -275,9 +276,9 @@ func rottenIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 	return d, open(t, d), block
 }
 
-// TestReadBesideRot: what was deleted hides a damaged block, which stays until it is cut out. A read that comes to it
-// all the same, looking for the end of the range that was deleted, tells in which table it is, and that it has nothing
-// of what was read.
+// TestReadBesideRot checks a corrupt block that is hidden by a range tombstone and remains until it
+// is excised. A scan that hits the block while seeking to the end of the tombstone reports the
+// table, and the block does not affect the scanned range.
 func TestReadBesideRot(t *testing.T) {
 	t.Parallel()
 	d, e, block := rottenIn(t, "k300", "k400")
@@ -304,8 +305,8 @@ func TestReadBesideRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestReadBackToRot: reading back to the beginning of what is left of a table, Pebble looks into the block in front of
-// that, which may be a damaged one that was cut out.
+// TestReadBackToRot checks reverse scans to the start of a partly excised table. Pebble then loads
+// the preceding block, which may be corrupt and already excised.
 func TestReadBackToRot(t *testing.T) {
 	t.Parallel()
 	d, e, block := rottenIn(t, "k300", "k301")
@@ -335,7 +336,7 @@ func TestReadBackToRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// busyFS has all tables compacted before the first one is opened.
+// busyFS compacts all tables before the first one is opened.
 type busyFS struct {
 	vfs.FS
 	e *Engine
@@ -353,7 +354,8 @@ func (fs *busyFS) Open(path string, o ...vfs.OpenOption) (vfs.File, error) {
 	return fs.FS.Open(path, o...)
 }
 
-// TestExciseWhileTablesAreCompacted: in the real world a table may be gone when it is to be looked at.
+// TestExciseWhileTablesAreCompacted checks that Excise tolerates a concurrent compaction that
+// removes a table before Excise opens it.
 func TestExciseWhileTablesAreCompacted(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())

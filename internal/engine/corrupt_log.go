@@ -8,9 +8,9 @@ import (
 	"ordeal/world"
 )
 
-// CorruptLog corrupts the disk while it is closed: of the records that are in the log alone and not in tables yet, it flips a
-// bit of the one numbered n, modulo their number. n also selects the bit. It returns a description, which is empty if there
-// is no such record.
+// CorruptLog flips a bit in a log record that has not been flushed to tables. The disk must be
+// closed. n selects the record, modulo the number of candidates, and the bit. It returns a
+// description of the corruption, or "" if there is no such record.
 func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
 	if d.db != nil {
 		return "", errors.New("rot: the simulated disk is open")
@@ -32,7 +32,7 @@ func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
 	return fmt.Sprintf("damaged record %d of %d, in %s at %d", i+1, count, r.File, at), nil
 }
 
-// Wipe erases the disk, which must be closed. Positions continue from where they were.
+// Wipe erases the disk, which must be closed. It does not reset the position.
 func (d *SimDisk) Wipe() error {
 	if d.db != nil {
 		return errors.New("wipe: the simulated disk is open")

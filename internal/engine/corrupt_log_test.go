@@ -29,17 +29,18 @@ func TestRotLog(t *testing.T) {
 		var damaged *LogDamagedError
 		require.ErrorAs(t, err, &damaged, what)
 		for name, content := range before {
-			d.fs.names[name].data.writeAt(content, 0) // as good as new
+			d.fs.names[name].data.writeAt(content, 0) // undo the corruption
 		}
 	}
 	requireNumbered(t, open(t, d), 10)
 	require.NoError(t, d.Close())
 }
 
-// TestMissingLog: a disk that has lost a file of its log is refused, whatever is in its tables.
+// TestMissingLog checks that Open fails if a log file is missing, regardless of the contents of the
+// tables.
 func TestMissingLog(t *testing.T) {
 	t.Parallel()
-	for _, size := range []int{10, 3000} { // without tables, and with
+	for _, size := range []int{10, 3000} { // without and with tables
 		d := NewSimDisk()
 		numbered(open(t, d), 0, 300, size)
 		require.NoError(t, d.Close())

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// numbered commits the keys 000, 001, … up to n, one a commit, with values of the given size.
+// numbered writes the keys from to n-1, one per commit, with values of the given size.
 func numbered(e *Engine, from, n, valueSize int) {
 	b := e.NewBatch()
 	for i := from; i < n; i++ {
@@ -21,7 +21,7 @@ func numbered(e *Engine, from, n, valueSize int) {
 	}
 }
 
-// requireNumbered checks that exactly the first n numbered keys are there.
+// requireNumbered checks that exactly the first n numbered keys exist.
 func requireNumbered(t *testing.T, e *Engine, n int) {
 	t.Helper()
 	i := 0
@@ -38,9 +38,9 @@ func TestCrashKeepsExactlyWhatItIsTold(t *testing.T) {
 	t.Parallel()
 	for _, valueSize := range []int{
 		0, 10,
-		1000,   // many records a block of the log
+		1000,   // many records per log block
 		20_000, // records that span two blocks
-		60_000, // and three
+		60_000, // records that span three blocks
 	} {
 		for _, torn := range []bool{false, true} {
 			t.Run(fmt.Sprintf("%d bytes, torn %v", valueSize, torn), func(t *testing.T) {
@@ -61,7 +61,7 @@ func TestCrashKeepsExactlyWhatItIsTold(t *testing.T) {
 					e = open(t, d)
 					requireNumbered(t, e, keep)
 
-					// The next life goes on where the last one ended.
+					// The next incarnation continues where the previous one stopped.
 					numbered(e, keep, commits, valueSize)
 					require.Equal(t, uint64(commits), d.Position())
 					requireNumbered(t, e, commits)
@@ -72,10 +72,10 @@ func TestCrashKeepsExactlyWhatItIsTold(t *testing.T) {
 	}
 }
 
-// TestCrashAnywhereInARecord cuts the log at bytes that Crash itself never cuts it at.
+// TestCrashAnywhereInARecord truncates the log at offsets that Crash never chooses.
 func TestCrashAnywhereInARecord(t *testing.T) {
 	t.Parallel()
-	sizes := []int{5, 70_000, 5} // the second one has a segment of its own
+	sizes := []int{5, 70_000, 5} // the second record gets its own segment
 	disk := func() (*SimDisk, []wal.Record) {
 		d := NewSimDisk()
 		e := open(t, d)
@@ -101,7 +101,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 					delete(d.fs.names, later.File)
 				}
 			}
-			delete(d.fs.names, "turns-synced") // it would say that more was synced
+			delete(d.fs.names, "turns-synced") // it would record a later synced position
 			d.fs.syncFolder()
 			d.fs.thaw()
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log cut at byte %d", at)
@@ -122,7 +122,7 @@ func theLog(t *testing.T, d *SimDisk) (records []wal.Record) {
 
 func TestCrashAtTheEndOfASegment(t *testing.T) {
 	t.Parallel()
-	// The second record ends at the end of a segment, or up to 100 bytes before or behind it.
+	// The second record ends at a segment boundary, or up to 100 bytes before or after it.
 	for short := range 100 {
 		d := NewSimDisk()
 		e := open(t, d)
@@ -188,7 +188,8 @@ func TestLargeBatchIsDurableAtOnce(t *testing.T) {
 
 func TestManyTinyEntriesFitIntoMemory(t *testing.T) {
 	t.Parallel()
-	// The smallest entries are the ones whose nodes matter most. The pacer panics if Pebble's memtable was full before.
+	// Skiplist node overhead matters most for the smallest entries. The pacer panics if Pebble's
+	// memtable fills up first.
 	d := NewSimDisk()
 	e := open(t, d)
 	b := e.NewBatch()
@@ -219,7 +220,7 @@ func TestManyCrashesLeaveFewFiles(t *testing.T) {
 
 func TestDyingDatabaseWritesNothing(t *testing.T) {
 	t.Parallel()
-	// Pebble does not use its own log here, but ends it in order when it is closed.
+	// Pebble's own WAL is unused here, but Pebble writes a trailer to it on a clean close.
 	logs := func(d *SimDisk) (all []byte) {
 		names, err := d.fs.List(folder)
 		require.NoError(t, err)
@@ -267,7 +268,8 @@ func TestCrashInsideAScan(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestNoGoroutineOutlivesADisk does not run in parallel, so that it sees the goroutines of its own disk only.
+// TestNoGoroutineOutlivesADisk is not parallel, so that it sees only the goroutines of its own
+// disk.
 func TestNoGoroutineOutlivesADisk(t *testing.T) {
 	before := goleak.IgnoreCurrent()
 	d := NewSimDisk()
@@ -328,7 +330,8 @@ func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
 	require.Len(t, fs.durable, 4)
 }
 
-// durableContent returns what a crash would leave of a file. The caller must not modify it.
+// durableContent returns the content that a file would have after a crash. The caller must not
+// modify it.
 func (fs *crashFS) durableContent(name string) ([]byte, bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -339,7 +342,7 @@ func (fs *crashFS) durableContent(name string) ([]byte, bool) {
 	return n.data.read(0, n.synced), true
 }
 
-// truncateDurable makes a crash leave only the first length bytes of a file.
+// truncateDurable limits the durable content of a file to length bytes.
 func (fs *crashFS) truncateDurable(name string, length int) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

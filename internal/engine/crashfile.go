@@ -8,7 +8,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// file is an open file of a crashFS, with its own read offset. Writes go to the end.
+// file is an open file of a crashFS, with its own read offset. Write appends.
 type file struct {
 	fs    *crashFS
 	name  string
@@ -100,14 +100,14 @@ func (f *file) Prefetch(int64, int64) error { return nil }
 // Fd implements vfs.File.
 func (f *file) Fd() uintptr { return vfs.InvalidFd }
 
-// dir is the open folder, or its parent, for which Sync does nothing.
+// dir is an open handle to the directory or to its parent. Syncing the parent does nothing.
 type dir struct {
 	file
 	fs   *crashFS
 	path string
 }
 
-// Sync implements vfs.File: the names that the folder shows are durable from now on.
+// Sync implements vfs.File. It makes the current directory entries durable.
 func (d *dir) Sync() error {
 	if d.path == folder {
 		d.fs.syncFolder()
@@ -121,7 +121,7 @@ func (d *dir) SyncData() error { return d.Sync() }
 // Stat implements vfs.File.
 func (d *dir) Stat() (vfs.FileInfo, error) { return d.fs.Stat(d.path) }
 
-// info describes a file. There are no times: they would differ from run to run.
+// info describes a file. It has no timestamps, which would differ between runs.
 type info struct {
 	name string
 	size int64

@@ -12,21 +12,23 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// crashFS is an in-memory file system that can lose power. It has one folder, since Pebble needs no more.
+// crashFS is an in-memory file system that simulates power loss. It has a single directory, which
+// is all that Pebble needs.
 //
-// What survives a crash is what POSIX promises: the bytes of a file that were synced, under the names that the folder
-// had when it was last synced. Only the log of turns writes to other places than the end of a file, and it is only
-// written when all of that becomes durable. So the durable part of a file is a length, and a sync costs nothing.
+// A crash preserves only the state that POSIX guarantees: the synced bytes of each file, under the
+// names that the directory had when it was last synced. Only the engine's log writes anywhere but
+// at the end of a file, and only when all of those writes become durable. The durable part of a
+// file is therefore a prefix, and a sync only records its length.
 type crashFS struct {
 	mu sync.Mutex
-	// names is what the folder shows; durable is what it holds after a crash.
+	// names holds the current directory entries; durable holds those that survive a crash.
 	names, durable map[string]*inode
-	// frozen is set when the power fails: from then on nothing changes, even if a database that is being closed still
-	// writes.
+	// frozen is set on power loss. Writes are then ignored, including those of a database that is
+	// being closed.
 	frozen  bool
 	locked  bool
 	trouble diskTrouble
-	// syncsFail says that no sync writes anything.
+	// syncsFail makes every sync fail without writing anything.
 	syncsFail bool
 }
 
@@ -34,25 +36,25 @@ type crashFS struct {
 type inode struct {
 	data   chunks
 	synced int
-	// lostPages are the parts that reads show, and that the disk does not have.
+	// lostPages are the pages that are visible to reads but never reached the disk.
 	lostPages []page
 }
 
-// folder is the one folder.
+// folder is the path of the only directory.
 const folder = "/disk"
 
 func newCrashFS() *crashFS {
 	return &crashFS{names: map[string]*inode{}, durable: map[string]*inode{}}
 }
 
-// freeze cuts the power.
+// freeze simulates power loss.
 func (fs *crashFS) freeze() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.frozen = true
 }
 
-// thaw restores the power: the folder holds what was durable.
+// thaw ends the power loss and resets the directory to its durable state.
 func (fs *crashFS) thaw() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -66,8 +68,9 @@ func (fs *crashFS) thaw() {
 	fs.frozen, fs.locked = false, false
 }
 
-// syncFolder makes durable what the folder shows. Pebble does so for names that it needs, but leaves it to the file
-// system when a removed name is gone for good; without this, a disk that crashes often would collect old files.
+// syncFolder makes the current directory entries durable. Pebble syncs the directory after creating
+// files but not after removing them, so without this a disk that crashes often would accumulate
+// obsolete files.
 func (fs *crashFS) syncFolder() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -76,7 +79,8 @@ func (fs *crashFS) syncFolder() {
 	}
 }
 
-// base maps a path to a name in the folder; inside is false for the folder itself and for everything outside.
+// base returns the name of p within the directory. inside is false for the directory itself and for
+// paths outside it.
 func base(p string) (name string, inside bool) {
 	dir, name := path.Split(path.Clean(p))
 	return name, path.Clean(dir) == folder
@@ -93,7 +97,8 @@ func (fs *crashFS) Create(p string, _ vfs.DiskWriteCategory) (vfs.File, error) {
 	return fs.put("create", p, &inode{})
 }
 
-// put gives a name in the folder to n. A frozen folder does not change, but the file can still be used.
+// put links n into the directory. If the file system is frozen, the directory is unchanged but the
+// returned file is usable.
 func (fs *crashFS) put(op, p string, n *inode) (vfs.File, error) {
 	name, inside := base(p)
 	if !inside {
@@ -129,7 +134,8 @@ func (fs *crashFS) find(op, p string) (*inode, string, error) {
 	return n, name, nil
 }
 
-// OpenReadWrite implements vfs.FS. Pebble does not use it as we use Pebble, but the log of turns does.
+// OpenReadWrite implements vfs.FS. Only the engine's log uses it; Pebble does not in this
+// configuration.
 func (fs *crashFS) OpenReadWrite(p string, _ vfs.DiskWriteCategory, _ ...vfs.OpenOption) (vfs.File, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -193,7 +199,8 @@ func (fs *crashFS) Rename(oldPath, newPath string) error {
 	return err
 }
 
-// ReuseForWrite implements vfs.FS. The new file is empty: old content behind a new log's end would only cost memory.
+// ReuseForWrite implements vfs.FS. The new file is empty, because keeping the old content would
+// only waste memory.
 func (fs *crashFS) ReuseForWrite(oldPath, newPath string, c vfs.DiskWriteCategory) (vfs.File, error) {
 	if err := fs.Remove(oldPath); err != nil {
 		return nil, err
@@ -201,7 +208,7 @@ func (fs *crashFS) ReuseForWrite(oldPath, newPath string, c vfs.DiskWriteCategor
 	return fs.Create(newPath, c)
 }
 
-// MkdirAll implements vfs.FS. The folder is there from the start.
+// MkdirAll implements vfs.FS. The directory always exists.
 func (fs *crashFS) MkdirAll(p string, _ os.FileMode) error {
 	if c := path.Clean(p); c != folder && c != path.Dir(folder) {
 		return &os.PathError{Op: "mkdir", Path: p, Err: errors.ErrUnsupported}
@@ -209,7 +216,7 @@ func (fs *crashFS) MkdirAll(p string, _ os.FileMode) error {
 	return nil
 }
 
-// Lock implements vfs.FS. There is only one lock, as there is only one folder.
+// Lock implements vfs.FS. There is a single lock, for the single directory.
 func (fs *crashFS) Lock(p string) (io.Closer, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -230,7 +237,7 @@ func (l *lock) Close() error {
 	return nil
 }
 
-// List implements vfs.FS. Names come in order, so that nothing above depends on the order of a map.
+// List implements vfs.FS. Names are sorted, so that callers do not depend on map order.
 func (fs *crashFS) List(p string) ([]string, error) {
 	if path.Clean(p) != folder {
 		return nil, notExist("list", p)
@@ -263,7 +270,7 @@ func (fs *crashFS) PathJoin(elem ...string) string { return path.Join(elem...) }
 // PathDir implements vfs.FS.
 func (fs *crashFS) PathDir(p string) string { return path.Dir(p) }
 
-// GetDiskUsage implements vfs.FS. The disk has plenty of space, or none.
+// GetDiskUsage implements vfs.FS. It reports either ample free space or none.
 func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -12,43 +12,43 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Damage is a table with a corrupt block. Which keys the block has is not known, but Harms tells whether it prevents
-// reading a given range.
+// Damage identifies a table with a corrupt block. The block's keys are unknown, but
+// [Engine.Affects] reports whether it prevents reading a given range.
 type Damage struct {
-	// table is the name of the file. Its keys are those of [start, last].
+	// table is the file name. The table's keys are in [start, last].
 	table       string
 	start, last []byte
 }
 
-// Known says whether the table is known: an error may not name it.
+// Known reports whether the table was identified. Not every corruption error names a table.
 func (d Damage) Known() bool { return d.table != "" }
 
-// same says whether both are of one table.
+// same reports whether d and o refer to the same table.
 func (d Damage) same(o Damage) bool { return o.table == d.table && bytes.Equal(o.start, d.start) }
 
-// Range returns the keys that the table may have: [start, end).
+// Range returns the bounds of the table's keys as [start, end).
 func (d Damage) Range() (start, end []byte) { return d.start, append(slices.Clone(d.last), 0) }
 
-// maxDamages bounds the damages that wait for TakeDamages. One that is dropped is found again by the next read or
-// compaction.
+// maxDamages bounds the number of reports queued for TakeDamages. A dropped report is rediscovered
+// by the next read or compaction.
 const maxDamages = 64
 
-// damages are the corrupt tables that compactions have found, and those that reads have reported.
+// damages tracks the corrupt tables found by compactions or reported by reads.
 type damages struct {
 	mu    sync.Mutex
 	found []Damage
-	// known are the latest maxDamages of all that were met, taken or not.
+	// known holds the latest maxDamages reports, whether or not they were taken.
 	known []Damage
 }
 
-// compacted records the corrupt table that a compaction has failed on, if there is one.
+// compacted records the corrupt table, if any, that made a compaction fail.
 func (ds *damages) compacted(info pebble.CompactionInfo) {
 	if d := damageOf(info.Err); d.Known() {
 		ds.add(d)
 	}
 }
 
-// damageOf returns the corrupt table that an error of Pebble names, if there is one.
+// damageOf returns the corrupt table named by a Pebble error, or the zero Damage.
 func damageOf(err error) Damage {
 	at := pebble.ExtractDataCorruptionInfo(err)
 	if at == nil {
@@ -57,7 +57,7 @@ func damageOf(err error) Damage {
 	return Damage{table: filepath.Base(at.Path), start: slices.Clone(at.Bounds.Start), last: slices.Clone(at.Bounds.End.Key)}
 }
 
-// add keeps a damage until it is taken.
+// add queues d for TakeDamages.
 func (ds *damages) add(d Damage) {
 	ds.remember(d)
 	ds.mu.Lock()
@@ -75,19 +75,20 @@ func (ds *damages) remember(d Damage) {
 	ds.known = append(ds.known[max(0, len(ds.known)+1-maxDamages):], d)
 }
 
-// forget is for an excision, which leaves the damaged file to the parts of its table that stay. What is left of a damage is
-// met again.
+// forget clears the known corruptions after an excision, because the remaining parts of a table
+// still refer to the corrupt file. Any corruption that remains is rediscovered.
 func (ds *damages) forget() {
 	ds.mu.Lock()
 	defer ds.mu.Unlock()
 	ds.known = nil
 }
 
-// RememberDamage keeps the damage that a read has found for DamageIn only.
+// RememberDamage records corruption found by a read for DamageIn, without queuing it for
+// TakeDamages.
 func (e *Engine) RememberDamage(d Damage) { e.damages.remember(d) }
 
-// DamageIn says whether a damaged block that was met since the last excision prevents reading [start, end). It reports such a
-// block again, so that it is cut out in the end.
+// DamageIn reports whether a corrupt block found since the last excision prevents reading [start,
+// end). It queues such a block for TakeDamages again, so that it is eventually excised.
 func (e *Engine) DamageIn(start, end []byte) bool {
 	e.damages.mu.Lock()
 	known := slices.Clone(e.damages.known)
@@ -99,18 +100,19 @@ func (e *Engine) DamageIn(start, end []byte) bool {
 	return i >= 0
 }
 
-// Damaged says whether TakeDamages has anything to return.
+// Damaged reports whether TakeDamages would return anything.
 func (e *Engine) Damaged() bool {
 	e.damages.mu.Lock()
 	defer e.damages.mu.Unlock()
 	return len(e.damages.found) > 0
 }
 
-// ReportDamage adds the damage that a read has found to those of compactions, for TakeDamages.
+// ReportDamage queues corruption found by a read for TakeDamages.
 func (e *Engine) ReportDamage(d Damage) { e.damages.add(d) }
 
-// TakeDamages returns the corrupt tables that compactions have failed on since the last call, and those that were
-// reported, at most maxDamages. The caller must excise the damaged blocks: compactions of such a table fail until then.
+// TakeDamages returns up to maxDamages corrupt tables that compactions found or callers reported
+// since the last call. The caller must excise the corrupt blocks; until then, compactions of these
+// tables fail.
 func (e *Engine) TakeDamages() []Damage {
 	e.damages.mu.Lock()
 	defer e.damages.mu.Unlock()
@@ -119,8 +121,8 @@ func (e *Engine) TakeDamages() []Damage {
 	return found
 }
 
-// Affects says whether a damaged block of d prevents reading [start, end). It reads all keys of the table in that range.
-// A table that is gone does no harm.
+// Affects reports whether a corrupt block of d prevents reading [start, end). It reads all of the
+// table's keys in that range. It returns false if the table no longer exists.
 func (e *Engine) Affects(d Damage, start, end []byte) bool {
 	path := e.fs.PathJoin(e.folder, d.table)
 	if _, err := e.fs.Stat(path); err != nil {

@@ -3,7 +3,9 @@ package engine
 import (
 	"errors"
 	"fmt"
-	"sync"        //tidy:sync the real world syncs and closes a disk from other goroutines than the one that commits
+	// tidy:sync the real world syncs and closes a disk from other goroutines than the one that
+	// commits
+	"sync"
 	"sync/atomic" //tidy:sync see engine.go
 	"syscall"
 
@@ -13,35 +15,38 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// DirDisk is a folder of the real file system, which one process at a time can open. Sync, Position and Close may be
-// called while other goroutines read and commit; only Close needs them to be done.
+// DirDisk is a Disk in a directory of the real file system. Only one process can open it at a time.
+// Sync and Position may be called concurrently with reads and commits; Close must not be.
 type DirDisk struct {
 	path string
-	// open guards db: syncs hold it shared, so that none meets a database that is being closed.
+	// open guards db. Sync holds it for reading, so that it never uses a database that is being
+	// closed.
 	open  sync.RWMutex
 	db    database
 	log   *engineLog
 	views *views
-	// compactions runs those of db.
+	// compactions schedules the compactions of db.
 	compactions *scheduler
-	// lock is the folder's lock file.
+	// lock is the directory's lock file.
 	lock *pebble.Lock
-	// sizes are those of the log.
+	// sizes configures the log.
 	sizes logSizes
-	// full is called when a write fails for want of space, by any goroutine of Pebble, before Pebble retries.
+	// full is called when a write fails with ENOSPC, before Pebble retries. It may run on any of
+	// Pebble's goroutines.
 	full func()
-	// under is the file system of the folder.
+	// under is the underlying file system.
 	under vfs.FS
-	// committed counts from the first opening by this process: a position only ever gets compared within a process.
+	// committed counts commits since this process first opened the disk. Positions are only
+	// compared within a process.
 	committed atomic.Uint64
 }
 
 var _ Disk = (*DirDisk)(nil)
 
-// NewDirDisk returns the disk in the folder path, which Open creates if need be.
+// NewDirDisk returns a disk in the directory path. Open creates the directory if necessary.
 func NewDirDisk(path string) *DirDisk {
 	return &DirDisk{path: path, sizes: dirTurns, under: vfs.Default, full: func() {
-		// Pebble would retry for ever and block all commits meanwhile.
+		// Pebble would retry forever and block all commits in the meantime.
 		panic(&FailedError{What: "write to disk " + path, Cause: syscall.ENOSPC})
 	}}
 }
@@ -63,7 +68,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 	}, nil
 }
 
-// take opens the folder. If it fails, leave closes what it has opened.
+// take locks and opens the directory. If it fails, the caller must call leave.
 func (d *DirDisk) take(found *damages) (err error) {
 	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
 		return err
@@ -93,18 +98,18 @@ func (d *DirDisk) take(found *damages) (err error) {
 	fs.log.Store(d.log.log)
 	flushed.Store(d.log)
 	if replayed {
-		// Lives that end soon must not leave a log that grows from one to the next.
+		// Flush, so that the log does not keep growing across short-lived incarnations.
 		_, err = d.db.(*pebble.DB).AsyncFlush()
 	}
 	return err
 }
 
-// leave closes what take has opened.
+// leave closes everything that take opened.
 func (d *DirDisk) leave() (err error) {
 	db, turns, lock := d.db, d.log, d.lock
 	d.db, d.log, d.lock = nil, nil, nil
 	if db != nil {
-		err = db.Close() // it may still be flushing, and need the log
+		err = db.Close() // it may still be flushing, which needs the log
 	}
 	if turns != nil {
 		err = errors.Join(err, turns.log.Close())
@@ -118,7 +123,7 @@ func (d *DirDisk) leave() (err error) {
 // Position implements world.Disk. It counts the commits of this process.
 func (d *DirDisk) Position() uint64 { return d.committed.Load() }
 
-// Sync implements world.Disk. Concurrent syncs share the work.
+// Sync implements world.Disk. Concurrent syncs are coalesced.
 func (d *DirDisk) Sync() error {
 	d.open.RLock()
 	defer d.open.RUnlock()
@@ -135,13 +140,14 @@ func (d *DirDisk) Sync() error {
 	return nil
 }
 
-// Crash panics: only the simulated world can take the power from a disk. The real one kills processes.
+// Crash panics, because only the simulator can cut a disk's power. To crash a real disk, kill its
+// process.
 func (d *DirDisk) Crash(uint64, bool) uint64 {
 	panic(fmt.Sprintf("engine: disk %s is real and can't be crashed; kill its process instead", d.path))
 }
 
-// Close implements world.Disk. It syncs the log, which the next opening replays; a flush would wait for ever on a full
-// disk.
+// Close implements world.Disk. It syncs the log, which the next Open replays. It does not flush,
+// because a flush would block forever on a full disk.
 func (d *DirDisk) Close() error {
 	d.open.Lock()
 	defer d.open.Unlock()
@@ -155,8 +161,8 @@ func (d *DirDisk) Close() error {
 	return nil
 }
 
-// dirTurns are the sizes of the log of a real disk. Files are written full a MiB at a time, since a small store should
-// take little room.
+// dirTurns configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
+// small store uses little space.
 var dirTurns = logSizes{
 	Options: wal.Options{SegmentBytes: 16 << 20, FillBytes: 1 << 20, FreeMax: 16},
 	Spare:   64 << 20, Move: 1 << 20, Grow: 128 << 20, Wait: 8 << 20,
@@ -164,20 +170,23 @@ var dirTurns = logSizes{
 
 const (
 	dirCacheBytes = 64 << 20
-	// dirMemTableBytes is how much data Pebble collects before it flushes. It begins with less and doubles that with use.
-	// Each write searches there, which costs the more the less of it the processor's caches hold: see BenchmarkBusyDisk.
+	// dirMemTableBytes is the maximum memtable size. Pebble starts with a smaller memtable and
+	// doubles it as needed. Every write searches the memtable, which gets slower once it exceeds
+	// the CPU caches; see BenchmarkBusyDisk.
 	dirMemTableBytes = 8 << 20
-	// dirMemTables is how many memtables may wait for their flush before commits are held up.
+	// dirMemTables is the number of memtables that may await a flush before commits stall.
 	dirMemTables = 8
-	// dirCompactions is how many compactions may run at once.
+	// dirCompactions is the maximum number of concurrent compactions.
 	dirCompactions = 2
-	// dirL0Compact and dirL0Stop are how many overlapping young tables start a compaction, and hold up commits.
+	// dirL0Compact and dirL0Stop are the numbers of overlapping L0 tables that trigger a compaction
+	// and stall commits, respectively.
 	dirL0Compact = 8
 	dirL0Stop    = 100
 )
 
-// dirOptions are the options for a store that shares its machine with a few others. The caller must set the file
-// system: Pebble's default one starts goroutines that outlive a failed opening.
+// dirOptions returns the Pebble options for a store that shares its machine with a few others. The
+// caller must set the file system, because Pebble's default starts goroutines that outlive a failed
+// Open.
 func dirOptions(found *damages) *pebble.Options {
 	o := &pebble.Options{
 		FormatMajorVersion:          formatVersion,

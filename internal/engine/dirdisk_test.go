@@ -29,7 +29,7 @@ func TestDirDiskSyncedCommitsSurviveAKill(t *testing.T) {
 	commit(e, [2]string{"synced", "1"})
 	require.NoError(t, d.Sync())
 
-	// What a killed process leaves is what its files hold at that moment.
+	// Copying the files captures the state that a killed process would leave.
 	left := t.TempDir()
 	require.NoError(t, os.CopyFS(filepath.Join(left, "copy"), os.DirFS(d.path)))
 	require.NoError(t, d.Close())
@@ -57,8 +57,7 @@ func TestDirDiskErrors(t *testing.T) {
 	require.ErrorContains(t, err, file)
 }
 
-// TestDirDiskFromManyGoroutines is for the race detector: writers commit and read while others sync, and close at the
-// end.
+// TestDirDiskFromManyGoroutines commits, reads and syncs concurrently, for the race detector.
 func TestDirDiskFromManyGoroutines(t *testing.T) {
 	t.Parallel()
 	const writers, commits = 4, 50

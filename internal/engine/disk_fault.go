@@ -9,17 +9,18 @@ import (
 	"ordeal/world"
 )
 
-// FailedError says that the disk has failed as a whole, not only some blocks. An engine panics with it, since a node
-// that can't read or write its disk can't go on. Everything acknowledged before is on the disk.
+// FailedError reports that the whole disk has failed, as opposed to individual blocks. An engine
+// panics with it, because a node that cannot read or write its disk cannot continue. All previously
+// acknowledged writes are on the disk.
 type FailedError struct {
-	// What was being done, and the disk's error.
+	// What is the failed operation, and Cause is the disk's error.
 	What  string
 	Cause error
 }
 
 var _ world.DiskFailure = (*FailedError)(nil)
 
-// The kinds of failures that have a name.
+// Failure kinds returned by [FailedError.DiskFailure].
 const (
 	DiskFull       = "disk full"
 	DiskUnreadable = "disk unreadable"
@@ -50,51 +51,53 @@ func (e *FailedError) DiskFailure() string {
 	}
 }
 
-// diskTrouble is the current fault of a simulated disk. It is guarded by the mutex of the file system.
+// diskTrouble is the current fault of a simulated disk. It is guarded by the file system's mutex.
 type diskTrouble struct {
 	world.DiskFault
 	// dead makes everything fail permanently.
 	dead bool
-	// refused counts the operations that failed, and the reports of no free space.
+	// refused counts failed operations and reports of no free space.
 	refused uint64
 }
 
-// InjectFault injects a fault; the zero value ends it. Full makes commits and opening fail. Low
-// makes the disk report no free space. Unreadable fails reads of tables, except for cached blocks,
-// and reads of the Raft entries of earlier incarnations. Faults of fsyncs are up to the simulator.
+// InjectFault injects a fault; the zero value clears it. Full makes commits and Open fail. Low
+// makes the disk report no free space. Unreadable fails reads of uncached table blocks and of Raft
+// entries written by earlier incarnations. Fsync faults are handled by the simulator.
 func (d *SimDisk) InjectFault(f world.DiskFault) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	d.fs.trouble.DiskFault = f
 }
 
-// FailPermanently makes all reads and writes fail with EIO, for good: only Wipe ends that, not Heal or Hurt.
+// FailPermanently makes all reads and writes fail with EIO. Only Wipe clears this fault;
+// ClearFaults and InjectFault do not.
 func (d *SimDisk) FailPermanently() {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	d.fs.trouble = diskTrouble{dead: true}
 }
 
-// Refused returns how many operations have failed since the fault began.
+// Refused returns the number of operations that have failed since the fault began.
 func (d *SimDisk) Refused() uint64 {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	return d.fs.trouble.refused
 }
 
-// ClearFaults ends all faults and returns how many operations have failed since the last call.
+// ClearFaults clears all faults and returns the number of operations that have failed since the
+// last call.
 func (d *SimDisk) ClearFaults() (refused uint64) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
 	refused = d.fs.trouble.refused
 	if d.fs.trouble.dead {
-		return 0 // the count is kept as evidence that the disk is dead
+		return 0 // keep the count as evidence that the disk has failed
 	}
 	d.fs.trouble = diskTrouble{}
 	return refused
 }
 
-// WithoutFaults calls f while all faults are suspended. It is for observers.
+// WithoutFaults calls f with all faults suspended. It is intended for observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
 	was := d.fs.trouble
@@ -108,7 +111,7 @@ func (d *SimDisk) WithoutFaults(f func()) {
 	f()
 }
 
-// room returns ENOSPC if the disk is full, and EIO if it is dead.
+// room returns ENOSPC if the disk is full, and EIO if it has failed permanently.
 func (fs *crashFS) room() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
@@ -123,22 +126,22 @@ func (fs *crashFS) room() error {
 	return why
 }
 
-// readable returns EIO if the file can't be read. The caller holds the mutex.
+// readable returns EIO if the file is unreadable. The caller must hold the mutex.
 func (fs *crashFS) readable(name string) error {
 	if !strings.HasSuffix(name, ".sst") {
-		return nil // the log can be read when a life begins; see entriesReadable
+		return nil // the log is readable at startup; see entriesReadable
 	}
 	return fs.refuse(name)
 }
 
-// entriesReadable returns EIO if old Raft entries can't be read.
+// entriesReadable returns EIO if old Raft entries are unreadable.
 func (fs *crashFS) entriesReadable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	return fs.refuse("the log")
 }
 
-// refuse returns EIO if the disk can't be read. The caller holds the mutex.
+// refuse returns EIO if the disk is unreadable. The caller must hold the mutex.
 func (fs *crashFS) refuse(name string) error {
 	if !fs.trouble.Unreadable && !fs.trouble.dead {
 		return nil

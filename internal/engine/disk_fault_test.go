@@ -53,7 +53,8 @@ func TestFullDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// A dead disk refuses everything, whatever else it is troubled by or healed of, until another one takes its place.
+// TestDeadDisk checks that a permanently failed disk rejects every operation until it is wiped,
+// regardless of other injected or cleared faults.
 func TestDeadDisk(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -88,7 +89,7 @@ func TestUnreadableDisk(t *testing.T) {
 	commit(e, [2]string{string(RaftLogKey(1, 1)), "old"})
 	numbered(e, 0, 100, 100)
 	require.NoError(t, d.Close())
-	e = open(t, d) // nothing of the tables is in memory
+	e = open(t, d) // no table blocks are cached
 	commit(e, [2]string{string(RaftLogKey(1, 2)), "new"})
 	d.InjectFault(world.DiskFault{Unreadable: true})
 	for name, read := range map[string]func(){
@@ -111,7 +112,7 @@ func TestUnreadableDisk(t *testing.T) {
 	e.Commit(b)
 	d.WithoutFaults(func() { requireNumbered(t, e, 100) })
 
-	// A life ends with iterators closed, and the next one has all.
+	// The failed reads leaked no iterators, and the next incarnation has all the data.
 	numbered(e, 100, 101, 10)
 	require.Zero(t, d.Crash(d.Position(), false))
 	require.Positive(t, d.ClearFaults())
@@ -119,7 +120,8 @@ func TestUnreadableDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestUnreadableDiskWhileOpening: what recovery merges may be unreadable too.
+// TestUnreadableDiskWhileOpening checks that Open fails if the tables it compacts during recovery
+// are unreadable.
 func TestUnreadableDiskWhileOpening(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -159,8 +161,8 @@ func TestWipedDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// fullFS is a file system that has no room for tables while it is full. Without room for a log Pebble itself ends the
-// process.
+// fullFS is a file system on which table writes fail with ENOSPC while full is set. Other writes
+// succeed, because Pebble exits the process if it cannot write its log.
 type fullFS struct {
 	vfs.FS
 	full atomic.Bool
@@ -186,7 +188,8 @@ func (f *fullFile) Write(p []byte) (int, error) {
 	return f.File.Write(p)
 }
 
-// TestFullDirDisk: a real disk without room tells so at once, and keeps what was synced.
+// TestFullDirDisk checks that a full real disk reports the failure immediately and keeps all synced
+// data.
 func TestFullDirDisk(t *testing.T) {
 	t.Parallel()
 	path := t.TempDir()
@@ -213,7 +216,7 @@ func TestFullDirDisk(t *testing.T) {
 	fs.full.Store(true)
 	_, err := d.db.(*pebble.DB).AsyncFlush()
 	require.NoError(t, err)
-	<-told // Pebble tries again and again
+	<-told // Pebble keeps retrying
 	fs.full.Store(false)
 	require.NoError(t, d.db.Flush())
 	require.NoError(t, d.Close())

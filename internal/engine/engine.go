@@ -1,35 +1,41 @@
-// Package engine is the storage of a node: one ordered key-value space, written in atomic batches.
+// Package engine implements a node's storage: a single ordered key-value space, written in atomic
+// batches.
 //
-// # Visible is not durable
+// # Visibility and durability
 //
-// Engine.Commit makes a batch visible to reads at once and appends it to a log, but does not wait for the disk. The caller sets a barrier with its world (world.Effects.Sync), and the world learns from Disk.Position
-// how far the barrier has to reach. Batches become durable in the order of their commits, never one without all before
-// it.
+// [Engine.Commit] makes a batch visible to reads immediately and appends it to a write-ahead log,
+// but does not wait for the disk. The caller requests a barrier from its world
+// (world.Effects.Sync), which uses Disk.Position to determine the commits that the barrier must
+// cover. Batches become durable in commit order.
 //
-// # Where things are
+// # Layout
 //
-// Pebble has everything but Raft entries. It has no log of its own: the log of turns has all batches, and Pebble gets
-// those again after a crash that it had not moved into tables. Entries are in that log alone, and a map in memory says
-// where (engine_log.go, release.go). Callers see one key space.
+// Pebble stores everything except Raft entries, and its own WAL is disabled. The engine's log holds
+// all batches, and recovery replays those that Pebble had not flushed. Raft entries are stored only
+// in that log and located through an in-memory index (engine_log.go, release.go). Callers see a
+// single key space.
 //
-// # Two disks
+// # Disks
 //
-// A Disk outlives the engines opened on it, as a machine's disk outlives its crashes. DirDisk is a folder of the real
-// file system. SimDisk is Pebble as well, on a file system in memory that can lose power: a crash keeps an exact number
-// of commits, chosen by the caller, and may leave a torn record behind them. For one sequence of commits, crashes and
-// openings a SimDisk always has the same content, whatever the goroutines inside Pebble do meanwhile.
+// A [Disk] outlives the engines opened on it, just as a physical disk survives crashes. [DirDisk]
+// is a directory in the real file system. [SimDisk] runs Pebble on an in-memory file system that
+// simulates power loss: a crash keeps an exact number of commits, chosen by the caller, and may
+// leave a torn record after them. A given sequence of commits, crashes and opens always produces
+// the same SimDisk content, regardless of how Pebble's goroutines are scheduled.
 //
 // # Errors
 //
-// An engine whose disk fails can't say any more what it holds, so reads and commits panic with what failed and where.
-// Opening, syncing and closing return errors, and so do Read, ReadRange and views if a block does not have the checksum
-// that was written with it: that takes some keys away, not all. Nothing but this package imports Pebble.
+// After a disk failure the engine's content is unknown, so reads and commits panic with a
+// [*FailedError]. Open, Sync and Close return errors. Read, ReadRange and views return a
+// [*CorruptError] on a checksum mismatch, because that affects only some keys. No other package
+// imports Pebble.
 package engine
 
 import (
 	"fmt"
 	"math"
-	"sync/atomic" //tidy:sync the world counts commits from another goroutine than the one that makes them
+	// tidy:sync the world counts commits from another goroutine than the one that makes them
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -37,36 +43,36 @@ import (
 	"ordeal/world"
 )
 
-// formatVersion is the format of everything that engines write. It is pinned so that an update of Pebble changes no
-// bytes behind our back; raising it is a decision, since a disk can't go back.
+// formatVersion is the on-disk format. It is pinned so that upgrading Pebble does not silently
+// change the format; raising it is irreversible for existing disks.
 const formatVersion = pebble.FormatTableFormatV6
 
-// Disk is where a node keeps its data. There is one per node, and it survives crashes of the node.
+// Disk is a node's persistent storage. Each node has one, and it survives crashes of the node.
 type Disk interface {
 	world.Disk
-	// Open starts a life on the disk with everything that is durable on it. It fails if the disk is open already or
-	// if what is on it can't be read.
+	// Open recovers the durable state and returns an engine for it. It fails if the disk is already
+	// open or its content is unreadable.
 	Open() (*Engine, error)
 }
 
-// Engine is an open disk. In the simulated world one goroutine uses it. In the real world goroutines may read and
-// commit at the same time, each with batches of its own.
+// Engine is an open disk. In simulation it is used by a single goroutine. On a real disk,
+// goroutines may read and commit concurrently, each with its own batches.
 type Engine struct {
 	db  database
 	log *engineLog
-	// fs and folder are where Pebble keeps its tables.
+	// fs and dir locate Pebble's tables.
 	fs     vfs.FS
 	folder string
-	// committed belongs to the disk, so that it goes on counting in the engine's next life.
+	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
-	// pace keeps Pebble from flushing at moments of its own choice. Nil in the real world.
+	// pace makes Pebble's flushes deterministic. It is nil on a real disk.
 	pace *flushScheduler
 	// views are closed with the disk.
 	views   *views
 	damages *damages
 }
 
-// UsedBytes is about how many bytes the disk is used for, without its log.
+// UsedBytes returns the approximate disk usage in bytes, excluding the log.
 func (e *Engine) UsedBytes() uint64 {
 	if e.pace != nil {
 		return uint64(*e.pace.tables + e.pace.held)
@@ -78,7 +84,7 @@ func (e *Engine) UsedBytes() uint64 {
 	return n
 }
 
-// FreeBytes is how many bytes the disk has left, whoever uses the others; all there could be if it does not tell.
+// FreeBytes returns the free space of the file system in bytes, or math.MaxUint64 if it is unknown.
 func (e *Engine) FreeBytes() uint64 {
 	u, err := e.fs.GetDiskUsage(e.folder)
 	if err != nil {
@@ -87,13 +93,14 @@ func (e *Engine) FreeBytes() uint64 {
 	return u.AvailBytes
 }
 
-// NewBatch returns an empty batch for this engine. It can be reused: Commit empties it.
+// NewBatch returns an empty batch for this engine. Commit resets the batch, so it can be reused.
 func (e *Engine) NewBatch() *Batch {
 	return &Batch{batch: e.db.(*pebble.DB).NewBatch()}
 }
 
-// Commit applies b atomically and empties it. Reads see it at once; a crash may still lose it until the disk has been
-// synced. An empty batch is no commit. Commit panics with a *FailedError if Pebble fails, as it does on a full disk.
+// Commit applies b atomically and resets it. The writes are visible immediately, but a crash may
+// lose them until the disk is synced. Committing an empty batch does nothing. Commit panics with a
+// *FailedError if Pebble fails, for example on a full disk.
 func (e *Engine) Commit(b *Batch) {
 	if b.Empty() {
 		return

@@ -15,49 +15,53 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// engineLog is the log of an engine, and what it needs to know of the log. A commit is one record: the operations on Raft
-// entries, and the batch for Pebble, which has no log of its own. After a crash the batches are given to Pebble again
-// that it had in memory only, and so the disk is as it was after some commit.
+// engineLog is an engine's write-ahead log and its index. Each commit is one record, holding the
+// operations on Raft entries and the batch for Pebble, whose own WAL is disabled. Recovery replays
+// the batches that Pebble had not flushed, which restores the state as of some commit.
 type engineLog struct {
 	log   *wal.Log
 	sizes logSizes
-	// readable is for simulated disks: it may refuse to read entries of segments up to old, which earlier lives have written.
+	// readable is set on simulated disks. It may fail reads from segments up to old, which were
+	// written by earlier incarnations.
 	readable func() error
 	old      uint32
 
 	mu      sync.RWMutex
 	entries *entries
-	// applying are the numbers of the records whose batches are being given to Pebble, ascending.
+	// applying holds the sequence numbers, in ascending order, of the records whose batches are
+	// being applied to Pebble.
 	applying []uint64
 
-	// flushed is set when Pebble has flushed: parts of the log may be needless. grown is how much of the log is not flushed,
-	// and asked is set when Pebble was told to flush that.
+	// flushed is set after a Pebble flush, when parts of the log may have become obsolete. grown is
+	// the number of unflushed bytes in the log, and the other flag is set once a flush of them has
+	// been requested.
 	flushed, asked atomic.Bool
 	grown          atomic.Int64
 }
 
-// logSizes are the sizes of a log of turns.
+// logSizes configures an engine's log. All sizes are in bytes.
 type logSizes struct {
 	wal.Options
-	// Spare is how many bytes old segments may have that nobody needs, besides as many as are needed.
+	// Spare is the amount of garbage allowed in old segments, on top of an amount equal to the live
+	// data.
 	Spare int64
-	// Move is how many bytes are copied forward at a time, so that nobody waits long.
+	// Move bounds the amount of live data copied forward in one step, to limit latency.
 	Move int64
-	// Grow is how long the log may get before Pebble has to flush, and Wait how much of it may be in memory only. 0 is no
-	// bound: simulated disks flush at amounts of their own.
+	// Grow is the log size that triggers a Pebble flush, and Wait is the amount that may be
+	// buffered in memory. Zero means no limit; simulated disks schedule their own flushes.
 	Grow int64
 	Wait int
 }
 
-// markerKey is a key outside of all key spaces. Each batch for Pebble sets it to the number of a record up to which Pebble
-// has all batches, if it has this one. Pebble flushes batches whole and in their order, so the marker in its tables tells
-// from where on the log must be applied again.
+// markerKey lies outside all key spaces. Each Pebble batch sets it to a sequence number such that,
+// if Pebble has this batch, it also has all batches up to that number. Pebble flushes whole batches
+// in order, so the marker in its tables determines where replay must start.
 var markerKey = []byte{0}
 
-// firstKey is the first key behind the marker.
+// firstKey is the first key after markerKey.
 var firstKey = []byte{0, 0}
 
-// LogDamagedError says that the log does not hold what was synced to it.
+// LogDamagedError reports that the log has lost or corrupted synced records.
 type LogDamagedError = wal.DamagedError
 
 // commit writes b to the log and applies it.
@@ -65,7 +69,7 @@ func (t *engineLog) commit(db database, b *Batch) error {
 	t.mu.Lock()
 	seq := t.log.Next()
 	t.applying = append(t.applying, seq)
-	// A batch that another goroutine is still applying may come behind this one in Pebble.
+	// A batch that another goroutine is still applying may be ordered after this one in Pebble.
 	upTo := seq
 	if first := t.applying[0]; first < seq {
 		upTo = first - 1
@@ -89,10 +93,10 @@ func (t *engineLog) commit(db database, b *Batch) error {
 	return t.bound(db)
 }
 
-// opsAt is where the operations on entries lie in a record; before them there is their length.
+// opsAt is the offset of the entry operations in a record. They are preceded by their length.
 const opsAt = 4
 
-// append appends a record. The caller holds the lock.
+// append appends a record. The caller must hold the lock.
 func (t *engineLog) append(ops, batch []byte) {
 	var length [opsAt]byte
 	binary.LittleEndian.PutUint32(length[:], uint32(len(ops)))
@@ -102,8 +106,8 @@ func (t *engineLog) append(ops, batch []byte) {
 	t.grown.Add(int64(len(ops) + len(batch)))
 }
 
-// openTurns opens the log in a folder, of which Pebble is open, and gives to Pebble what it has lost. It says whether
-// there was anything.
+// openTurns opens the log in db's directory and replays the batches that db has not flushed. It
+// reports whether there were any.
 func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
 	marker, err := markerOf(db)
 	if err != nil {
@@ -137,13 +141,14 @@ func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engine
 	return t, replayed, nil
 }
 
-// splitRecord returns the two parts of a record.
+// splitRecord splits a record into its entry operations and its Pebble batch.
 func splitRecord(body []byte) (ops, batch []byte) {
 	n := opsAt + int(binary.LittleEndian.Uint32(body))
 	return body[opsAt:n], body[n:]
 }
 
-// markerOf returns the marker in Pebble's tables, 0 if there is none. Without it a disk can't be used.
+// markerOf returns the marker in Pebble's tables, or 0 if there is none. A disk whose marker is
+// unreadable cannot be opened.
 func markerOf(db database) (marker uint64, err error) {
 	it, err := db.(*pebble.DB).NewIter(&pebble.IterOptions{LowerBound: markerKey, UpperBound: firstKey, OnlyReadGuaranteedDurable: true})
 	if err != nil {
@@ -158,7 +163,7 @@ func markerOf(db database) (marker uint64, err error) {
 	return marker, err
 }
 
-// read returns an entry. The caller holds the lock, or counts as a reader.
+// read returns the value of an entry. The caller must hold the lock or be counted in readers.
 func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 	into = slices.Grow(into[:0], int(e.size))[:e.size]
 	var err error
@@ -178,7 +183,7 @@ func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 	return into, nil
 }
 
-// get returns one entry.
+// get returns the entry at a position.
 func (t *engineLog) get(at position) (value []byte, ok bool, err error) {
 	t.mu.RLock()
 	defer t.mu.RUnlock()
@@ -191,8 +196,8 @@ func (t *engineLog) get(at position) (value []byte, ok bool, err error) {
 	return value, err == nil, err
 }
 
-// walk returns a function that returns one entry in [from, to) after the other, and a nil key behind the last. What is
-// committed meanwhile does not show. done must be called at the end.
+// walk returns an iterator over a snapshot of the entries in [from, to). next returns a nil key
+// after the last entry. The caller must call done.
 func (t *engineLog) walk(from, to position, reverse bool) (next func() (key, value []byte, err error), done func()) {
 	t.mu.Lock()
 	runs := t.entries.within(from, to)

@@ -17,7 +17,7 @@ func entryOf(region, index uint64) []byte {
 	return bytes.Repeat([]byte{byte(region), byte(index)}, int(100+region+index))
 }
 
-// logBytes is the size of all files of a log.
+// logBytes returns the total size of the log files in path.
 func logBytes(t *testing.T, path string) (n int64) {
 	t.Helper()
 	files, err := filepath.Glob(filepath.Join(path, "turns-*"))
@@ -30,14 +30,14 @@ func logBytes(t *testing.T, path string) (n int64) {
 	return n
 }
 
-// smallTurns is a log that has to release and to move soon.
+// smallTurns configures a log that soon has to release segments and move entries.
 var smallTurns = logSizes{
 	Options: wal.Options{SegmentBytes: 64 << 10, FillBytes: 16 << 10, FreeMax: 4},
 	Spare:   256 << 10, Move: 16 << 10, Grow: 256 << 10, Wait: 64 << 10,
 }
 
-// restful commits the last entries of many regions, and what one busy region writes: it compacts its log now and then. It
-// returns the bytes that were written.
+// restful commits one entry for each of many idle regions, then the writes of one busy region that
+// periodically compacts its log. It returns the number of bytes written.
 func restful(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) {
 	t.Helper()
 	b := e.NewBatch()
@@ -64,7 +64,8 @@ func restful(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) 
 	return written
 }
 
-// TestRestingRegionsPinNoLog: a thousand regions rest beside a busy one, and their entries do not keep the log long.
+// TestRestingRegionsPinNoLog checks that the entries of a thousand idle regions do not keep the log
+// from shrinking while another region is busy.
 func TestRestingRegionsPinNoLog(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
@@ -89,7 +90,8 @@ func TestRestingRegionsPinNoLog(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestRestingRegionsInTheSimulation is the same for a simulated disk.
+// TestRestingRegionsInTheSimulation checks that idle regions do not pin the log of a simulated
+// disk.
 func TestRestingRegionsInTheSimulation(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
@@ -112,7 +114,8 @@ func TestRestingRegionsInTheSimulation(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestDirDiskNotesWhatIsSynced: damage to a real log is noticed wherever it is, be the disk closed in order or not.
+// TestDirDiskNotesWhatIsSynced checks that corruption anywhere in a real log is detected, after
+// both clean and unclean shutdowns.
 func TestDirDiskNotesWhatIsSynced(t *testing.T) {
 	t.Parallel()
 	for how, leave := range map[string]func(t *testing.T, d *DirDisk, e *Engine) string{
@@ -171,7 +174,8 @@ func TestDirDiskNotesWhatIsSynced(t *testing.T) {
 	}
 }
 
-// TestClosedLogIsWhole: the end of a log that was closed in order is none too early, wherever in a segment it is.
+// TestClosedLogIsWhole checks that a cleanly closed log is never mistaken for a truncated one,
+// wherever in a segment it ends.
 func TestClosedLogIsWhole(t *testing.T) {
 	t.Parallel()
 	for short := range 170 {
@@ -183,8 +187,8 @@ func TestClosedLogIsWhole(t *testing.T) {
 	}
 }
 
-// TestTablesNeverRunAhead kills a disk, and takes from its log what was not synced, while Pebble flushes all the time: the
-// tables never speak of a commit that the log has lost.
+// TestTablesNeverRunAhead checks that flushed tables never contain a commit that a crash would
+// remove from the log.
 func TestTablesNeverRunAhead(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
@@ -199,7 +203,7 @@ func TestTablesNeverRunAhead(t *testing.T) {
 			continue
 		}
 		require.NoError(t, d.db.Flush())
-		// Nothing was synced by the owner of the disk: the flush must have done so.
+		// The test never called Sync, so the flush must have synced the log.
 		left := filepath.Join(t.TempDir(), "left")
 		require.NoError(t, os.CopyFS(left, os.DirFS(d.path)))
 		after := NewDirDisk(left)

@@ -10,7 +10,7 @@ import (
 
 func TestMain(m *testing.M) { goleak.VerifyTestMain(m) }
 
-// onBothDisks runs a test on an empty disk of each kind.
+// onBothDisks runs test on an empty simulated disk and on an empty real one.
 func onBothDisks(t *testing.T, test func(t *testing.T, d Disk)) {
 	t.Parallel()
 	for name, disk := range map[string]func() Disk{
@@ -42,7 +42,7 @@ func commit(e *Engine, pairs ...[2]string) {
 	e.Commit(b)
 }
 
-// dump prints the pairs in [start, end).
+// dump formats the pairs in [start, end).
 func dump(e *Engine, start, end string) string {
 	out := ""
 	e.Scan([]byte(start), []byte(end), func(k, v []byte) bool {
@@ -274,7 +274,7 @@ func TestReadMany(t *testing.T) {
 	require.NoError(t, disk.Close())
 }
 
-// ReverseScan is Scan in descending order: it begins with the last pair below end.
+// ReverseScan is like Scan, but in descending order, starting with the last key before end.
 func (e *Engine) ReverseScan(start, end []byte, fn func(key, value []byte) bool) {
 	if err := e.scan(start, end, true, fn); err != nil {
 		panic(err)

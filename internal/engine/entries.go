@@ -7,24 +7,26 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// entry says where a Raft entry lies in the log of turns.
+// entry locates a Raft entry in the engine's log.
 type entry struct {
 	index          uint64
 	at             wal.Place
 	size, checksum uint32
 }
 
-// bytes is what the log holds for an entry.
+// bytes returns the space that the entry occupies in the log.
 func (e entry) bytes() int64 { return opPutBytes + int64(e.size) }
 
-// entries knows all Raft entries. Their bytes stay in the log: who needs an entry again soon keeps it himself.
+// entries is the in-memory index of all Raft entries. The values stay in the log, and callers do
+// their own caching.
 type entries struct {
-	// of holds those of each region in the order of their indexes. regions are its keys, in order.
+	// of holds each region's entries, sorted by index. regions holds its keys, sorted.
 	of      map[uint64][]entry
 	regions []uint64
-	// live is how many bytes of each segment of the log are entries that are still there.
+	// live maps each log segment to the total size of its live entries.
 	live map[uint32]int64
-	// readers counts who reads from slices of this map; they must not change meanwhile.
+	// readers is the number of iterators that hold slices from of. While it is nonzero, those
+	// slices must not be modified in place.
 	readers int
 }
 
@@ -32,7 +34,7 @@ func newEntries() *entries {
 	return &entries{of: map[uint64][]entry{}, live: map[uint32]int64{}}
 }
 
-// apply does what ops say, which lie in the log at a place.
+// apply updates the index with ops, which are stored in the log at the given address.
 func (es *entries) apply(ops []byte, at wal.Place) {
 	for next := 0; next < len(ops); {
 		var op entryOp
@@ -74,13 +76,13 @@ func (es *entries) put(region uint64, e entry) {
 	es.of[region] = all
 }
 
-// search returns the place of the first entry with an index, or a higher one.
+// search returns the position of the first entry whose index is at least index.
 func search(all []entry, index uint64) int {
 	i, _ := slices.BinarySearchFunc(all, index, func(e entry, index uint64) int { return cmp.Compare(e.index, index) })
 	return i
 }
 
-// gone subtracts entries from what is live.
+// gone subtracts the dropped entries from the live sizes.
 func (es *entries) gone(dropped []entry) {
 	for _, e := range dropped {
 		es.live[e.at.Segment] -= e.bytes()
@@ -106,14 +108,14 @@ func (es *entries) remove(from, to position) {
 		case len(behind) == 0:
 			es.of[r.region] = before
 		case len(before) == 0 && len(behind) > len(r.entries):
-			es.of[r.region] = behind // a copy would cost more than the memory is worth
+			es.of[r.region] = behind // not worth a copy to free the prefix
 		default:
 			es.of[r.region] = append(before, behind...)
 		}
 	}
 }
 
-// run is a part of a region's entries.
+// run is a contiguous slice of one region's entries.
 type run struct {
 	region  uint64
 	entries []entry

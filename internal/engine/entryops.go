@@ -8,11 +8,12 @@ import (
 	"math"
 )
 
-// Raft entries are not kept in Pebble but in the log of turns, and a batch collects what is done to them apart from all
-// else. An operation is its kind, then, in little endian,
+// Raft entries are stored in the engine's log rather than in Pebble, so a batch encodes the
+// operations on them separately. An operation is a kind byte followed by these little-endian fields
+// (sizes in bytes):
 //
-//	put      region (8 bytes), index (8), size (4), checksum (4), and the entry
-//	remove   the first position (8, 8) and the one behind the last (8, 8)
+//	put     region (8), index (8), size (4), checksum (4), value
+//	remove  start position (8, 8), exclusive end position (8, 8)
 const (
 	opPut    = 1
 	opRemove = 2
@@ -23,17 +24,17 @@ const (
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// position is a place among the entries of all regions, which are sorted like their keys.
+// position identifies a Raft entry. Positions sort in the same order as the entries' keys.
 type position struct{ region, index uint64 }
 
-// positionsEnd is behind all entries. No entry can be there.
+// positionsEnd sorts after all entries and is not a valid position for one.
 var positionsEnd = position{region: math.MaxUint64, index: math.MaxUint64}
 
 func (p position) less(o position) bool {
 	return p.region < o.region || p.region == o.region && p.index < o.index
 }
 
-// next is the position behind p.
+// next returns the successor of p.
 func (p position) next() position {
 	switch {
 	case p.index < math.MaxUint64:
@@ -44,7 +45,7 @@ func (p position) next() position {
 	return positionsEnd
 }
 
-// positionOf is the first position whose key is not below a key.
+// positionOf returns the first position whose key is at least key.
 func positionOf(key []byte) position {
 	switch {
 	case len(key) == 0 || key[0] < spaceRaft:
@@ -66,7 +67,7 @@ func positionOf(key []byte) position {
 	return p
 }
 
-// onlyEntries says whether nothing but entries of one region can have keys in [start, end).
+// onlyEntries reports whether [start, end) can only contain Raft entries of a single region.
 func onlyEntries(start, end []byte) bool {
 	return len(start) >= raftKeyLen && len(end) >= raftKeyLen && start[0] == spaceRaft && start[raftKeyLen-1] == raftLog &&
 		bytes.Equal(start[:raftKeyLen], end[:raftKeyLen])
@@ -93,7 +94,8 @@ func appendRemove(ops []byte, from, to position) []byte {
 	return ops
 }
 
-// entryOp is an operation. Of a put, value lies at offset.
+// entryOp is a decoded operation. For a put, offset is the offset of value within the encoded
+// operations.
 type entryOp struct {
 	from, to position
 	put      bool
@@ -102,8 +104,8 @@ type entryOp struct {
 	value    []byte
 }
 
-// nextOp takes the operation at an offset of ops, and returns where the next one is. It panics if there is none: a
-// checksum says that ops are what was written.
+// nextOp decodes the operation at offset at and returns the offset of the next one. It panics on
+// malformed input, which the record's checksum rules out.
 func nextOp(ops []byte, at int) (op entryOp, next int) {
 	b := ops[at:]
 	number := func(i int) uint64 { return binary.LittleEndian.Uint64(b[i:]) }

@@ -13,9 +13,10 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
 
-// Excise removes all keys in [start, end) from the tables themselves, without reading them. So it removes damaged
-// blocks as well, and views lose the keys too. It can't cut through a damaged block: if start or end lie in one, it
-// fails with a *CorruptError and removes nothing. It makes everything committed before durable, and is durable itself.
+// Excise removes all keys in [start, end) directly from the tables, without reading them. It
+// therefore also removes corrupt blocks, and the keys disappear from open views. If start or end
+// falls inside a corrupt block, it returns a *CorruptError and removes nothing. The excision and
+// all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
 	if e.pace != nil {
 		if err := e.pace.fs.room(); err != nil {
@@ -27,8 +28,8 @@ func (e *Engine) Excise(start, end []byte) error {
 	}
 	in, err := e.checkCuts(start, end)
 	for gone := ""; errors.Is(err, os.ErrNotExist) && in.table != gone; {
-		// In the real world the table may have been compacted since it was listed. If it is listed again, the file is
-		// lost.
+		// On a real disk, a compaction may have removed the table since it was listed. If the same
+		// table is listed again, its file is really missing.
 		gone = in.table
 		in, err = e.checkCuts(start, end)
 	}
@@ -45,21 +46,24 @@ func (e *Engine) Excise(start, end []byte) error {
 	if e.pace != nil {
 		e.pace.settle()
 	} else if err := e.db.Flush(); err != nil {
-		// What others have committed meanwhile may have put it into memory, and Pebble has no log.
+		// Concurrent commits may have made Pebble queue the excision in memory, and Pebble's WAL is
+		// disabled.
 		panic(&FailedError{What: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
 	}
 	return nil
 }
 
-// checkCuts reads what Pebble will read of the tables that it cuts: the last key before start and the first one from
-// end on. Pebble would take a damaged block for the end of the table, and drop everything beyond.
+// checkCuts reads the keys that Pebble needs to split tables at the bounds: the last key before
+// start and the first key at or after end. Pebble would mistake a corrupt block for the end of the
+// table and drop everything after it.
 func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 	levels, err := e.db.(*pebble.DB).SSTables()
 	if err != nil {
 		return Damage{}, err
 	}
 	cutAt := func(t pebble.SSTableInfo, key []byte) bool {
-		// Where a range that was deleted ends the table, the last key is the end of that range, which is not in it.
+		// If the table ends with a range tombstone, its largest key is the tombstone's exclusive
+		// end.
 		last := bytes.Compare(key, t.Largest.UserKey)
 		return bytes.Compare(t.Smallest.UserKey, key) < 0 && (last < 0 || last == 0 && !t.Largest.IsExclusiveSentinel())
 	}
@@ -67,13 +71,14 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 		d := Damage{table: tableName(t), start: t.Smallest.UserKey, last: t.Largest.UserKey}
 		if cutAt(t, start) {
 			err = e.checkCut(t, func(it sstable.Iterator) { it.SeekLT(start, 0) })
-			// A table that was cut before still shares the whole file. The last key before start may lie in a damaged
-			// block that was cut out. Then the table has no key between its beginning and start, which can be read.
+			// A previously excised table still shares the whole backing file, so the last key
+			// before start may be in a corrupt block that was already excised. In that case the
+			// table has no keys before start, and reading that range succeeds.
 			if err != nil && readTable(e.fs, e.fs.PathJoin(e.folder, d.table), d.start, start) == nil {
 				err = nil
 			}
 		}
-		// A table that ends before end needs no cut there, and may end with the damaged block.
+		// A table that ends before end is not split there, so its last block may be corrupt.
 		if err == nil && cutAt(t, end) {
 			err = e.checkCut(t, func(it sstable.Iterator) { it.SeekGE(end, 0) })
 		}
@@ -84,10 +89,10 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 	return Damage{}, nil
 }
 
-// tableName is the file that holds a table, or of which it is a part.
+// tableName returns the name of a table's backing file.
 func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.BackingSSTNum) }
 
-// checkCut says what is wrong with what seek reads of a table.
+// checkCut runs seek on a table and returns the iterator's error.
 func (e *Engine) checkCut(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
 	r, err := openTable(e.fs, e.fs.PathJoin(e.folder, tableName(t)))
 	if err != nil {

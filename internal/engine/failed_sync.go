@@ -7,24 +7,24 @@ import (
 	"syscall"
 )
 
-// A sync that fails may lose data without anybody hearing of it again. Linux counts the pages that it could not write as
-// written: reads go on showing them, and the next sync, which has nothing to do, succeeds. Only a power loss shows what
-// the disk has. PostgreSQL met this as fsyncgate.
+// A failed sync can lose data silently. Linux marks the pages that it could not write as clean:
+// reads still return them, and the next sync succeeds without writing them. The loss becomes
+// visible only after a power failure. PostgreSQL knows this as "fsyncgate".
 
-// pageBytes is how much a system writes at least.
+// pageBytes is the size of a page in the page cache, the unit of writeback.
 const pageBytes = 4096
 
-// page is a part of a file that the disk has otherwise than reads show it.
+// page is a page whose content on disk differs from its content in the page cache.
 type page struct {
 	number int
-	// onDisk is what the disk has; shorter than a page if the file ended there.
+	// onDisk is the content on disk. It is shorter than a page at the end of a file.
 	onDisk []byte
-	// dirty says that the next sync writes the page.
+	// dirty is true if the next sync will write the page.
 	dirty bool
 }
 
-// touch is called before so many bytes are written to a place. While syncs fail it notes what the disk has there. In
-// other times the pages that were forgotten are all that matters: they get another chance.
+// touch must be called before writing length bytes at off. While syncs fail, it saves the on-disk
+// content of the affected pages. Pages that were lost earlier become dirty again.
 func (n *inode) touch(off, length int, syncsFail bool) {
 	for at := off / pageBytes; at*pageBytes < off+length; at++ {
 		i := slices.IndexFunc(n.lostPages, func(p page) bool { return p.number == at })
@@ -37,7 +37,7 @@ func (n *inode) touch(off, length int, syncsFail bool) {
 	}
 }
 
-// sync writes what is dirty, or forgets that it is.
+// sync writes the dirty pages. If it fails, it marks them clean without writing them.
 func (n *inode) sync(fails bool) error {
 	if fails {
 		for i := range n.lostPages {
@@ -50,7 +50,7 @@ func (n *inode) sync(fails bool) error {
 	return nil
 }
 
-// remember is what a power loss does: reads show what the disk has.
+// remember reverts the lost pages to their on-disk content, as a power loss does.
 func (n *inode) remember() {
 	for _, p := range n.lostPages {
 		from := min(p.number*pageBytes, n.data.size())
@@ -61,14 +61,15 @@ func (n *inode) remember() {
 	n.lostPages = nil
 }
 
-// failSyncs makes all syncs fail, or ends that.
+// failSyncs sets whether all syncs fail.
 func (fs *crashFS) failSyncs(fail bool) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.syncsFail = fail
 }
 
-// release ends the life of a process whose machine goes on: the folder shows what it showed before freeze.
+// release simulates a process exit without power loss: the file system keeps the state that it had
+// before freeze.
 func (fs *crashFS) release() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()

@@ -9,8 +9,8 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// TestForgottenPages: reads go on showing what a sync has failed to write, and the disk gets it only if it is written
-// again.
+// TestForgottenPages checks that pages lost by a failed sync remain readable, and reach the disk
+// only if they are written again.
 func TestForgottenPages(t *testing.T) {
 	t.Parallel()
 	old, fresh := make([]byte, 3*pageBytes), make([]byte, 3*pageBytes)
@@ -30,7 +30,7 @@ func TestForgottenPages(t *testing.T) {
 	require.ErrorIs(t, f.Sync(), syscall.EIO)
 	fs.failSyncs(false)
 
-	_, err = f.WriteAt([]byte("x"), pageBytes+7) // its page is written as a whole
+	_, err = f.WriteAt([]byte("x"), pageBytes+7) // the whole page is written back
 	require.NoError(t, err)
 	require.NoError(t, f.Sync())
 	_, err = f.WriteAt([]byte("x"), 7)
@@ -48,12 +48,13 @@ func TestForgottenPages(t *testing.T) {
 	require.Equal(t, "oooooooo", string(shown[2*pageBytes:2*pageBytes+8]))
 }
 
-// TestFailedSync: the next life finds what could not be synced, and makes it durable before it builds on it.
+// TestFailedSync checks that the next incarnation recovers the records of a failed sync and makes
+// them durable before appending more.
 func TestFailedSync(t *testing.T) {
 	t.Parallel()
 	for valueSize, left := range map[int]int{
-		10: 2, 1000: 2, // the third commit came behind the sync
-		60_000: 1, // each has a file of its own, and the first sync that fails is the last
+		10: 2, 1000: 2, // the third commit came after the sync
+		60_000: 1, // each record has its own file, and syncing stops at the first failure
 	} {
 		d := NewSimDisk()
 		numbered(open(t, d), 0, 3, valueSize)
@@ -68,7 +69,8 @@ func TestFailedSync(t *testing.T) {
 	}
 }
 
-// TestFailedSyncTakesNothingBack: what earlier syncs have written stays, though simulated disks write it late.
+// TestFailedSyncTakesNothingBack checks that a failed sync preserves previously synced commits,
+// even though simulated disks write them lazily.
 func TestFailedSyncTakesNothingBack(t *testing.T) {
 	t.Parallel()
 	for _, valueSize := range []int{10, 1000, 60_000} {
@@ -78,7 +80,7 @@ func TestFailedSyncTakesNothingBack(t *testing.T) {
 			left := d.FailSync(uint64(durable), 3)
 			require.GreaterOrEqual(t, left, uint64(durable))
 			d.fs.freeze()
-			d.fs.thaw() // the power fails before anybody starts again
+			d.fs.thaw() // power fails before the restart
 			d.committed.Store(uint64(durable))
 			requireNumbered(t, open(t, d), durable)
 			require.NoError(t, d.Close())
@@ -86,7 +88,8 @@ func TestFailedSyncTakesNothingBack(t *testing.T) {
 	}
 }
 
-// TestPowerLossAfterFailedSync: until a next life begins, the records are in memory only.
+// TestPowerLossAfterFailedSync checks that the records of a failed sync exist only in the page
+// cache until the disk is reopened.
 func TestPowerLossAfterFailedSync(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()

@@ -4,59 +4,65 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"sync/atomic" //tidy:sync see engine.go; and Pebble tells of its flushes from goroutines of its own
+	// tidy:sync see engine.go; and Pebble tells of its flushes from goroutines of its own
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 )
 
 const (
-	// memTableSize is the size of Pebble's memtable in the simulated world. Pebble starts with one of 256 KiB
-	// whatever it is told and lets it grow with use, so only this size makes all of them equal.
+	// memTableSize is the size of Pebble's memtable in simulation. Pebble always starts with a 256
+	// KiB memtable and grows it up to the configured size, so only this value gives all memtables
+	// the same size.
 	memTableSize = 256 << 10
-	// flushBytes is how much a memtable may hold at most before it is flushed, so that Pebble never finds it full. The
-	// rest is room for its empty skip lists and for the random height of their nodes.
+	// flushBytes is the most that a memtable may hold before it is flushed, so that Pebble never
+	// finds it full. The remainder covers the empty skiplists and the random heights of their
+	// nodes.
 	flushBytes = 240 << 10
-	// largeBatchBytes is the size above which a batch gets a flush of its own. Pebble handles batches of more than
-	// half a memtable apart from all others, and changes logs for them.
+	// largeBatchBytes is the size above which a batch is flushed on its own. Pebble treats batches
+	// larger than half a memtable specially, and rotates its log for them.
 	largeBatchBytes = flushBytes / 2
-	// entryBytesMax is the most that an entry can take in the memtable besides its key and value: a skip list node of
-	// full height. Pebble wants room for that when it takes a batch.
+	// entryBytesMax is the worst-case memtable overhead of an entry: a skiplist node of full
+	// height. Pebble reserves this much when it accepts a batch.
 	entryBytesMax = 200
-	// entryBytes is what entries take once they are in, with 20 bytes each to spare: a node has 24 bytes and 8 for each
-	// level, of which it has 1.6 on average, and some padding. That enough of them are so much taller that a memtable
-	// overflows has a chance below e^-800 (Chernoff's bound, with what flushBytes leaves free).
+	// entryBytes is the expected memtable overhead of an entry, plus a margin of 20 bytes: a node
+	// takes 24 bytes, 8 per level (1.6 levels on average), and padding. By the Chernoff bound, the
+	// probability that tall nodes overflow the space left by flushBytes is below e^-800.
 	entryBytes = 64
-	// compactFlushes is how many flushes pass between two compactions: reads look into that many tables at most.
+	// compactFlushes is the number of flushes between compactions, and thus bounds the number of
+	// tables that a read consults.
 	compactFlushes = 8
 )
 
-// flushScheduler decides when a simulated disk moves commits from memory into tables, and when it merges tables. Pebble, left
-// alone, decides by the height of skip list nodes, which it draws from a source that can't be seeded, and on goroutines
-// of its own. A commit is durable or not depending on that, so it has to follow from the commits alone.
+// flushScheduler decides when a simulated disk flushes and compacts. By default Pebble does so on
+// its own goroutines, at times that depend on skiplist node heights drawn from an unseedable random
+// source. Flushes determine which commits are durable, so they must depend on the commits alone.
 type flushScheduler struct {
 	db        database
 	fs        *crashFS
 	log       *engineLog
 	committed *atomic.Uint64
-	// flushed counts the commits that are durable in tables; the next one has the number next in the log.
+	// flushed is the number of commits that are durable in tables. next is the log sequence number
+	// of the following commit.
 	flushed, next uint64
-	// began counts Pebble's flushes, and known those that the pacer has told it to make.
+	// began counts all flushes that Pebble has started, and known counts those that the scheduler
+	// requested.
 	began *atomic.Uint64
 	known uint64
-	// held is how much was committed since the last flush, in bytes, by entryBytes, and memory how much of it the memtable
-	// has: all but the Raft entries, and a marker for each commit.
+	// held is the number of bytes committed since the last flush, including entryBytes per entry.
+	// memory is the memtable's share: everything except Raft entries, plus one marker per commit.
 	held, memory int
-	// flushes counts those since the last compaction, and belongs to the disk: recovery flushes as well, and a disk
-	// that crashes often must not collect many small tables.
+	// flushes counts flushes since the last compaction. The disk owns it, because recovery also
+	// flushes and a disk that crashes often must not accumulate small tables.
 	flushes *int
-	// tables is about how many bytes there are in tables, without what was overwritten before the last compaction. It
-	// follows from the commits, and belongs to the disk.
+	// tables is the approximate size of all tables in bytes, excluding data overwritten before the
+	// last compaction. It depends only on the commits, and the disk owns it.
 	tables *int
-	// written is the payload of all commits of this life, in bytes.
+	// written is the total payload committed by this incarnation, in bytes.
 	written uint64
 }
 
-// start takes over a database that was just opened. It flushes what that was given from the log.
+// start takes over a newly opened database, and flushes it if batches were replayed from the log.
 func (p *flushScheduler) start(replayed bool) {
 	p.known = p.began.Load()
 	if replayed {
@@ -66,7 +72,7 @@ func (p *flushScheduler) start(replayed bool) {
 	p.afterFlush()
 }
 
-// before makes room for b.
+// before flushes the memtable if b might not fit.
 func (p *flushScheduler) before(b *Batch) {
 	full := p.held+bytesMax(b) > flushBytes || p.memory+b.data+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
 	if p.held > 0 && (full || large(b)) {
@@ -79,7 +85,7 @@ func (p *flushScheduler) before(b *Batch) {
 	p.memory += b.data + (int(b.batch.Count())+1)*entryBytes
 }
 
-// after flushes a batch that Pebble would otherwise flush when it likes.
+// after flushes a large batch, which Pebble would otherwise flush at an arbitrary time.
 func (p *flushScheduler) after(b *Batch) {
 	p.written += uint64(b.payload)
 	if large(b) {
@@ -87,12 +93,14 @@ func (p *flushScheduler) after(b *Batch) {
 	}
 }
 
-// bytesMax is the room that Pebble would want for b if it had the Raft entries too.
+// bytesMax returns the memtable space that Pebble would reserve for b if it also stored the Raft
+// entries.
 func bytesMax(b *Batch) int { return b.payload + b.Count()*entryBytesMax }
 
 func large(b *Batch) bool { return bytesMax(b) > largeBatchBytes }
 
-// record returns the number of the record of a commit that was made since the last flush, or of the last one before.
+// record returns the log sequence number of a commit, which must be the last flushed commit or a
+// later one.
 func (p *flushScheduler) record(commit uint64) uint64 {
 	if next := p.log.log.Next(); next-p.next != p.committed.Load()-p.flushed {
 		panic(fmt.Sprintf("engine: the log has records %d to %d for commits %d to %d", p.next, next-1, p.flushed+1, p.committed.Load()))
@@ -100,7 +108,7 @@ func (p *flushScheduler) record(commit uint64) uint64 {
 	return p.next - 1 + commit - p.flushed
 }
 
-// flush makes everything committed durable and waits until Pebble has nothing left to do.
+// flush makes all commits durable and waits until Pebble is idle.
 func (p *flushScheduler) flush() {
 	if err := errors.Join(p.log.log.Sync(), p.db.Flush()); err != nil {
 		panic(&FailedError{What: fmt.Sprintf("flush after commit %d", p.committed.Load()), Cause: err})
@@ -109,18 +117,18 @@ func (p *flushScheduler) flush() {
 	p.afterFlush()
 }
 
-// afterFlush compacts if it is time.
+// afterFlush runs a compaction if one is due.
 func (p *flushScheduler) afterFlush() {
 	*p.flushes++
 	if *p.flushes >= compactFlushes {
 		*p.flushes = 0
-		// A damaged block stops it until it is excised; see TakeDamages.
+		// A corrupt block makes the compaction fail until it is excised; see TakeDamages.
 		err := p.db.Compact(context.Background(), nil, keysEnd, false)
 		if err != nil && !pebble.IsCorruptionError(err) {
 			panic(&FailedError{What: fmt.Sprintf("compact after commit %d", p.committed.Load()), Cause: err})
 		}
 		*p.tables = 0
-		_ = scan(p.db, nil, nil, false, func(k, v []byte) bool { // up to a damaged block, if there is one
+		_ = scan(p.db, nil, nil, false, func(k, v []byte) bool { // stops at the first corrupt block
 			*p.tables += len(k) + len(v)
 			return true
 		})
@@ -128,15 +136,17 @@ func (p *flushScheduler) afterFlush() {
 	p.settle()
 }
 
-// settle waits until Pebble has done what it was told, and gives back what is not needed of the log.
+// settle waits for Pebble's background work and releases obsolete parts of the log.
 func (p *flushScheduler) settle() {
-	// Files that have become obsolete are removed by another goroutine; its name notwithstanding, this waits for it.
+	// Another goroutine removes obsolete files. Despite its name, this method is the way to wait
+	// for it.
 	p.db.TestOnlyWaitForCleaning()
 	p.fs.syncFolder()
 	for more := true; more; {
 		var err error
 		if more, err = p.log.release(p.db); more && err == nil {
-			err = p.log.log.Sync() // what was copied forward lets the old copy go
+			// once the moved entries are durable, the old copies can be released
+			err = p.log.log.Sync()
 		}
 		if err != nil {
 			panic(&FailedError{What: fmt.Sprintf("release the log before commit %d", p.committed.Load()), Cause: err})

@@ -7,8 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// FuzzKeys: keys of the engine are read back as what they were made of, sort as that does, lie in their ranges and in
-// no others, and bytes that are no key of a kind are not taken for one.
+// FuzzKeys checks that keys round-trip, preserve order and fall only in their own ranges, and that
+// decoders reject other byte strings.
 func FuzzKeys(f *testing.F) {
 	f.Add([]byte("a"), []byte("b"), uint64(1), uint64(2))
 	f.Add([]byte(""), []byte("\xff\xff"), uint64(0), ^uint64(0))
@@ -34,7 +34,7 @@ func FuzzKeys(f *testing.F) {
 		if start, end = PDRange(string(a)); len(end) > 0 {
 			require.Equal(t, bytes.HasPrefix(b, a), within(PDKey(string(b)), start, end))
 		}
-		// What is no key of a kind is not read as one; what is, is written as it was.
+		// Any input that decodes must re-encode to the same bytes.
 		for _, raw := range [][]byte{a, b} {
 			if r, i, ok := DecodeRaftLogKey(raw); ok {
 				require.Equal(t, raw, RaftLogKey(r, i))

@@ -7,10 +7,10 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// The types of this package hold Pebble's objects as the interfaces below, to shorten the build.
-// The compiler instantiates every generic type that an imported type refers to, even through
-// unexported fields and methods. For a *pebble.DB that is about 800 functions in each package that
-// uses an Engine. Methods whose signatures lead back to the DB need a type assertion.
+// This package holds Pebble's objects behind the interfaces below to reduce build time. The
+// compiler instantiates every generic type reachable from an imported type, even through unexported
+// fields and methods. For *pebble.DB that is about 800 functions in each package that uses an
+// Engine. Methods whose signatures refer back to the DB require a type assertion.
 
 // database is a *pebble.DB.
 type database interface {

@@ -7,21 +7,21 @@ import (
 	"github.com/cespare/xxhash/v2"
 )
 
-// Hasher hashes pairs, in order of keys, to the xxHash64 that Engine.Hash returns for them. Two sequences of pairs that
-// are equal have the same hash; lengths are hashed too, so that "ab"="c" and "a"="bc" differ.
+// Hasher computes the xxHash64 of a sequence of pairs. Given pairs in key order, it produces the
+// same hash as [Engine.Hash]. Lengths are hashed too, so that "ab"="c" and "a"="bc" differ.
 type Hasher struct {
 	digest xxhash.Digest
 	pairs  int
 }
 
-// NewHasher returns a hasher that has seen no pair.
+// NewHasher returns an empty Hasher.
 func NewHasher() *Hasher {
 	h := &Hasher{}
 	h.digest.Reset()
 	return h
 }
 
-// Add appends a pair.
+// Add adds a pair to the hash.
 func (h *Hasher) Add(key, value []byte) {
 	var lengths [8]byte
 	binary.BigEndian.PutUint32(lengths[:4], uint32(len(key)))
@@ -34,13 +34,14 @@ func (h *Hasher) Add(key, value []byte) {
 	h.pairs++
 }
 
-// Sum is the hash of what was added so far.
+// Sum returns the hash of the pairs added so far.
 func (h *Hasher) Sum() uint64 { return h.digest.Sum64() }
 
-// Pairs is how many pairs were added.
+// Pairs returns the number of pairs added.
 func (h *Hasher) Pairs() int { return h.pairs }
 
-// Hash returns the hash of the pairs in [start, end), see Hasher, and how many they are. Bounds are those of Scan.
+// Hash returns the hash (see [Hasher]) and the number of the pairs in [start, end). The bounds are
+// as for Scan.
 func (e *Engine) Hash(start, end []byte) (hash uint64, pairs int) {
 	h := NewHasher()
 	e.Scan(start, end, func(k, v []byte) bool {

@@ -9,9 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Inspect calls f with what a disk holds that was just opened, and on which nothing was committed since: recovery has moved
-// all data into tables. It is for observers. It reads the tables beside the engine, past its cache, so that the engine
-// meets later troubles of the disk as if nobody had looked.
+// Inspect calls f with a reader for the disk's tables. The disk must have just been opened, with no
+// commits since, so that recovery has flushed all data. Inspect is for observers: it bypasses the
+// engine and its cache, so it does not change how later disk faults affect the engine.
 func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 	d.WithoutFaults(func() {
 		o := simOptions(readOnlyFS{d.fs}, &damages{}, &atomic.Uint64{})
@@ -27,15 +27,15 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 	return err
 }
 
-// DiskReader is what Look shows.
+// DiskReader gives read-only access to a disk during [SimDisk.Inspect].
 type DiskReader struct{ db database }
 
-// Scan is View.Scan.
+// Scan is like [View.Scan].
 func (g *DiskReader) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 	return scan(g.db, start, end, false, fn)
 }
 
-// readOnlyFS is the file system of a disk for somebody who reads it while an engine has it open.
+// readOnlyFS lets a reader open a disk that an engine has locked.
 type readOnlyFS struct{ *crashFS }
 
 // Lock implements vfs.FS.

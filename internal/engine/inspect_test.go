@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestLook: an observer sees all that an open disk has, though the disk can't be read, and leaves nothing in the cache.
+// TestLook checks that an observer can read everything on an unreadable disk, and does not populate
+// the cache.
 func TestLook(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()

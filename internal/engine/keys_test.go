@@ -137,7 +137,8 @@ func TestKeysShareNoMemory(t *testing.T) {
 	require.Equal(t, RaftLogKey(1, 3), end)
 }
 
-// DecodeRegionStateKey is the inverse of RegionStateKey. It returns false if key is no key of a region's state.
+// DecodeRegionStateKey is the inverse of RegionStateKey. It returns false if key is not a region
+// state key.
 func DecodeRegionStateKey(key []byte) (region uint64, ok bool) {
 	if len(key) != regionStateKeyLen || key[0] != spaceRegionState {
 		return 0, false

@@ -10,25 +10,25 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// logDir is the folder of a log of turns, in a file system of Pebble.
+// logDir implements wal.Dir on a Pebble file system.
 type logDir struct {
 	fs   vfs.FS
 	path string
 }
 
-// List implements wal.Folder.
+// List implements wal.Dir.
 func (f logDir) List() ([]string, error) { return f.fs.List(f.path) }
 
-// Open implements wal.Folder.
+// Open implements wal.Dir.
 func (f logDir) Open(name string) (wal.File, error) {
 	file, err := f.fs.OpenReadWrite(f.fs.PathJoin(f.path, name), vfs.WriteCategoryUnspecified)
 	return turnFile{file}, err
 }
 
-// Remove implements wal.Folder.
+// Remove implements wal.Dir.
 func (f logDir) Remove(name string) error { return f.fs.Remove(f.fs.PathJoin(f.path, name)) }
 
-// Sync implements wal.Folder.
+// Sync implements wal.Dir.
 func (f logDir) Sync() error {
 	dir, err := f.fs.OpenDir(f.path)
 	if err != nil {
@@ -51,8 +51,9 @@ func (f turnFile) Size() (int64, error) {
 // Sync implements wal.File.
 func (f turnFile) Sync() error { return f.SyncData() }
 
-// orderedFS has the log of turns synced before Pebble makes a flush durable, which it does by a write to its manifest.
-// Otherwise tables could hold commits that the log has lost: an apply state without the entries that it speaks of.
+// orderedFS syncs the engine's log before every write to Pebble's manifest, which is how Pebble
+// makes a flush durable. Otherwise tables could contain commits that the log has lost, such as an
+// apply state without the entries it refers to.
 type orderedFS struct {
 	vfs.FS
 	log atomic.Pointer[wal.Log]

@@ -20,14 +20,14 @@ type op struct {
 	key, value, end []byte
 }
 
-// model is what a simulated disk should be: the content after the commits that no crash can take, and the commits
-// since.
+// model is the expected state of a simulated disk: the durable content, and the pending commits
+// that a crash may lose.
 type model struct {
 	durable map[string]string
 	pending [][]op
 }
 
-// settle makes the first n of the pending commits durable.
+// settle makes the first n pending commits durable.
 func (m *model) settle(n int) {
 	for _, ops := range m.pending[:n] {
 		apply(m.durable, ops)
@@ -70,10 +70,11 @@ func commitOps(e *Engine, b *Batch, ops []op) {
 	e.Commit(b)
 }
 
-// source draws what a test does. Both rapid, which shrinks, and a plain seeded generator implement it.
+// source returns a random number in [0, n). It is backed either by rapid, which can shrink, or by a
+// seeded generator.
 type source func(name string, n int) int
 
-// drawKey has few keys, so that batches meet, in all key spaces.
+// drawKey picks a key from a small set that spans several key spaces, so that batches overlap.
 func drawKey(draw source) []byte {
 	region, n := uint64(draw("region", 3)), draw("key", 40)
 	switch draw("space", 4) {
@@ -107,7 +108,7 @@ func drawOps(draw source) []op {
 	return ops
 }
 
-// life drives a disk and its model through one step after the other and checks them against each other.
+// life applies random steps to a disk and its model and compares the two.
 type life struct {
 	t     require.TestingT
 	draw  source
@@ -115,7 +116,7 @@ type life struct {
 	e     *Engine
 	batch *Batch
 	model model
-	// settled is how many commits the model knows to be durable.
+	// settled is the number of commits that are durable in the model.
 	settled int
 	trace   []string
 }
@@ -137,7 +138,8 @@ func (l *life) commit() {
 	l.commitOps(drawOps(l.draw))
 }
 
-// burst makes commits of one size until memory is about full, where a flush comes after exactly the right one.
+// burst commits equal-sized values until the memtable is nearly full, to check that the flush
+// happens at exactly the right commit.
 func (l *life) burst() {
 	size := 200 + l.draw("burst size", 2000)
 	for i := range 100 + l.draw("burst", 200) {
@@ -152,7 +154,7 @@ func (l *life) commitOps(ops []op) {
 	l.settle()
 }
 
-// settle lets the model follow how far the disk is durable.
+// settle advances the model to the disk's durable position.
 func (l *life) settle() {
 	durable := int(l.disk.Durable())
 	require.GreaterOrEqual(l.t, durable, l.settled, "what was durable once stays so")
@@ -160,7 +162,8 @@ func (l *life) settle() {
 	l.settled = durable
 }
 
-// crash keeps some of the pending commits, or asks for less than it can lose.
+// crash crashes the disk, keeping a random number of commits that may be below the durable
+// position.
 func (l *life) crash() {
 	durable, position, pending := l.disk.Durable(), l.disk.Position(), len(l.model.pending)
 	keep := position - min(position, uint64(l.draw("lose", pending+3)))
@@ -238,8 +241,9 @@ func TestSimDiskEqualsItsModel(t *testing.T) {
 	})
 }
 
-// TestContentFollowsFromTheCommitsAlone runs the same lives with different schedules of Pebble's goroutines and of the
-// garbage collector. It changes settings of the process, so it does not run in parallel.
+// TestContentFollowsFromTheCommitsAlone checks that the same steps give the same content under
+// different goroutine and GC schedules. It is not parallel, because it changes process-wide
+// settings.
 func TestContentFollowsFromTheCommitsAlone(t *testing.T) {
 	run := func(seed uint64, procs, gcPercent int) []string {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(procs))

@@ -15,29 +15,31 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// keysEnd is above the keys of all key spaces.
+// keysEnd sorts after all keys in all key spaces.
 var keysEnd = []byte{0xff}
 
 const (
-	// noLimit stands for a threshold that must never be reached. Pebble adds to some of them.
+	// noLimit is an effectively infinite threshold. It leaves headroom because Pebble adds to some
+	// thresholds.
 	noLimit = math.MaxInt32 / 2
-	// simCacheBytes is small, since reading a block again is cheap where the files are in memory already.
+	// simCacheBytes is small, because rereading a block from an in-memory file is cheap.
 	simCacheBytes = 8 << 20
-	// bloomBitsPerKey gives one false positive in a hundred.
+	// bloomBitsPerKey gives a false positive rate of 1%.
 	bloomBitsPerKey = 10
-	// simBlockBytes is small, so that the little data that a simulation has lies in many blocks.
+	// simBlockBytes is small, so that even a simulation's small data set spans many blocks.
 	simBlockBytes = 1 << 10
-	// simFiles bounds the open tables of a simulated disk.
+	// simFiles bounds the number of open tables of a simulated disk.
 	simFiles = 64
 )
 
-// simTurns are the sizes of the log of a simulated disk: small, so that runs see many segments.
+// simTurns configures the log of a simulated disk. The sizes are small, so that runs use many
+// segments.
 var simTurns = logSizes{
 	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, Spare: 128 << 10, Move: 32 << 10,
 }
 
-// simOptions are the options of a Pebble that does nothing by itself: no flushes, compactions or statistics unless it
-// is told to. It counts its flushes in began.
+// simOptions returns Pebble options that disable automatic flushes, compactions and statistics.
+// Flushes are counted in began.
 func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options {
 	o := &pebble.Options{
 		FS:                          fs,
@@ -64,8 +66,9 @@ func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options
 	return o
 }
 
-// addCommon adds the options of both kinds of disks: bloom filters, and a listener for corrupt blocks. With it a read
-// of one returns an error, and a compaction that finds one is reported; by default Pebble would end the process.
+// addCommon sets the options shared by both kinds of disk: Bloom filters and a corruption listener.
+// With the listener, reading a corrupt block returns an error and failed compactions are recorded
+// in found; by default Pebble would exit the process.
 func addCommon(o *pebble.Options, found *damages) {
 	o.DisableWAL = true // see engine_log.go
 	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: found.compacted}
@@ -75,8 +78,9 @@ func addCommon(o *pebble.Options, found *damages) {
 	}
 }
 
-// dataApart splits tables between metadata and user data. A read may load the next block of a table, whatever its
-// bounds. If that were a corrupt block of user data, reading metadata would fail, and the whole store would be lost.
+// dataApart splits tables between metadata and user data. A read may load the next block of a table
+// regardless of its bounds. If that were a corrupt block of user data, reading metadata would fail
+// and the whole store would be lost.
 func dataApart(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
 	if data := []byte{spaceData}; bytes.Compare(start, data) < 0 {
 		end = data
@@ -84,7 +88,8 @@ func dataApart(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
 	return p, end, nil
 }
 
-// atOnce grants every requested compaction. Pebble's own scheduler keeps a ticking goroutine for each database.
+// atOnce grants every compaction immediately. Pebble's default scheduler runs a ticker goroutine
+// for each database.
 type atOnce struct{}
 
 // Register implements pebble.CompactionScheduler.
@@ -111,8 +116,8 @@ func (atOnce) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 // Done implements pebble.CompactionGrantHandle.
 func (atOnce) Done() {}
 
-// logger logs failures only. Failures in the background, which Pebble tries again, are logged; what it can't recover
-// from is a panic.
+// logger logs background errors, which Pebble retries, and panics on fatal ones. It discards
+// informational messages.
 type logger struct{}
 
 // Infof implements pebble.Logger.

@@ -9,8 +9,9 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// Get returns the value of key and whether there is one. The value is the caller's. It panics if the disk fails: it is
-// for data that a node can't run without. Data with other replicas is read with Read.
+// Get returns a copy of the value of key, and whether the key exists. It panics on any disk error,
+// so it is for data that the node cannot run without. Use Read for data that can be recovered from
+// other replicas.
 func (e *Engine) Get(key []byte) (value []byte, ok bool) {
 	value, ok, err := e.Read(key)
 	if err != nil {
@@ -19,7 +20,8 @@ func (e *Engine) Get(key []byte) (value []byte, ok bool) {
 	return value, ok
 }
 
-// Read is Get, but returns a *CorruptError if the block of key is corrupt. Any other failure of the disk is a panic.
+// Read is like Get, but returns a *CorruptError if the key's block is corrupt. It panics on any
+// other disk error.
 func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
 	if region, index, ok := DecodeRaftLogKey(key); ok {
 		return e.log.get(position{region, index})
@@ -38,9 +40,10 @@ func (e *Engine) Read(key []byte) (value []byte, ok bool, err error) {
 	return value, true, nil
 }
 
-// ReadMany calls fn for each of keys, in their order, with what it holds at one moment, the same for all, until fn
-// returns false. value is valid during the call only; ok is false for an absent key. Errors are as for Read: no key but
-// those is looked for, as an iterator would that seeks an absent one. Raft entries are not found.
+// ReadMany reads keys from a single snapshot and calls fn for each, in order, until fn returns
+// false. value is valid only during the call, and ok is false for a missing key. Errors are as for
+// Read. Unlike an iterator that seeks a missing key, it touches no other keys. It does not find
+// Raft entries.
 func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) bool) error {
 	moment := e.View()
 	defer moment.Close()
@@ -66,25 +69,27 @@ func (e *Engine) ReadMany(keys [][]byte, fn func(i int, value []byte, ok bool) b
 	return nil
 }
 
-// Scan calls fn with the pairs in [start, end) in ascending order of keys, until fn returns false. An empty end is the
-// end of the key space that start lies in (see keys.go), or of everything if start is empty too. key and value are
-// valid during the call only. Commits made by fn do not show in the scan. It panics if the disk fails; see Get.
+// Scan calls fn for the pairs in [start, end) in ascending key order, until fn returns false. An
+// empty end means the end of start's key space (see keys.go), or no bound if start is empty too.
+// key and value are valid only during the call. The scan does not see commits made by fn. Like Get,
+// it panics on any disk error.
 func (e *Engine) Scan(start, end []byte, fn func(key, value []byte) bool) {
 	if err := e.scan(start, end, false, fn); err != nil {
 		panic(err)
 	}
 }
 
-// ReadRange is Scan, but returns a *CorruptError if it reads a corrupt block; fn has not seen all pairs then. Any other
-// failure of the disk is a panic.
+// ReadRange is like Scan, but stops and returns a *CorruptError if it reads a corrupt block. It
+// panics on any other disk error.
 func (e *Engine) ReadRange(start, end []byte, fn func(key, value []byte) bool) error {
 	return e.scan(start, end, false, fn)
 }
 
-// ReverseReadRange is ReadRange in descending order.
+// ReverseReadRange is like ReadRange, but in descending order.
 //
-// At the end Pebble reads the block before start, even if that is a corrupt one that was excised. Then the rest is read
-// in ascending order and reversed in memory: a few pairs as a rule, and a whole region at most.
+// At the end of a reverse scan Pebble reads the block before start, even if that block is corrupt
+// and was excised. In that case the remaining pairs are read in ascending order and reversed in
+// memory: usually a few pairs, and at most one region.
 func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) bool) error {
 	var last []byte
 	more := true
@@ -110,7 +115,7 @@ func (e *Engine) ReverseReadRange(start, end []byte, fn func(key, value []byte) 
 	return err
 }
 
-// scan walks over [start, end), in Pebble and among the Raft entries.
+// scan iterates over [start, end), merging Pebble's pairs with the Raft entries.
 func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
 	from, to := positionOf(start), positionsEnd
 	if end := orSpaceEnd(start, end); end != nil {
@@ -123,7 +128,7 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 	defer done()
 	key, value, err := next()
 	more := true
-	// entriesUpTo shows the entries that come before a key, or all.
+	// entriesUpTo visits the entries that precede limit, or all of them if limit is nil.
 	entriesUpTo := func(limit []byte) bool {
 		for more && err == nil && key != nil && (limit == nil || (bytes.Compare(key, limit) < 0) != reverse) {
 			if more = fn(key, value); more {
@@ -145,15 +150,15 @@ func (e *Engine) scan(start, end []byte, reverse bool, fn func(key, value []byte
 	return err
 }
 
-// scan walks over [start, end) of a database or of a view of one.
+// scan iterates over [start, end) of a database or snapshot.
 func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byte) bool) (err error) {
 	start, end = bounds(start, end)
 	it, err := from.(pebble.Reader).NewIter(&pebble.IterOptions{LowerBound: start, UpperBound: end})
 	if err != nil {
 		return failed(err, "scan [%x, %x)", start, end)
 	}
-	// Deferred, so that a crash injected into fn leaves no iterator behind. An iterator that reads a corrupt block ends
-	// early, and reports that only here.
+	// Deferred, so that a crash injected into fn does not leak the iterator. An iterator that hits
+	// a corrupt block stops early and reports the error only on Close.
 	defer func() {
 		bad := it.Close()
 		if bad != nil && err == nil {
@@ -176,25 +181,26 @@ func scan(from reader, start, end []byte, reverse bool, fn func(key, value []byt
 	return nil
 }
 
-// bounds returns those of a scan. No end is that of everything.
+// bounds returns the iterator bounds for a scan. A nil upper bound means unbounded.
 func bounds(start, end []byte) (lower, upper []byte) {
 	end = orSpaceEnd(start, end)
 	if bytes.Compare(start, firstKey) < 0 {
 		start = firstKey
 	}
 	if end != nil && bytes.Compare(start, end) > 0 {
-		end = start // Pebble leaves crossed bounds undefined; here they hold nothing.
+		end = start // Pebble's behavior is undefined for inverted bounds; treat the range as empty.
 	}
 	return start, end
 }
 
-// CorruptError says that Pebble has found a corrupt block by its checksum.
+// CorruptError reports a checksum mismatch in a table block or Raft entry.
 type CorruptError struct {
-	// What was being read, and Pebble's error.
+	// What is the failed read, and Cause is the underlying error.
 	What  string
 	Cause error
-	// In is the table, if that is known. The block may lie outside of the range that was read: where a range was
-	// deleted, Pebble looks for the end of that range in the tables below. Engine.Harms tells whether it does.
+	// In is the corrupt table, if known. The block may be outside the range that was read, because
+	// Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects] reports
+	// whether the block overlaps a range.
 	In Damage
 }
 
@@ -203,11 +209,11 @@ func (e *CorruptError) Error() string {
 	return fmt.Sprintf("engine: %s: the disk does not hold what was written: %v", e.What, e.Cause)
 }
 
-// Unwrap returns Pebble's error.
+// Unwrap returns the underlying error.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// failed classifies an error of Pebble: corruption is returned, since it concerns a known range; any other error is a
-// panic.
+// failed classifies a Pebble error. It returns corruption, which affects only a known range, and
+// panics on any other error.
 func failed(err error, what string, args ...any) *CorruptError {
 	if pebble.IsCorruptionError(err) {
 		return &CorruptError{What: fmt.Sprintf(what, args...), Cause: err, In: damageOf(err)}
@@ -215,7 +221,7 @@ func failed(err error, what string, args ...any) *CorruptError {
 	panic(&FailedError{What: fmt.Sprintf(what, args...), Cause: err})
 }
 
-// orSpaceEnd returns end, or the end of the key space of start if it is empty, or nil if that has none.
+// orSpaceEnd returns end if it is not empty, and otherwise spaceEnd(start).
 func orSpaceEnd(start, end []byte) []byte {
 	if len(end) == 0 {
 		return spaceEnd(start)
@@ -223,7 +229,7 @@ func orSpaceEnd(start, end []byte) []byte {
 	return end
 }
 
-// spaceEnd returns the first key behind the key space of start, nil if there is none.
+// spaceEnd returns the first key after start's key space, or nil if there is none.
 func spaceEnd(start []byte) []byte {
 	if len(start) == 0 {
 		return nil

@@ -6,20 +6,22 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// A segment of the log goes when Pebble has flushed the data in it, and no entry in it is needed any more. Entries of a
-// region at rest would keep a segment for ever; they are copied to the end of the log if old segments consist mostly of
-// what nobody needs. For each byte that is copied another one has become free. So the files of the log have no more than
+// A log segment is released once Pebble has flushed its data and it holds no live entries. The
+// entries of an idle region would pin a segment forever, so they are copied to the end of the log
+// when old segments are mostly garbage. Each copied byte frees at least one other byte. The log
+// files therefore hold at most
 //
-//	2 × the entries that are there + logSizes.Spare    of what is flushed,
-//	growMax × logSizes.Grow                            of what is not,
+//	2 × live entries + logSizes.Spare  bytes that are flushed,
+//	growMax × logSizes.Grow            bytes that are not,
 //
-// and a few segments that are free or being written (wal.Options.FreeMax).
+// plus a few segments that are free or being written (wal.Options.FreeMax).
 
-// growMax is how many times logSizes.Grow the log may have that is not flushed. Beyond that commits wait.
+// growMax bounds the unflushed part of the log, as a multiple of logSizes.Grow. Beyond it, commits
+// block.
 const growMax = 3
 
-// release gives back segments that are not needed, and copies entries forward if it must. It says whether there is more
-// to do, and copies logSizes.Move bytes at most.
+// release frees obsolete segments and, if necessary, copies about logSizes.Move bytes of live
+// entries forward. It reports whether more work remains.
 func (t *engineLog) release(db database) (more bool, err error) {
 	marker, err := markerOf(db)
 	if err != nil {
@@ -28,14 +30,14 @@ func (t *engineLog) release(db database) (more bool, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if t.entries.readers > 0 {
-		t.flushed.Store(true) // next time
+		t.flushed.Store(true) // retry after the next sync
 		return false, nil
 	}
 	segs := t.log.Segments()
 	if len(segs) == 0 {
 		return false, nil
 	}
-	last := len(segs) - 1 // it is still being written
+	last := len(segs) - 1 // the active segment
 	oldest := 0
 	for oldest < last && segs[oldest].Last <= marker && t.entries.live[segs[oldest].Number] == 0 {
 		oldest++
@@ -56,7 +58,7 @@ func (t *engineLog) release(db database) (more bool, err error) {
 	return true, t.moveFrom(segs[oldest].Number)
 }
 
-// afterSync releases what it can if Pebble has flushed since the last call, a bit at a time.
+// afterSync runs one step of release if Pebble has flushed since the last call or work remains.
 func (t *engineLog) afterSync(db database) error {
 	if !t.flushed.Load() || !t.flushed.Swap(false) {
 		return nil
@@ -69,8 +71,8 @@ func (t *engineLog) afterSync(db database) error {
 	return err
 }
 
-// bound keeps the log short: it writes what waits in memory if that is too much, and has Pebble flush if the log has
-// become long.
+// bound limits the size of the log: it syncs if too much is buffered in memory, and triggers a
+// Pebble flush if too much is unflushed.
 func (t *engineLog) bound(db database) error {
 	if t.sizes.Wait > 0 && t.log.Waiting() > t.sizes.Wait {
 		if err := t.log.Sync(); err != nil {
@@ -86,13 +88,13 @@ func (t *engineLog) bound(db database) error {
 		}
 		return t.afterSync(db)
 	case !t.asked.Swap(true):
-		_, err := db.(*pebble.DB).AsyncFlush() // only real disks have a bound
+		_, err := db.(*pebble.DB).AsyncFlush() // only real disks set a limit
 		return err
 	}
 	return nil
 }
 
-// moveFrom copies entries of a segment to the end of the log.
+// moveFrom copies a segment's live entries to the end of the log.
 func (t *engineLog) moveFrom(segment uint32) error {
 	var ops, buf []byte
 	for _, region := range t.entries.regions {

@@ -6,23 +6,26 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// scheduler is Pebble's own scheduler of compactions without its ticker, which wakes an idle process ten times a second
-// to check whether more compactions may run. That changes after a flush, and then the next sync is soon.
+// scheduler is Pebble's compaction scheduler without its ticker, which wakes an idle process ten
+// times per second to check whether more compactions may run. The limit only changes after a flush,
+// which is soon followed by a sync.
 type scheduler struct {
 	*pebble.ConcurrencyLimitScheduler
 	flushed atomic.Bool
 }
 
 func newScheduler() *scheduler {
-	// Pebble provides this constructor for tests only, since nothing grants waiting compactions. afterSync does that
-	// here.
+	// Pebble intends this constructor for tests, because nothing would start waiting compactions.
+	// Here afterSync starts them.
 	return &scheduler{ConcurrencyLimitScheduler: pebble.NewConcurrencyLimitSchedulerWithNoPeriodicGrantingForTest()}
 }
 
-// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The database is locked by who calls.
+// UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler. The caller holds the
+// database's lock.
 func (s *scheduler) UpdateGetAllowedWithoutPermission() { s.flushed.Store(true) }
 
-// afterSync starts waiting compactions that may run now. So does the end of each compaction.
+// afterSync starts the waiting compactions that are now allowed to run. The end of a compaction
+// does the same.
 func (s *scheduler) afterSync() {
 	if !s.flushed.Load() || !s.flushed.Swap(false) {
 		return

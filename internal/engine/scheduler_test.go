@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// backlog is a database that always has one more compaction to run, and may run so many at once.
+// backlog is a fake database that always has a compaction waiting and allows a given number to run
+// concurrently.
 type backlog struct{ allowed, running int }
 
 func (b *backlog) GetAllowedWithoutPermission() int { return b.allowed }

@@ -10,24 +10,26 @@ import (
 	"ordeal/world"
 )
 
-// SimDisk is a disk of the simulated world: a real Pebble on a file system in memory, with crashes that lose exactly
-// the commits that the caller chooses. It is used by one goroutine, like everything in that world.
+// SimDisk is a simulated disk: a real Pebble on an in-memory file system, with crashes that lose
+// exactly the commits that the caller chooses. Like everything in the simulation, it is not safe
+// for concurrent use.
 type SimDisk struct {
 	fs *crashFS
 	db database
-	// pace is the pacer of the current life.
+	// pace schedules the flushes of the current incarnation.
 	pace *flushScheduler
-	// views are those of the current life.
+	// views holds the open views of the current incarnation.
 	views *views
-	// committed counts the commits that are on the disk, durable or not.
+	// committed counts the commits on the disk, whether or not they are durable.
 	committed atomic.Uint64
-	// synced is how many commits the last Sync or Close made durable.
+	// synced is the position at the last Sync or Close.
 	synced uint64
-	// flushes counts those since the last compaction, over all lives.
+	// flushes counts flushes since the last compaction, across incarnations.
 	flushes int
-	// tables is about how many bytes there are in tables.
+	// tables is the approximate size of all tables in bytes.
 	tables int
-	// unflushed is the number of the first record of the log that is not in tables, as of the end of the last life.
+	// unflushed is the sequence number of the first log record that was not flushed when the last
+	// incarnation ended.
 	unflushed uint64
 }
 
@@ -36,18 +38,18 @@ var (
 	_ world.SyncFailer = (*SimDisk)(nil)
 )
 
-// NewSimDisk returns an empty disk. It takes no memory to speak of until it is opened.
+// NewSimDisk returns an empty disk. It uses almost no memory until it is opened.
 func NewSimDisk() *SimDisk {
 	return &SimDisk{fs: newCrashFS()}
 }
 
-// Open implements Disk. Recovery makes durable whatever the last life left behind.
+// Open implements Disk. Everything that recovery finds becomes durable.
 func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
 		return nil, errors.New("open simulated disk: it is open already; close it or crash it first")
 	}
 	if err := d.fs.room(); err != nil {
-		return nil, &FailedError{What: "open simulated disk", Cause: err} // recovery has to write
+		return nil, &FailedError{What: "open simulated disk", Cause: err} // recovery needs to write
 	}
 	found := &damages{}
 	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tables: &d.tables, began: &atomic.Uint64{}}
@@ -65,8 +67,8 @@ func (d *SimDisk) Open() (*Engine, error) {
 	}, nil
 }
 
-// recover opens the log, and gives to a database that was just opened what it has lost. It may have to merge tables, and
-// a disk that can't be read is closed.
+// recover opens the log and replays it into the newly opened database. This may trigger a
+// compaction. On failure, such as an unreadable disk, it closes the database.
 func (d *SimDisk) recover(p *flushScheduler) (err error) {
 	defer func() {
 		if r := recover(); r != nil {
@@ -85,15 +87,15 @@ func (d *SimDisk) recover(p *flushScheduler) (err error) {
 		return err
 	}
 	p.start(replayed)
-	p.log.readable = d.fs.entriesReadable // from now on: recovery itself has read them already
+	p.log.readable = d.fs.entriesReadable // set only now, so that recovery is not affected
 	return nil
 }
 
-// Position implements world.Disk. A crash sets it back to the commits that it left.
+// Position implements world.Disk. A crash resets it to the number of surviving commits.
 func (d *SimDisk) Position() uint64 { return d.committed.Load() }
 
-// Durable returns how many commits are durable. Besides Sync, Pebble itself makes commits durable when it moves them
-// from memory into tables; the simulated disk does that at fixed amounts of data.
+// Durable returns the number of durable commits. Commits become durable through Sync and through
+// flushes, which a simulated disk performs after fixed amounts of data.
 func (d *SimDisk) Durable() uint64 {
 	if d.db == nil {
 		return d.committed.Load()
@@ -110,9 +112,9 @@ func (d *SimDisk) Sync() error {
 	return nil
 }
 
-// Crash implements world.Disk. A keep below Durable is raised to it, and a keep above Position panics. The disk is
-// closed afterwards and can be opened again; engines, views and batches of the life that ended must not be used any
-// more. A disk that is not open loses nothing.
+// Crash implements world.Disk. It raises keep to Durable if it is lower, and panics if keep exceeds
+// Position. Afterward the disk is closed and can be reopened; the engine, views and batches from
+// before the crash must not be used. A closed disk loses nothing.
 func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	position := d.committed.Load()
 	if keep > position {
@@ -123,8 +125,8 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	}
 	keep = max(keep, d.Durable())
 
-	// What was committed since the last flush is in memory only, and each commit is one record of the log: the cut alone
-	// decides what is left.
+	// Commits since the last flush exist only in memory, and each is one log record, so truncating
+	// the log fully determines which of them survive.
 	if err := d.pace.log.log.Cut(d.pace.record(keep), torn); err != nil {
 		panic(fmt.Sprintf("engine: crash: write the log of %d commits: %v", position, err))
 	}
@@ -132,8 +134,8 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	return position - keep
 }
 
-// end closes the database of a process that is gone, which can't write any more, and leaves so many commits. then says
-// what becomes of the files.
+// end closes the database of a dead process, discarding any further writes, and sets the position
+// to left. then determines the fate of the files.
 func (d *SimDisk) end(left uint64, then func()) {
 	d.fs.freeze()
 	d.views.closeAll()
@@ -145,7 +147,7 @@ func (d *SimDisk) end(left uint64, then func()) {
 	d.committed.Store(left)
 }
 
-// Close implements world.Disk. Closing a disk that is not open does nothing.
+// Close implements world.Disk. It does nothing if the disk is not open.
 func (d *SimDisk) Close() error {
 	if d.db == nil {
 		return nil

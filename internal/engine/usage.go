@@ -1,7 +1,8 @@
 package engine
 
-// Usage returns the bytes of an open disk's WAL and of all its pairs, and those of the user data among them. What
-// compactions have yet to drop is left out: a simulated disk compacts rarely. It reads up to a damaged block.
+// Usage returns the size in bytes of an open disk's WAL plus all its pairs (used), and of the user
+// data alone (live). It excludes garbage that awaits compaction, because a simulated disk compacts
+// rarely. It stops counting at a corrupt block.
 func (d *SimDisk) Usage() (used, live uint64) {
 	for _, s := range d.pace.log.log.Segments() {
 		used += uint64(s.Bytes)
@@ -15,5 +16,5 @@ func (d *SimDisk) Usage() (used, live uint64) {
 	return used, live
 }
 
-// Written is how many bytes were committed to an open disk since it was opened.
+// Written returns the number of bytes committed since the disk was opened. The disk must be open.
 func (d *SimDisk) Written() uint64 { return d.pace.written }

@@ -10,30 +10,32 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 )
 
-// MaxViews bounds the views that are open at once on one engine. Each one keeps Pebble from dropping overwritten
-// values, so callers should have a much lower bound of their own and close old views.
+// MaxViews is the maximum number of open views per engine. Each view keeps Pebble from dropping
+// overwritten values, so callers should enforce a much lower limit and close old views.
 const MaxViews = 4096
 
-// ErrExcised says that a part of the view was excised after it was opened.
+// ErrExcised is returned when reading a range that was excised after the view was opened.
 var ErrExcised = errors.New("engine: a part of the view was excised")
 
-// View is a snapshot of an engine at one moment. A crash or closing the disk ends it. It is read like an engine, but
-// errors of the disk are returned. Excise removes keys from views as well: reading a range with excised keys returns
-// ErrExcised.
+// View is a point-in-time snapshot of an engine. It is closed when the disk crashes or is closed.
+// Unlike the engine's methods of the same names, its methods return corruption as an error. Excise
+// also removes keys from views; reading a range that overlaps an excision returns ErrExcised.
 type View struct {
 	views *views
 	snap  reader
-	// excised are ranges, each of start and end; the lock is that of views.
+	// excised holds the [start, end) ranges excised since the view was opened. It is guarded by
+	// views.mu.
 	excised [][2][]byte
 }
 
-// views are the open views of one engine.
+// views tracks the open views of one engine.
 type views struct {
 	mu   sync.Mutex
 	open []*View
 }
 
-// View opens a view of everything that is committed. The caller closes it.
+// View returns a snapshot of all committed data. The caller must close it. View panics if MaxViews
+// views are already open.
 func (e *Engine) View() *View {
 	e.views.mu.Lock()
 	defer e.views.mu.Unlock()
@@ -45,14 +47,14 @@ func (e *Engine) View() *View {
 	return v
 }
 
-// OpenViews is how many views are open.
+// OpenViews returns the number of open views.
 func (e *Engine) OpenViews() int {
 	e.views.mu.Lock()
 	defer e.views.mu.Unlock()
 	return len(e.views.open)
 }
 
-// Close ends the view. Closing it again does nothing.
+// Close releases the view. It is idempotent.
 func (v *View) Close() {
 	v.views.mu.Lock()
 	defer v.views.mu.Unlock()
@@ -62,14 +64,14 @@ func (v *View) Close() {
 	}
 }
 
-// end gives the view back to Pebble.
+// end closes the Pebble snapshot.
 func (v *View) end() {
 	if err := v.snap.Close(); err != nil {
 		panic(fmt.Sprintf("engine: close a view: %v", err))
 	}
 }
 
-// closeAll ends all views, which must happen before the database is closed.
+// closeAll closes all views. It must be called before the database is closed.
 func (vs *views) closeAll() {
 	vs.mu.Lock()
 	defer vs.mu.Unlock()
@@ -88,12 +90,13 @@ func (vs *views) excise(start, end []byte) {
 	}
 }
 
-// Scan is Engine.Scan on the view. If it returns an error, fn has not seen all pairs.
+// Scan is like [Engine.Scan], but reads the view. If it returns an error, fn may not have seen all
+// pairs.
 func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 	if err := scan(v.snap, start, end, false, fn); err != nil {
 		return err
 	}
-	// A scan that has begun is not affected by a later excise.
+	// An excision does not affect a scan that has already started.
 	v.views.mu.Lock()
 	defer v.views.mu.Unlock()
 	for _, x := range v.excised {
@@ -104,7 +107,7 @@ func (v *View) Scan(start, end []byte, fn func(key, value []byte) bool) error {
 	return nil
 }
 
-// Hash is Engine.Hash on the view.
+// Hash is like [Engine.Hash], but reads the view.
 func (v *View) Hash(start, end []byte) (hash uint64, pairs int, err error) {
 	h := NewHasher()
 	err = v.Scan(start, end, func(key, value []byte) bool {

@@ -15,7 +15,7 @@ func TestViewStaysAsItWas(t *testing.T) {
 	before := e.View()
 	want, pairs := e.Hash(nil, nil)
 	require.Equal(t, 10, pairs)
-	// Overwritten, deleted, flushed and compacted: the view shows none of it.
+	// Overwrites, deletes, flushes and compactions do not affect the view.
 	numbered(e, 0, 5000, 1000)
 	b := e.NewBatch()
 	b.DeleteRange([]byte("000003"), []byte("000007"))
@@ -54,7 +54,7 @@ func TestViewsEndWithTheDisk(t *testing.T) {
 	numbered(e, 0, 5, 10)
 	left := e.View()
 	require.Equal(t, uint64(2), d.Crash(3, true))
-	left.Close() // by somebody who does not know yet
+	left.Close() // the owner may not know of the crash yet
 	e = open(t, d)
 	e.View()
 	require.NoError(t, d.Close())
@@ -79,7 +79,7 @@ func TestViewsAreBounded(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestViewsDoNotShow crashes disks with and without a view open: what is durable when depends on commits alone.
+// TestViewsDoNotShow checks that open views do not affect when commits become durable.
 func TestViewsDoNotShow(t *testing.T) {
 	t.Parallel()
 	durable := func(views bool) (marks []uint64) {

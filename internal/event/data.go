@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// DataTopics are the topics on what regions hold.
+// DataTopics groups the topics about the data in regions.
 type DataTopics struct {
 	EntryEpoch          Topic[EntryEpoch]
 	Wrote               Topic[Wrote]
@@ -28,54 +28,59 @@ type DataTopics struct {
 	MemoryCompared      Topic[MemoryCompared]
 }
 
-// Pairs visits pairs of keys and values. It fails where a block is damaged.
+// Pairs calls visit for each key-value pair in a set. It returns an error if a block is corrupt.
 type Pairs func(visit func(key, value []byte)) error
 
-// EntryEpoch: the entry that is being applied was proposed for this epoch of its region. Entries without one are left out.
+// EntryEpoch reports the region epoch with which the entry being applied was proposed. It is not
+// published for entries without an epoch.
 type EntryEpoch struct {
 	Store         world.NodeID
 	Region, Index uint64
 	Epoch         *metapb.RegionEpoch
 }
 
-// Wrote: an entry has given a key this value.
+// Wrote reports that an entry set Key to Value.
 type Wrote struct {
 	Store         world.NodeID
 	Region, Index uint64
 	Key, Value    []byte
 }
 
-// TxnApplied: an entry had a transactional command, of TiKV's protocol, and this came of it. What it writes is told as well.
+// TxnApplied reports the request and response of an entry that held a command of TiKV's transaction
+// protocol. The command's writes are published separately.
 type TxnApplied struct {
 	Store         world.NodeID
 	Region, Index uint64
 	Call, Answer  proto.Message
-	// SafePoint is that of the region: how transactions from before it have ended may be forgotten.
+	// SafePoint is the region's GC safe point. The outcomes of older transactions may have been
+	// discarded.
 	SafePoint uint64
 }
 
-// Deleted: an entry has deleted the keys of [Start, End); an empty End is that of the key space.
+// Deleted reports that an entry deleted the keys in [Start, End). An empty End means no upper
+// bound.
 type Deleted struct {
 	Store         world.NodeID
 	Region, Index uint64
 	Start, End    []byte
 }
 
-// WriteAnswered: a client's write was answered at the peer of the region that it was for. Refused is nil if it was
-// carried out.
+// WriteAnswered reports that the region's peer responded to a client's write. Refused is nil if the
+// write was executed.
 type WriteAnswered struct {
 	Store   world.NodeID
 	Region  uint64
 	Refused *errorpb.Error
 }
 
-// WriteNotExecuted: the clients that waited for an entry were told that it has no effect and never will have.
+// WriteNotExecuted reports that the clients waiting for an entry were notified that it will never
+// take effect.
 type WriteNotExecuted struct {
 	Store               world.NodeID
 	Region, Index, Term uint64
 }
 
-// SnapshotBuilt: a snapshot of the region as of the entry at Index was made of these pairs.
+// SnapshotBuilt reports that a snapshot of the region at Index was built from Pairs.
 type SnapshotBuilt struct {
 	Store  world.NodeID
 	Region *metapb.Region
@@ -83,7 +88,7 @@ type SnapshotBuilt struct {
 	Pairs  Pairs
 }
 
-// SnapshotDataApplied: a snapshot as of the entry at Index has replaced the peer's data by these pairs.
+// SnapshotDataApplied reports that a snapshot at Index replaced the peer's data with Pairs.
 type SnapshotDataApplied struct {
 	Store  world.NodeID
 	Region *metapb.Region
@@ -91,50 +96,52 @@ type SnapshotDataApplied struct {
 	Pairs  Pairs
 }
 
-// SnapshotApplied: a snapshot that ends with this entry has replaced the peer's state.
+// SnapshotApplied reports that a snapshot at Index and Term replaced the peer's state.
 type SnapshotApplied struct {
 	Store       world.NodeID
 	Region      *metapb.Region
 	Index, Term uint64
 }
 
-// StateHash is the hash of the peer's data as of an index, and the number of pairs. It is told for each snapshot that is
-// made or applied, and costs a scan of all the data.
+// StateHash reports the hash and the number of the peer's pairs at Index. It is published for each
+// snapshot that is built or applied, and requires a full scan.
 type StateHash struct {
 	Store               world.NodeID
 	Region, Index, Hash uint64
 	Pairs               int
 }
 
-// HashAgreed: a leader has found that a majority of the voters has the same hash as of Index.
+// HashAgreed reports that a leader found a majority of voters to have the same hash at Index.
 type HashAgreed struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Index  uint64
 }
 
-// Inconsistent: the peer's data or region as of Index have another hash than those of a majority of the voters.
+// Inconsistent reports that the hash of the peer's data or region metadata at Index differs from
+// that of a majority of voters.
 type Inconsistent struct {
 	Store                         world.NodeID
 	Region, Index, Hash, Majority uint64
 }
 
-// Recovered: a store that has started, and has applied nothing yet, has a peer with these pairs as of Index.
+// Recovered reports a peer's data at Index after a store has started and before it applies any
+// entry.
 type Recovered struct {
 	Store         world.NodeID
 	Region, Index uint64
 	Pairs         Pairs
 }
 
-// MemoryCompared: what a node has in memory was compared with its disk. Diff says how they differ, and is empty if they
-// don't.
+// MemoryCompared reports a comparison of a node's in-memory state with its disk. Diff describes the
+// differences, and is empty if there are none.
 type MemoryCompared struct {
 	Store  world.NodeID
 	Region uint64
 	Diff   string
 }
 
-// Disagree is a Diff of MemoryCompared.
+// Disagree formats a mismatch for MemoryCompared.Diff.
 func Disagree(part string, memory, disk any) string {
 	return fmt.Sprintf("%s in memory and on disk disagree: [%v] and [%v]", part, memory, disk)
 }

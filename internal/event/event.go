@@ -1,25 +1,29 @@
-// Package event has what nodes say of themselves while they work, as structs. Invariants, the journal, metrics and
-// reports all listen in the same way: with On of a topic, before the cluster starts.
+// Package event defines the typed events that nodes publish about their own activity. Invariants,
+// the journal, metrics and reports all subscribe to them with [Topic.On] before the cluster starts.
 package event
 
-// Topic passes events of one kind to its listeners. The zero value has none, and costs nothing.
+// Topic delivers events of one type to its subscribers. The zero value has no subscribers, and
+// publishing to it is nearly free.
 type Topic[E any] struct{ listeners []func(E) }
 
-// On adds a listener. It is called within a turn, after those that were there before. It must not block, and must not
-// keep what an event points to.
+// On adds a subscriber. Subscribers are called synchronously on the publishing node's event loop,
+// in the order in which they were added. f must not block or retain memory that the event points
+// to.
 func (t *Topic[E]) On(f func(E)) { t.listeners = append(t.listeners, f) }
 
-// Tell passes an event on.
+// Tell delivers e to all subscribers.
 func (t *Topic[E]) Tell(e E) {
 	for _, f := range t.listeners {
 		f(e)
 	}
 }
 
-// Heard says whether there are listeners. Whoever would work for an event only asks before.
+// Heard reports whether the topic has subscribers. Publishers use it to skip building expensive
+// events.
 func (t *Topic[E]) Heard() bool { return len(t.listeners) > 0 }
 
-// Bus has the topics of all stores, or of all members of PD, whose own Raft group is told of like that of a region.
+// Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
+// events as a region's.
 type Bus struct {
 	StoreTopics
 	GroupTopics

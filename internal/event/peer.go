@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-// StoreTopics are the topics on stores and their peers.
+// StoreTopics groups the topics about stores and their peers.
 type StoreTopics struct {
 	Started             Topic[Started]
 	Loaded              Topic[Loaded]
@@ -21,42 +21,46 @@ type StoreTopics struct {
 	PDRequestSent       Topic[PDRequestSent]
 }
 
-// Started: a peer was loaded from the disk, with this applied index and hard state.
+// Started reports that a peer was loaded from disk with the given applied index and hard state.
 type Started struct {
 	Store                       world.NodeID
 	Region                      *metapb.Region
 	Applied, Term, Vote, Commit uint64
 }
 
-// Loaded: the store has started, and has peers of exactly these regions, quarantined ones included, in ascending order.
+// Loaded reports that a store has started. Regions lists the regions of all its peers in ascending
+// order, including quarantined ones.
 type Loaded struct {
 	Store   world.NodeID
 	Regions []uint64
 }
 
-// Fenced: the node has lost its votes with its disk. It has nothing that counts, and takes no part in elections any more.
+// Fenced reports that a node lost its disk, and with it the record of its votes. Its state is void
+// and it no longer takes part in elections.
 type Fenced struct{ Store world.NodeID }
 
-// PeerCreated: the store has a new peer of a region, by split, by bootstrap or for a first message.
+// PeerCreated reports that a store created a peer because of a split, a bootstrap or an incoming
+// message.
 type PeerCreated struct {
 	Store        world.NodeID
 	Region, Peer uint64
 }
 
-// PeerDestroyed: the store's peer is gone, and its tombstone is durable.
+// PeerDestroyed reports that a peer was destroyed and its tombstone is durable.
 type PeerDestroyed struct {
 	Store        world.NodeID
 	Region, Peer uint64
 }
 
-// PeerRemoved: the peer is about to be destroyed, since its region has no such peer as of ConfVer.
+// PeerRemoved reports that a peer is about to be destroyed because it is not a member of its region
+// as of ConfVer.
 type PeerRemoved struct {
 	Store           world.NodeID
 	Region, ConfVer uint64
 }
 
-// Quarantined: the peer is out of service for good. The range of Region includes data that it should have taken over and
-// lacks.
+// Quarantined reports that a peer is permanently out of service. Region's range includes any data
+// that the peer should have taken over but lacks.
 type Quarantined struct {
 	Store  world.NodeID
 	Region *metapb.Region
@@ -64,43 +68,45 @@ type Quarantined struct {
 	Why    string
 }
 
-// RegistrationRefused: PD does not let the store take part with its present disk. The store goes on asking.
+// RegistrationRefused reports that PD rejected the store with its current disk. The store keeps
+// retrying.
 type RegistrationRefused struct {
 	Store world.NodeID
 	Why   string
 }
 
-// Load is what waits in the store at the end of a turn, with the bounds.
+// Load reports a store's queue lengths and their limits at the end of an event loop iteration.
 type Load struct {
 	Store world.NodeID
-	// Requests and Bytes are those of clients' calls, which wait until they are answered.
+	// Requests and Bytes measure the client requests that await a response.
 	Requests, RequestsMax uint64
 	Bytes, BytesMax       uint64
-	// Barriers are turns that wait for the disk.
+	// Barriers counts the loop iterations that await a disk sync.
 	Barriers, BarriersMax uint64
-	// DiskStalled says that the store handles nothing but completed syncs.
+	// DiskStalled is true if the store handles only sync completions.
 	DiskStalled bool
-	// PDCalls are calls to PD that wait for an answer.
+	// PDCalls counts the calls to PD that await a response.
 	PDCalls, PDCallsMax uint64
-	// Votes are vote requests for regions that are still to be created.
+	// Votes counts the buffered vote requests for regions that do not exist yet.
 	Votes, VotesMax uint64
 }
 
-// Reached: a node has come to one of its declared states, with a region or with 0. Other is a second region that takes
-// part, or 0.
+// Reached reports that a node reached one of its coverage states. Region and Other are the regions
+// involved, or 0.
 type Reached struct {
 	Store         world.NodeID
 	State         string
 	Region, Other uint64
 }
 
-// MessageReceived: the group of a peer is about to get a message that was addressed to peer To of its region.
+// MessageReceived reports that a peer's Raft group is about to process a message addressed to peer
+// To of its region.
 type MessageReceived struct {
 	Store            world.NodeID
 	Region, Peer, To uint64
 }
 
-// PDRequestSent: the store has put a question to PD, and takes an answer with this id for the one to it.
+// PDRequestSent reports that a store sent a request to PD and expects a response with this ID.
 type PDRequestSent struct {
 	Store world.NodeID
 	ID    uint64

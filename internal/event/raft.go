@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-// GroupTopics are the topics on Raft groups.
+// GroupTopics groups the topics about Raft groups.
 type GroupTopics struct {
 	Campaigned            Topic[Campaigned]
 	Elected               Topic[Elected]
@@ -26,63 +26,67 @@ type GroupTopics struct {
 	LeaderAnswered        Topic[LeaderAnswered]
 }
 
-// Campaigned: the peer has voted for itself in a term. It may be told more than once.
+// Campaigned reports that a peer voted for itself in Term. It may be published more than once.
 type Campaigned struct {
 	Store        world.NodeID
 	Region, Term uint64
 }
 
-// Elected: the store's peer leads the region in a term.
+// Elected reports that the store's peer became the region's leader in Term.
 type Elected struct {
 	Store        world.NodeID
 	Region, Term uint64
 }
 
-// LastEntryAtElection is the last entry of an earlier term in the log of a peer that was just elected.
+// LastEntryAtElection reports the last entry from an earlier term in a newly elected leader's log.
 type LastEntryAtElection struct {
 	Store                             world.NodeID
 	Region, Term, LastIndex, LastTerm uint64
 }
 
-// LeaderTransferStarted: the leader of a term, which has applied the log up to Applied, begins to transfer leadership.
+// LeaderTransferStarted reports that the leader of Term, having applied its log up to Applied,
+// started to transfer leadership to Peer.
 type LeaderTransferStarted struct {
 	Store                       world.NodeID
 	Region, Term, Applied, Peer uint64
 }
 
-// LeaderMessage: the peer is about to get a message from the leader of a term, and knows no newer term.
+// LeaderMessage reports that a peer is about to process a message from the leader of Term and has
+// seen no later term.
 type LeaderMessage struct {
 	Store        world.NodeID
 	Region, Term uint64
 }
 
-// HardState: the peer's term, vote or commit index has changed, in memory at least.
+// HardState reports that a peer's term, vote or commit index changed. The change may not be durable
+// yet.
 type HardState struct {
 	Store                      world.NodeID
 	Region, Term, Vote, Commit uint64
 }
 
-// HardStateDurable: term and vote are durable, since messages that rest on them are about to leave. Commit is 0 if that
-// need not be durable.
+// HardStateDurable reports that the term and vote are durable, just before messages that depend on
+// them are sent. Commit is 0 if the commit index need not be durable.
 type HardStateDurable struct {
 	Store                      world.NodeID
 	Region, Term, Vote, Commit uint64
 }
 
-// Appended: an entry with this hash of its payload was appended to the peer's log.
+// Appended reports that an entry was appended to a peer's log. Hash is the hash of its payload.
 type Appended struct {
 	Store                     world.NodeID
 	Region, Index, Term, Hash uint64
 }
 
-// Applied: the peer is about to apply an entry with this hash of its payload.
+// Applied reports that a peer is about to apply an entry. Hash is the hash of its payload.
 type Applied struct {
 	Store                     world.NodeID
 	Region, Index, Term, Hash uint64
 }
 
-// ConfChangeProposed: a leader that has applied the log up to Applied has appended a membership change. PromoteLagMax is by
-// how many entries a learner may lag that gets a vote.
+// ConfChangeProposed reports that a leader, having applied its log up to Applied, appended a
+// membership change. PromoteLagMax is the maximum number of entries by which a learner may lag when
+// it is promoted.
 type ConfChangeProposed struct {
 	Store                world.NodeID
 	Before, After        *metapb.Region
@@ -90,14 +94,14 @@ type ConfChangeProposed struct {
 	PromoteLagMax        uint64
 }
 
-// ConfChangePersisted: the membership change at an index goes to the disk, in one batch with this commit index, or with
-// none if that is 0.
+// ConfChangePersisted reports that the membership change at Index is being written to disk. Commit
+// is the commit index written in the same batch, or 0 if there is none.
 type ConfChangePersisted struct {
 	Store                 world.NodeID
 	Region, Index, Commit uint64
 }
 
-// Hibernated: the peer hibernates, with this applied index.
+// Hibernated reports that a peer began to hibernate at the given applied index.
 type Hibernated struct {
 	Store   world.NodeID
 	Region  *metapb.Region
@@ -105,34 +109,36 @@ type Hibernated struct {
 	Applied uint64
 }
 
-// LeaseRead: the peer, which leads the region in a term, has answered reads by its lease.
+// LeaseRead reports that the leader of Term served reads under its lease.
 type LeaseRead struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Term   uint64
 }
 
-// ReadReceived: the peer got a read. Tokens rise for as long as the store runs.
+// ReadReceived reports that a peer received a read. Tokens increase monotonically until the store
+// restarts.
 type ReadReceived struct {
 	Store         world.NodeID
 	Region, Token uint64
 }
 
-// ReadConfirmed: the read with this token will be answered once the peer has applied the log up to Index.
+// ReadConfirmed reports that the read with this token will be served once the peer has applied its
+// log up to Index.
 type ReadConfirmed struct {
 	Store                world.NodeID
 	Region, Token, Index uint64
 }
 
-// ReadIndexServed: the leader of a term has said that reads, its own or those of another peer, may be answered as of
-// Index.
+// ReadIndexServed reports that the leader of Term granted Index as the read index for its own reads
+// or another peer's.
 type ReadIndexServed struct {
 	Store               world.NodeID
 	Region, Term, Index uint64
 }
 
-// LeaderAnswered: a node has answered as only the leader of a region may. It led in Term when it was asked, or not at all
-// if that is 0.
+// LeaderAnswered reports that a node sent a response that only a region's leader may send. Term is
+// the term in which it was leader when the request arrived, or 0 if it was not the leader.
 type LeaderAnswered struct {
 	Store        world.NodeID
 	Region, Term uint64

@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-// RegionTopics are the topics on what regions are.
+// RegionTopics groups the topics about region metadata.
 type RegionTopics struct {
 	RegionChanged     Topic[RegionChanged]
 	RegionState       Topic[RegionState]
@@ -22,15 +22,16 @@ type RegionTopics struct {
 	PDMembersLearned  Topic[PDMembersLearned]
 }
 
-// RegionChanged: the peer's region has a new range, epoch or membership.
+// RegionChanged reports that the range, epoch or membership of a peer's region changed.
 type RegionChanged struct {
 	Store  world.NodeID
 	Region *metapb.Region
 }
 
-// RegionState is in words what a peer has as of Index beside its data: its region, whether a joint configuration is left
-// automatically, the merge in progress, and the regions that were merged into it. Changed says that the entry there has
-// changed it; otherwise it was loaded from the disk or a snapshot.
+// RegionState describes a peer's replicated metadata at Index: its region, whether it leaves a
+// joint configuration automatically, any merge in progress, and the regions merged into it. Changed
+// is true if the entry at Index changed the state, and false if it was loaded from disk or from a
+// snapshot.
 type RegionState struct {
 	Store         world.NodeID
 	Region, Index uint64
@@ -38,66 +39,72 @@ type RegionState struct {
 	State         string
 }
 
-// SplitIDsRequested: a leader has asked PD for the ids that a split of its region at these keys needs.
+// SplitIDsRequested reports that a leader requested IDs from PD to split its region at Keys.
 type SplitIDsRequested struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Keys   [][]byte
 }
 
-// Proposed: a leader has given its group a command that changes the region once it is committed. ConfChangeProposed tells
-// of membership changes.
+// Proposed reports that a leader proposed a command that changes the region when committed.
+// Membership changes are reported by ConfChangeProposed instead.
 type Proposed struct {
 	Store   world.NodeID
 	Region  *metapb.Region
 	Command *ordealpb.AdminCommand
 }
 
-// Split: a region was split into parts, in order of keys. One of them keeps its id.
+// Split reports that a region was split into Parts, in key order. One part keeps the region's ID.
 type Split struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Parts  []*metapb.Region
 }
 
-// MergePrepared: the log entry at Commit has frozen the region, to become part of another one.
+// MergePrepared reports that the entry at Commit froze the region so that it can be merged into
+// another.
 type MergePrepared struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Commit uint64
 }
 
-// MergeRolledBack: the region, which the log entry at Commit had frozen, is in service again.
+// MergeRolledBack reports that the region, which the entry at Commit had frozen, is back in
+// service.
 type MergeRolledBack struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Commit uint64
 }
 
-// MergeCommitted: Source, frozen by its log entry at Commit, became part of Region.
+// MergeCommitted reports that Source, frozen by its entry at Commit, was merged into Region.
 type MergeCommitted struct {
 	Store          world.NodeID
 	Region, Source *metapb.Region
 	Commit         uint64
 }
 
-// MergeHistory is told with RegionState: the regions that were merged into this one or into one that it was split from.
+// MergeHistory accompanies RegionState. It lists the regions that were merged into this region or
+// into one from which it was split.
 type MergeHistory struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Merged *ordealpb.Merged
 }
 
-// AdminReplied: whoever has ordered a change of a region was told that it is done, and what the region is now.
+// AdminReplied reports that the requester of a region change was sent a success response with the
+// resulting region.
 type AdminReplied struct{ Region *metapb.Region }
 
-// RegionReported: PD has got a heartbeat of a region from the store that leads it, whether or not it accepts it.
+// RegionReported reports that PD received a region heartbeat from the leader's store, whether or
+// not PD accepts it.
 type RegionReported struct {
 	PD, Store world.NodeID
 	Region    *metapb.Region
 }
 
-// PDMembersLearned: a store has heard of a newer list of PD members, which may be kept.
+// PDMembersLearned reports that a store learned a newer list of PD members. Subscribers may retain
+// Members.
 type PDMembersLearned struct {
 	Store   world.NodeID
 	Members *ordealpb.PDMembers

@@ -7,93 +7,101 @@ import (
 	"ordeal/world"
 )
 
-// View is a cluster as it is now, seen from outside.
+// View gives observers the current state of a cluster.
 type View interface {
-	// Peers appends the peers on all stores that are up, by store and region.
+	// Peers appends the peers of all running stores to all, ordered by store and region.
 	Peers(all []Peer) []Peer
-	// Machine says how the machine of a store is that is up. Down are the stores that are not, and for how long.
+	// Machine returns the state of a running store's machine. Down returns the stores that are down
+	// and how long each has been down.
 	Machine(store world.NodeID) Machine
 	Down() map[world.NodeID]time.Duration
-	// PDRegions are the regions that PD knows, as its leader has them. That one is 0 if it is not well.
+	// PDRegions returns PD's leader and the regions known to it. leader is 0 if PD has no healthy
+	// leader.
 	PDRegions() (leader world.NodeID, regions []uint64)
 
-	// Healthy says whether no machine and no link suffers from a fault, or did a moment ago, but for links that are cut.
-	// LinksHealthy says it of links alone, OnlyDisksFail of all but disks, of which some fail.
+	// Healthy reports whether no machine or link has a current or recent fault, other than cut
+	// links. LinksHealthy reports the same for links only. OnlyDisksFail reports whether some disks
+	// are faulty and everything else is healthy.
 	Healthy() bool
 	LinksHealthy() bool
 	OnlyDisksFail() bool
-	// Delivers reports whether m, sent now, can get from one node to another. It is false if a fault
-	// drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
+	// Delivers reports whether m, if sent now, could get from one node to the other. It is false if
+	// a fault drops or holds all such messages. Random loss and delay are reported by LinksHealthy.
 	Delivers(from, to world.NodeID, m Message) bool
-	// MayReadCorruption says whether who reads a region on a store may come to a block that a fault has damaged.
+	// MayReadCorruption reports whether reading a region on a store may hit a block that a fault
+	// corrupted.
 	MayReadCorruption(on world.NodeID, r *metapb.Region) bool
 
-	// MayElect says whether a peer is up and would vote for another leader of its region if somebody asked.
+	// MayElect reports whether a peer is running and would grant its vote to another candidate.
 	MayElect(region uint64, peer *metapb.Peer) bool
-	// Silence is for how many election timeouts a region's leader has not heard from another peer.
+	// Silence returns the number of election timeouts since a region's leader last received a
+	// message from peer.
 	Silence(leader world.NodeID, region, peer uint64) uint64
-	// Waiting is how many writes of clients wait at a store's peer of a region to be carried out.
+	// Waiting returns the number of client writes pending at a store's peer of a region.
 	Waiting(on world.NodeID, region uint64) int
 }
 
-// Message describes a message between two nodes in the terms by which faults select messages.
+// Message holds the attributes by which faults select messages between nodes.
 type Message struct {
-	// Region is the region that the message is about, or 0 for none.
+	// Region is the region that the message belongs to, or 0.
 	Region uint64
 	Kind   MessageKind
-	// Stream identifies the snapshot that a MessageSnapshot is a chunk of.
+	// Stream identifies the snapshot that a MessageSnapshot chunk belongs to.
 	Stream uint64
 }
 
 // MessageKind classifies a Message.
 type MessageKind uint8
 
-// The kinds of messages.
+// Message kinds.
 const (
 	MessageOther    MessageKind = iota // any other message, including all responses
 	MessageLog                         // log entries or the commit index
-	MessageVote                        // a request for a vote
-	MessageSnapshot                    // a chunk of a snapshot
+	MessageVote                        // a vote request
+	MessageSnapshot                    // a snapshot chunk
 )
 
-// Machine is how the machine of a store is.
+// Machine is the state of a store's machine.
 type Machine struct {
-	// Up is for how long it has been up, Hearing for how long it has been neither paused nor deaf.
+	// Up is the machine's uptime. Responsive is the time since it was last paused or blocked.
 	Up, Hearing time.Duration
-	// Healthy says that it suffers from no fault, and did not a moment ago.
+	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
-	// Deaf says that the store hears nothing but its disk.
+	// Deaf is true if the store processes only disk completions.
 	Deaf bool
-	// DiskFails says that its disk has any fault, DiskStalls and DiskLow which.
+	// DiskFails is true if the disk has any fault. DiskStalls and DiskLow identify a stall and low
+	// space.
 	DiskFails, DiskStalls, DiskLow bool
 }
 
-// Peer is what a store knows of one of its peers.
+// Peer is a store's view of one of its peers.
 type Peer struct {
 	Store  world.NodeID
 	Region *metapb.Region
 	Peer   uint64
 	Leader bool
 	Term   uint64
-	// Applied, Last and Commit are indexes of the log, LastTerm is the term of its last entry.
+	// Applied, Last and Commit are log indexes. LastTerm is the term of the last entry.
 	Applied, Last, Commit, LastTerm uint64
-	// Truncated is the last entry that the log no longer holds.
+	// Truncated is the index of the last entry removed by log compaction.
 	Truncated uint64
-	// Initialised says whether the peer knows its region.
+	// Initialised is true if the peer has its region's metadata.
 	Initialised bool
-	// Merging says whether the region is frozen, to be merged into region Into. Merged are the regions that its merge
-	// history names.
+	// Merging is true if the region is frozen to be merged into region Into. Merged lists the
+	// regions in its merge history.
 	Merging bool
 	Into    uint64
 	Merged  []uint64
-	// QuorumSilence is for how many ticks a leader that is awake has not heard from a majority of its region's voters.
+	// QuorumSilence is the number of ticks since a non-hibernating leader was last in contact with
+	// a majority of voters.
 	QuorumSilence uint64
-	// Hibernating says that the peer hibernates and gets no ticks. Leads is the store that leads the region as far as the
-	// peer knows.
+	// Hibernating is true if the peer hibernates and receives no ticks. Leads is the store that the
+	// peer believes to be the leader.
 	Hibernating bool
 	Leads       world.NodeID
-	// Waiting is how many writes of clients wait here to be carried out.
+	// Waiting is the number of client writes pending at the peer.
 	Waiting int
-	// SizeCheckPending says that the peer leads a region that is still to be measured, split or merged for its size.
+	// SizeCheckPending is true if the peer leads a region whose size has yet to be checked, or that
+	// awaits a size-based split or merge.
 	SizeCheckPending bool
 }

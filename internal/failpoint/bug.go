@@ -12,16 +12,17 @@ import (
 	"strings"
 )
 
-// BugFolder has a file for each planted bug, NAME.txt, as a path from the module's root.
+// BugFolder is the directory, relative to the module root, that holds a file NAME.txt for each
+// planted bug.
 const BugFolder = "cluster/simtest/bugs"
 
 var (
 	bugFile = regexp.MustCompile(`^([a-z0-9]+(?:-[a-z0-9]+)*)[.]txt$`)
-	// bugField describes the bug, above its first section.
+	// bugField matches the description lines that precede a bug's first section.
 	bugField = regexp.MustCompile(`^[a-z]+: `)
 )
 
-// OfBug returns those of the given failpoints that belong to a planted bug: one for each place that it changes.
+// OfBug returns the failpoints in points that belong to a planted bug, one per section of its file.
 func OfBug(bug string, points []string) (own []string) {
 	for slices.Contains(points, bugPoint(bug, len(own)+1)) {
 		own = append(own, bugPoint(bug, len(own)+1))
@@ -29,22 +30,24 @@ func OfBug(bug string, points []string) (own []string) {
 	return own
 }
 
-// bugPoint names the failpoint of a bug's nth place, from 1.
+// bugPoint returns the failpoint name for a bug's nth section, counting from 1.
 func bugPoint(bug string, nth int) string {
 	return fmt.Sprintf("bug_%s_%d", strings.ReplaceAll(bug, "-", "_"), nth)
 }
 
-// change is what a planted bug does to one place: a section of its file.
+// change is one section of a bug file: an edit at a single location.
 type change struct {
 	point string
-	// bug is the bug's file, and source the one that it changes, as paths from the module's root.
+	// bug is the path of the bug file, and source is the path of the file to edit, both relative to
+	// the module root.
 	bug, source string
-	// line is where the section begins in the bug's file, and first where its changes do.
+	// line is the line number of the section in the bug file, and first is that of its first
+	// changed line.
 	line, first int
-	// These lines follow one another in the source, without their indentation, comments and empty lines; out is what
-	// the bug takes out.
+	// before, out and after are consecutive source lines, ignoring indentation, comments and blank
+	// lines. The bug removes out.
 	before, out, after []string
-	// in is what the bug puts in, right behind out.
+	// in holds the lines that the bug inserts directly after out.
 	in []string
 }
 
@@ -52,7 +55,7 @@ func (c *change) errorf(line int, format string, args ...any) error {
 	return fmt.Errorf("%s:%d: %s", c.bug, line, fmt.Sprintf(format, args...))
 }
 
-// readBugs returns the changes of all planted bugs, by the files that they change.
+// readBugs returns the changes of all planted bugs, keyed by the file that they edit.
 func readBugs(root string) (map[string][]*change, error) {
 	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugFolder)))
 	if err != nil {
@@ -79,7 +82,7 @@ func readBugs(root string) (map[string][]*change, error) {
 	return bySource, nil
 }
 
-// parseBug reads the file of one bug.
+// parseBug parses one bug file.
 func parseBug(name, file, text string) (changes []*change, err error) {
 	c := &change{bug: file, line: 1}
 	for i, line := range strings.Split(text, "\n") {
@@ -108,7 +111,7 @@ func parseBug(name, file, text string) (changes []*change, err error) {
 	return changes, nil
 }
 
-// add takes the next line of the section.
+// add appends a line to the section.
 func (c *change) add(line string, number int) error {
 	kind, code := ' ', line
 	if strings.HasPrefix(line, "+") || strings.HasPrefix(line, "-") {
@@ -135,7 +138,7 @@ func (c *change) add(line string, number int) error {
 	return nil
 }
 
-// check refuses a section that can't be carried out anywhere, and code that is none.
+// check rejects a section that has no change, no context, or invalid Go code.
 func (c *change) check() error {
 	if len(c.out)+len(c.in) == 0 {
 		return c.errorf(c.line, "the section changes nothing: begin what the bug puts in with +, and what it takes out with -")
@@ -149,7 +152,7 @@ func (c *change) check() error {
 	return err
 }
 
-// codeLines returns the lines that count when a place is looked for, without indentation.
+// codeLines returns the lines used for matching: trimmed, without comment lines and blank lines.
 func codeLines(lines []string) (code []string) {
 	for _, line := range lines {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "//") {

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// buggedMain prints numbers of lines, which no bug may change.
+// buggedMain prints line numbers, which planting a bug must preserve.
 const buggedMain = `package main
 
 import (
@@ -97,7 +97,7 @@ main.go
 	}
 }
 
-// TestBugDoesNotCompile: the compiler names the line in the bug's file.
+// TestBugDoesNotCompile checks that compiler errors refer to the line in the bug file.
 func TestBugDoesNotCompile(t *testing.T) {
 	t.Parallel()
 	goBin, gofail := gofailDir(t)

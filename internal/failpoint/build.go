@@ -15,15 +15,15 @@ import (
 	"strings"
 )
 
-// overlay is the file that go build -overlay reads.
+// overlay is the JSON file read by go build -overlay.
 type overlay struct{ Replace map[string]string }
 
 // Build plants all bugs of the module at moduleRoot. It returns the path of the overlay file and
 // the names of the bugs' failpoints.
 //
-// Build writes only below cacheDir, where every file is named by its content: a second call writes
-// nothing, and concurrent processes do not interfere. cacheDir holds Go files, so inside a module
-// its name must begin with a dot.
+// Build writes only under cacheDir, using content-addressed paths, so a second call writes nothing
+// and concurrent processes do not interfere. Because cacheDir holds Go files, its name must start
+// with a dot if it is inside a module.
 func Build(moduleRoot, cacheDir string) (overlayJSON string, points []string, err error) {
 	if moduleRoot, err = filepath.Abs(moduleRoot); err == nil {
 		cacheDir, err = filepath.Abs(cacheDir)
@@ -68,7 +68,7 @@ func build(root, cacheDir string) (overlayJSON string, points []string, err erro
 	return overlayJSON, points, err
 }
 
-// store writes a file under a folder named by its content, unless it is there.
+// store writes a file to a content-addressed directory, unless it already exists.
 func store(cacheDir, name string, text []byte) (string, error) {
 	sum := sha256.Sum256(text)
 	dir := filepath.Join(cacheDir, hex.EncodeToString(sum[:16]))
@@ -79,7 +79,7 @@ func store(cacheDir, name string, text []byte) (string, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return "", err
 	}
-	// Written aside and renamed, so that nobody ever reads half a file.
+	// Write to a temporary file and rename it, so that readers never see a partial file.
 	temp, err := os.CreateTemp(dir, name+".*")
 	if err != nil {
 		return "", err

@@ -1,41 +1,43 @@
 // Package failpoint compiles planted bugs into a module without modifying its files.
 //
-// Planted bugs are text files in BugFolder, which an ordinary build ignores. Build writes a copy of
-// every source file that a bug changes, with each change guarded by a gofail failpoint, and returns
-// an overlay for the go tool:
+// Planted bugs are text files in [BugDir], which an ordinary build ignores. [Build] writes a copy
+// of every source file that a bug changes, with each change guarded by a gofail failpoint, and
+// returns an overlay for the go tool:
 //
 //	go build -overlay=FILE ./cmd/ordeal
 //
-// The go tool must run in the module's root (exec.Cmd.Dir): the overlay names files by absolute
-// path, and is silently ignored for any other spelling. Coverage (-cover) ignores overlays.
+// The go tool must run in the module root (exec.Cmd.Dir): the overlay names files by absolute path,
+// and is silently ignored for any other spelling. Coverage (-cover) ignores overlays.
 //
 // The store's own failpoints need no overlay. They are declared in system/store/failpoints.go.
 //
 // # Planting a bug
 //
-// A bug is a file NAME.txt. It describes the bug in lines such as "wrong: ...", which package runs reads, and then says
-// what the bug changes as a diff does, without numbers of lines:
+// A bug is a file NAME.txt. It starts with description lines such as "wrong: ...", which the
+// simulation runner reads, followed by a diff without line numbers:
 //
 //	wrong: append responses are sent before the entries are durable
 //
 //	system/store/turn.go
-//	 	for _, m := range by.Send {
-//	-		s.post(&s.sendDurable, p, m)
-//	+		s.post(&s.sendNow, p, m)
+//	 for _, m := range by.Send {
+//	-    s.post(&s.sendDurable, p, m)
+//	+    s.post(&s.sendNow, p, m)
 //
-// A section begins with the path of a Go file, from the module's root. Lines that begin with - are taken out while the
-// bug is switched on, those that begin with + are put in; either may be missing. Lines that begin with a blank or a tab
-// say where. All that stand in the product must follow one another there, and nowhere else in that file; indentation,
-// comments and empty lines don't count. What is put in comes right behind what is taken out; else in front of the line
-// below it, or, with none below, behind the line above it. A bug that changes several places has such a section for
-// each.
+// Each section starts with the path of a Go file, relative to the module root. While the bug is
+// enabled, lines that start with - are skipped and lines that start with + are executed; either
+// kind may be absent. Lines that start with a space or a tab are context. The context and removed
+// lines must match consecutive lines at exactly one location in the file, ignoring indentation,
+// comment lines and blank lines. Added lines go directly after the removed lines, or else before
+// the following context line, or else after the preceding one. A bug that changes several locations
+// has one section for each.
 //
-// Both versions are compiled into one program, so a bug is made of whole statements:
+// Both versions are compiled into one program, so a change must consist of whole statements:
 //
-//   - What is taken out declares no variable at its top level. What is put in may, for itself.
-//   - A return can't be taken out at the end of a function. Put another one in front of it.
-//   - It can use only packages that the file imports.
+//   - Removed lines must not declare variables at their top level. Added lines may declare
+//     variables for their own use.
+//   - A function's final return cannot be removed. Add another return before it instead.
+//   - Added lines can use only the packages that the file already imports.
 //
-// Build says which line of a bug's file is wrong, and so does the compiler, with the overlay. OfBug names the
-// failpoints that switch a bug on, by runtime.Enable(point, "return").
+// Errors from Build and from the compiler refer to lines in the bug file. [OfBug] returns the
+// failpoints that enable a bug through runtime.Enable(point, "return").
 package failpoint

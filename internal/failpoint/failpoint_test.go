@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// module writes a module of the given files into a new folder.
+// module writes a module with the given files to a new directory.
 func module(t *testing.T, files map[string]string) string {
 	t.Helper()
 	root, err := filepath.EvalSymlinks(t.TempDir())
@@ -28,7 +28,8 @@ func module(t *testing.T, files map[string]string) string {
 	return root
 }
 
-// gofailDir finds the sources of gofail that this module is built with.
+// gofailDir returns the go command and the source directory of the gofail version that this module
+// uses.
 func gofailDir(t *testing.T) (goBin, dir string) {
 	t.Helper()
 	root, err := ModuleRoot(".")
@@ -46,7 +47,7 @@ func withGofail(dir string) string {
 	return "module sample\n\ngo 1.26\n\nrequire go.etcd.io/gofail v0.2.0\n\nreplace go.etcd.io/gofail => " + dir + "\n"
 }
 
-// command runs a command in a module that needs nothing from elsewhere.
+// command runs a command in a self-contained module, without network access.
 func command(root string, args ...string) (output string, err error) {
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Dir = root
@@ -55,7 +56,7 @@ func command(root string, args ...string) (output string, err error) {
 	return string(out), err
 }
 
-// tree reads all files of a module but its caches.
+// tree returns the contents of all files in a module, excluding its caches.
 func tree(t *testing.T, root string) map[string]string {
 	t.Helper()
 	files := map[string]string{}
@@ -66,7 +67,7 @@ func tree(t *testing.T, root string) map[string]string {
 			}
 			return err
 		}
-		// go build -mod=mod may complete these two.
+		// go build -mod=mod may update these two.
 		if e.Name() != "go.sum" && e.Name() != "go.mod" {
 			text, err := os.ReadFile(file)
 			files[file] = string(text)

@@ -9,8 +9,8 @@ import (
 	"strings"
 )
 
-// plant inserts the changes of planted bugs into the text of a file, each guarded by a failpoint.
-// Line directives attribute the original lines to the file, and a bug's lines to the bug's file.
+// plant inserts the changes into the text of a file, each guarded by a failpoint. Line directives
+// attribute the original lines to the file and the added lines to the bug file.
 func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
 	// Both are indexed by the line that the insertion precedes.
@@ -41,8 +41,8 @@ func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
 	return planted, err
 }
 
-// find returns in front of which line of the source the change is made and, if it takes lines out, which one comes
-// behind these.
+// find returns the index of the source line before which the change is inserted and, if the change
+// removes lines, the index of the line after them.
 func (c *change) find(lines []string) (from, to int, err error) {
 	var code []string
 	var numbers []int
@@ -85,5 +85,5 @@ func (c *change) guarded(root string) string {
 		filepath.Join(root, filepath.FromSlash(c.bug)), c.first-1, c.point, strings.Join(c.in, "\n"), skip)
 }
 
-// label stands behind what the change takes out.
+// label returns the name of the label that follows the removed lines.
 func (c *change) label() string { return "behind_" + c.point }

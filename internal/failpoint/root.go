@@ -15,8 +15,9 @@ import (
 // ModuleName is the path of the module that contains this package.
 var ModuleName = strings.TrimSuffix(reflect.TypeFor[overlay]().PkgPath(), "/internal/failpoint")
 
-// ModuleRoot returns the folder of this module's go.mod, looking in dir and upwards. The error is fs.ErrNotExist if
-// there is none, as for a binary that was copied away from its sources.
+// ModuleRoot returns the directory that contains this module's go.mod, searching dir and its
+// parents. The error wraps fs.ErrNotExist if there is none, for example when a binary runs outside
+// its source tree.
 func ModuleRoot(dir string) (string, error) {
 	start, err := filepath.Abs(dir)
 	if err != nil {
@@ -37,7 +38,7 @@ func ModuleRoot(dir string) (string, error) {
 	}
 }
 
-// moduleOf returns the module path that the go.mod in a folder declares.
+// moduleOf returns the module path declared by the go.mod in dir.
 func moduleOf(dir string) (string, error) {
 	file := filepath.Join(dir, "go.mod")
 	text, err := os.ReadFile(file)
@@ -53,8 +54,8 @@ func moduleOf(dir string) (string, error) {
 	return "", fmt.Errorf("%s declares no module", file)
 }
 
-// Toolchain returns the path of the go command: the one on PATH, else that of GOROOT, else that of the usual place.
-// Programs started by go run and go test find the go that started them.
+// Toolchain returns the path of the go command, searching PATH, then GOROOT, then /usr/local/go.
+// Programs started by go run or go test get the go command that started them.
 func Toolchain() (goBin string, err error) {
 	if found, err := exec.LookPath("go"); err == nil {
 		return filepath.Abs(found)

@@ -20,9 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// A run must be the same whenever it is repeated, so nothing in it may depend on the wall clock, on the order in which
-// goroutines run, on chance that was not drawn from the seed, or on the order of a map. This file finds the code that
-// would. It covers every package of the module but these, and every file of those but tests.
+// besideTheSimulation lists the packages that are exempt from the determinism check. A run must be
+// reproducible, so it must not depend on the wall clock, goroutine scheduling, unseeded randomness
+// or map order. The check covers the non-test files of all other packages in the module.
 var besideTheSimulation = []struct{ pkg, why string }{
 	{"world/real", "it is the real world"},
 	{"system/server/...", "it serves real clients, in the process of a real node"},
@@ -46,8 +46,8 @@ var besideTheSimulation = []struct{ pkg, why string }{
 	{"internal/proto/...", "generated code holds nothing that runs by itself"},
 }
 
-// besideTheSimulationFiles are single files, as patterns of path.Match, in packages that are otherwise covered. One
-// that excuses nothing has to go.
+// besideTheSimulationFiles lists exempt files, as path.Match patterns, in packages that are
+// otherwise checked. An entry that suppresses no violation must be removed.
 var besideTheSimulationFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "it asks a cluster in the real world"},
 	{"cluster/single_node.go", "it lets others look at a node that runs in the real world"},
@@ -73,7 +73,7 @@ var bannedImports = map[string]string{
 	"sync/atomic":  "actors run one at a time; what others call at any time says who in a " + syncImport + " behind this",
 }
 
-// bannedFunctions are by package and name.
+// bannedFunctions maps qualified function names to the reason or the alternative.
 var bannedFunctions = map[string]string{
 	"context.WithDeadline":      "it sets a timer on the wall clock",
 	"context.WithDeadlineCause": "it sets a timer on the wall clock",
@@ -134,7 +134,7 @@ func isBesideTheSimulation(pkg string) bool {
 	return false
 }
 
-// excuse returns the pattern that excuses the file, or "".
+// excuse returns the pattern that exempts file, or "".
 func excuse(file string) string {
 	for _, row := range besideTheSimulationFiles {
 		if ok, err := path.Match(row.files, file); err != nil {
@@ -146,26 +146,24 @@ func excuse(file string) string {
 	return ""
 }
 
-// ---------------------------------------------------------------- types
-
-// listedPackage is what `go list` tells of a package or dependency.
+// listedPackage is the output of `go list` for one package.
 type listedPackage struct {
 	ImportPath string
-	// Export is the file with the compiler's description of the package's types.
+	// Export is the file with the package's export data.
 	Export string
-	// GoFiles are those that this machine's build takes, tests excluded.
+	// GoFiles lists the non-test files that are built on this platform.
 	GoFiles []string
 }
 
-// typeChecker knows the types of the packages it was made for, and of all that they import.
+// typeChecker type-checks a set of packages using the export data of their dependencies.
 type typeChecker struct {
 	fset     *token.FileSet
 	listed   map[string]listedPackage
 	importer types.Importer
 }
 
-// newTypeChecker asks the go command, which compiles what has not been compiled yet. Packages of this module are named
-// as everywhere here, below the module's path.
+// newTypeChecker runs `go list`, which compiles any packages that are not cached. Package paths are
+// relative to the module.
 func newTypeChecker(t *testing.T, fset *token.FileSet, packages []string) *typeChecker {
 	t.Helper()
 	arguments := []string{"list", "-e", "-export", "-deps", "-json=ImportPath,Export,GoFiles"}
@@ -194,7 +192,8 @@ func newTypeChecker(t *testing.T, fset *token.FileSet, packages []string) *typeC
 	return checker
 }
 
-// check returns the types in a package and those of its files that belong to this machine's build.
+// check type-checks a package. It returns the type information and the files that are built on this
+// platform.
 func (c *typeChecker) check(t *testing.T, pkg string, files []goFile) (*types.Info, []goFile) {
 	t.Helper()
 	var built []goFile
@@ -212,10 +211,11 @@ func (c *typeChecker) check(t *testing.T, pkg string, files []goFile) (*types.In
 	return info, built
 }
 
-// typesOf returns what is known of the types in the files of one package, and the first error.
+// typesOf type-checks the files of one package. It returns the possibly partial type information
+// and the first error.
 func typesOf(fset *token.FileSet, imports types.Importer, files []*ast.File) (*types.Info, error) {
 	info := &types.Info{Types: make(map[ast.Expr]types.TypeAndValue), Uses: make(map[*ast.Ident]types.Object)}
-	// With a handler for errors, checking goes on behind the first one.
+	// With an error handler, type checking continues after the first error.
 	config := types.Config{Importer: imports, Error: func(error) {}}
 	_, err := config.Check("checked", fset, files, info)
 	return info, err

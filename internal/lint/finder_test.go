@@ -14,31 +14,33 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// violation is one place that would make runs differ.
+// violation is a source of nondeterminism.
 type violation struct {
 	pos  token.Position
 	text string
 }
 
-// mapOrder marks the line below it: it reads a map in an order of which nobody can tell. The reason follows.
+// mapOrder is a directive that allows map iteration on the next line because the order is
+// unobservable. It must be followed by a reason.
 const mapOrder = "//tidy:maporder"
 
-// syncImport follows an import of sync or sync/atomic on its line: the package is called by goroutines that are not
-// its own. The reason follows.
+// syncImport is a trailing directive that allows an import of sync or sync/atomic because other
+// goroutines call the package. It must be followed by a reason.
 const syncImport = "//tidy:sync"
 
-// finder walks one file.
+// finder collects the violations in one file.
 type finder struct {
 	fset *token.FileSet
 	info *types.Info
-	// marked are the lines below a mapOrder comment; what it excuses takes the mark away.
+	// marked holds the lines that follow a mapOrder directive. A line is removed when the directive
+	// is used.
 	marked map[int]bool
-	// sorted are the uses of maps.Keys and the like whose result is sorted at once.
+	// sorted holds the uses of maps.Keys and similar functions whose result is sorted immediately.
 	sorted map[*ast.Ident]bool
 	found  []violation
 }
 
-// findViolations returns what is banned in a file of the simulation, in the order of lines.
+// findViolations returns the violations in a file of simulated code, in line order.
 func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []violation {
 	f := &finder{fset: fset, info: info, marked: make(map[int]bool), sorted: make(map[*ast.Ident]bool)}
 	for _, spec := range file.Imports {
@@ -126,7 +128,8 @@ func (f *finder) inspectRange(loop *ast.RangeStmt) {
 	}
 }
 
-// inspectCall notes what is sorted. Calls are visited before what is in them.
+// inspectCall records iterators that are sorted immediately. A call is visited before its
+// arguments.
 func (f *finder) inspectCall(call *ast.CallExpr) {
 	if !strings.HasPrefix(f.qualified(calledName(call)), "slices.Sorted") || len(call.Args) == 0 {
 		return
@@ -162,7 +165,7 @@ func (f *finder) reportMapOrder(node ast.Node) {
 		"or, if nobody can tell the order, say why in a comment %s above it", mapOrder)
 }
 
-// calledName is the name by which a call calls, or nil if it has none.
+// calledName returns the identifier of the called function, or nil if it has none.
 func calledName(call *ast.CallExpr) *ast.Ident {
 	function := ast.Unparen(call.Fun)
 	if index, ok := function.(*ast.IndexExpr); ok {
@@ -177,7 +180,8 @@ func calledName(call *ast.CallExpr) *ast.Ident {
 	return nil
 }
 
-// qualified is the package and name of the function that the identifier means, or "" if it means none of a package.
+// qualified returns the package path and name of the package-level function that name refers to, or
+// "".
 func (f *finder) qualified(name *ast.Ident) string {
 	function, ok := f.info.Uses[name].(*types.Func)
 	if !ok || function.Pkg() == nil || function.Signature().Recv() != nil {
@@ -186,13 +190,14 @@ func (f *finder) qualified(name *ast.Ident) string {
 	return function.Pkg().Path() + "." + function.Name()
 }
 
-// A finder that finds nothing would pass for a clean repository.
+// TestFinderFinds checks the finder itself, because a broken finder would make the repository look
+// clean.
 func TestFinderFinds(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
 		name string
 		code string
-		// want begins the texts that are found.
+		// want holds the prefixes of the expected violations.
 		want []string
 	}{
 		{"clock", `import "time"; var _ = time.Now()`, []string{"time.Now"}},

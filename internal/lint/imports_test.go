@@ -9,8 +9,9 @@ import (
 	"testing"
 )
 
-// layers are the top folders from the ground up. A package may import its own folder and those in may, which stand above
-// it in this list: so no import runs up, and there are no loops. Tests may import what they like, except for foreign below.
+// layers lists the top-level directories from the lowest layer to the highest. A package may import
+// its own directory and those in may, which must appear earlier in the list, so there are no
+// cycles. Tests are exempt, except from the rules in foreign.
 var layers = []struct {
 	folder string
 	may    []string
@@ -30,7 +31,7 @@ var layers = []struct {
 	{"cmd", []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"}, "commands only parse flags and print"},
 }
 
-// foreign is where libraries may be used that would spread otherwise, in tests too.
+// foreign restricts third-party libraries to specific packages. It also applies to tests.
 var foreign = []struct {
 	library string
 	only    []string
@@ -47,7 +48,7 @@ var foreign = []struct {
 		"the store declares failpoints, and only the simulation enables them"},
 }
 
-// requiredDirectories are the top-level directories that the project's specification fixes.
+// requiredDirectories lists the top-level directories required by the project's specification.
 var requiredDirectories = []string{"system", "nemesis", "checker", "workloads", "raft", "pd", "cluster"}
 
 func TestLayout(t *testing.T) {
@@ -67,7 +68,7 @@ func TestLayout(t *testing.T) {
 
 func TestImportsPointDown(t *testing.T) {
 	t.Parallel()
-	may := make(map[string]string) // by folder: who it may import, between spaces
+	may := make(map[string]string) // directory to space-delimited list of allowed imports
 	for _, layer := range layers {
 		for _, lower := range layer.may {
 			if may[lower] == "" {
@@ -112,8 +113,9 @@ func TestForeignLibrariesStayBehindTheirDoor(t *testing.T) {
 	}
 }
 
-// TestModuleNameIsOnlyInImports verifies that editing go.mod files and import lines is enough to
-// rename the module. It finds package paths; the bare name is also that of the command.
+// TestModuleNameIsOnlyInImports checks that editing go.mod files and import lines is enough to
+// rename the module. It only searches for package paths, because the bare module name is also the
+// command's name.
 func TestModuleNameIsOnlyInImports(t *testing.T) {
 	t.Parallel()
 	dirs := []string{"examples", "tools"}

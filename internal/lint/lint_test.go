@@ -1,6 +1,6 @@
-// Package lint_test is the repository's test of itself: who may import whom, what code under simulation must not
-// do, and how the sources look. Rules are literal tables, one file for each subject; an exception carries its reason
-// and has to go once it is no longer needed.
+// Package lint_test enforces the repository's conventions: import layering, determinism of
+// simulated code, and source style. The rules are tables, one file per topic. Every exception has a
+// reason and must be removed when it is no longer needed.
 package lint_test
 
 import (
@@ -25,41 +25,41 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-// module is the path in go.mod. Packages are named below it: "world", "store".
+// module is the module path. These tests name packages relative to it, such as "system/store".
 var module = failpoint.ModuleName
 
-// skippedFolders hold nothing that is written by hand for this repository.
+// skippedFolders lists the directories that contain no hand-written sources.
 var skippedFolders = []string{
 	".git",
-	"internal/deps", // keeps libraries in go.mod until the packages that need them are there
+	"internal/deps", // pins dependencies in go.mod until a package imports them
 }
 
-// outputFolders are the names of the directories that Ordeal's commands and tests write, in
-// whichever directory they run.
+// outputFolders lists the names of the directories that Ordeal's commands and tests create in their
+// working directory.
 var outputFolders = []string{"out", "ordeal-data"}
 
-// goFile is one Go source, wherever it is in the repository.
+// goFile is a parsed Go file in the repository.
 type goFile struct {
-	// path is relative to the root, with slashes.
+	// path is slash-separated and relative to the repository root.
 	path   string
 	source []byte
 	syntax *ast.File
 	test   bool
-	// generated files say so in their head, as `go help generate` describes.
+	// generated is true if the file has the header described in `go help generate`.
 	generated bool
-	// nested files belong to a module of their own (tools, bench, interop).
+	// nested is true if the file belongs to a nested module (tools, bench, interop).
 	nested bool
 }
 
-// pkg is the file's package below the module's path.
+// pkg returns the file's package path relative to the module.
 func (f goFile) pkg() string { return path.Dir(f.path) }
 
-// repository is what all tests here look at. It is read once.
+// repository holds the files that these tests check. It is loaded once.
 type repository struct {
 	fset *token.FileSet
-	// texts are the paths of all files that are not binary, in order.
+	// texts maps the path of each non-binary file to its content.
 	texts map[string][]byte
-	// sources are the Go files in the order of their paths, without those below a testdata folder.
+	// sources holds the Go files outside testdata directories, sorted by path.
 	sources []goFile
 }
 
@@ -150,7 +150,7 @@ func TestGofmt(t *testing.T) {
 	}
 }
 
-// A sentence ends with one of these and then space or nothing.
+// sentenceEnd matches the end of a sentence.
 var sentenceEnd = regexp.MustCompile(`[.!?]["')]*(\s|$)`)
 
 func TestPackageDocs(t *testing.T) {
@@ -182,7 +182,8 @@ func TestPackageDocs(t *testing.T) {
 	}
 }
 
-// A note of work to be done names the issue that will do it. The words are put together so as not to find themselves.
+// openWork matches notes about unfinished work, which must reference an issue. The pattern is split
+// so that it does not match itself.
 var openWork = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b(\(#\d+\))?`)
 
 func TestOpenWorkNamesItsIssue(t *testing.T) {
@@ -199,7 +200,8 @@ func TestOpenWorkNamesItsIssue(t *testing.T) {
 	}
 }
 
-// matches says whether name is pattern, or lies below it if pattern ends in "/...".
+// matches reports whether name equals pattern or, if pattern ends in "/...", is within that
+// subtree.
 func matches(pattern, name string) bool {
 	parent, subtree := strings.CutSuffix(pattern, "/...")
 	return name == parent || subtree && strings.HasPrefix(name, parent+"/")

@@ -14,8 +14,8 @@ const (
 	functionLinesMax = 70
 )
 
-// tooLong is a ratchet: what was over the limit when it was noticed, with its length. An entry may only shrink.
-// The keys are "path" for a file and "path:Function" or "path:Type.Method" for a function.
+// tooLong is a ratchet of known violations and their lengths, which may only decrease. Keys are
+// "path" for a file, and "path:Function" or "path:Type.Method" for a function.
 var tooLong = map[string]int{}
 
 // countLines returns the number of lines in source that are not comments.
@@ -65,7 +65,7 @@ func TestLengths(t *testing.T) {
 	}
 }
 
-// functionName is Function or Type.Method.
+// functionName returns "Function" or "Type.Method".
 func functionName(function *ast.FuncDecl) string {
 	if function.Recv == nil {
 		return function.Name.Name

@@ -8,8 +8,9 @@ import (
 	"testing"
 )
 
-// partsOfStore are the parts of store.Store with their files, as patterns of path.Match. No other file uses a part's
-// fields, except to set the part up, so all that changes them stands in one place.
+// partsOfStore maps each component of store.Store to its files, as path.Match patterns. Other files
+// may use a component's fields only to initialize it, so that all changes to its state are in one
+// place.
 var partsOfStore = map[string][]string{
 	"applier":     {"apply.go", "overlay.go"},
 	"hashes":      {"integrity.go"},
@@ -35,7 +36,7 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 		}
 	}
 	info, files := newTypeChecker(t, repo.fset, []string{"system/store"}).check(t, "system/store", files)
-	owner := make(map[types.Object]string) // of a field
+	owner := make(map[types.Object]string) // field to owning component
 	for _, file := range files {
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if part, ok := node.(*ast.TypeSpec); ok && embedsStore(part) {
@@ -72,7 +73,7 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 	}
 }
 
-// embedsStore says whether a type is a part of the store.
+// embedsStore reports whether a type is a store component, that is, whether it embeds *Store.
 func embedsStore(declared *ast.TypeSpec) bool {
 	fields, ok := declared.Type.(*ast.StructType)
 	if !ok || len(fields.Fields.List) == 0 || len(fields.Fields.List[0].Names) > 0 {

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// fieldWords are words that this project once had for things with a name in TiKV, PD, etcd raft, Pebble or Jepsen. None
-// may come back in an identifier.
+// fieldWords maps words that this project used to use to the standard terms of TiKV, PD, etcd raft,
+// Pebble or Jepsen. Identifiers must not contain the former.
 var fieldWords = map[string]string{
 	"believer": "stale view",
 	"chore":    "admin command",
@@ -24,10 +24,10 @@ var fieldWords = map[string]string{
 	"witness":  "served at (in TiKV a witness is a replica without data)",
 }
 
-// excusedWords are identifiers in which such a word has its own meaning.
+// excusedWords matches the identifiers that use such a word in its ordinary sense.
 var excusedWords = regexp.MustCompile(`^(letters|IsLetter)$`)
 
-// runPackages are the packages that use harness.Driver.
+// runPackages lists the packages that use harness.Driver.
 var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
 
 // identifierWords splits camelCase and snake_case.
@@ -47,7 +47,7 @@ func TestIdentifiersUseTheFieldsWords(t *testing.T) {
 			}
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
-				// Outside of the store, a driver is harness.Driver or that of database/sql.
+				// Outside the store, "driver" means harness.Driver or a database/sql driver.
 				excused := word == "driver" && allowed(runPackages, file.pkg())
 				if better := fieldWords[word]; better != "" && !excused {
 					t.Errorf("%s: %s: say %s, not %s", repo.fset.Position(id.Pos()), id.Name, better, word)

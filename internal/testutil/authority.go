@@ -19,14 +19,14 @@ import (
 	"ordeal/world/secure"
 )
 
-// Authority signs certificates, which hold for this machine's loopback addresses and for an hour.
+// Authority is a certificate authority for tests. Its certificates are valid for one hour.
 type Authority struct {
 	cert *x509.Certificate
 	key  *ecdsa.PrivateKey
 	path string
 }
 
-// NewAuthority returns an authority that nobody else trusts.
+// NewAuthority returns a new self-signed authority.
 func NewAuthority(t *testing.T) *Authority {
 	t.Helper()
 	a := &Authority{path: filepath.Join(t.TempDir(), "authority.pem")}
@@ -45,7 +45,8 @@ func NewAuthority(t *testing.T) *Authority {
 	return a
 }
 
-// Issue writes a certificate with a role, which may be empty, into new files. It is for IP addresses, or else loopback's.
+// Issue writes a certificate and its key to new files. role may be empty. The certificate is valid
+// for ips, or for the loopback addresses if there are none.
 func (a *Authority) Issue(t *testing.T, role string, ips ...net.IP) secure.Files {
 	t.Helper()
 	dir := t.TempDir()
@@ -54,7 +55,7 @@ func (a *Authority) Issue(t *testing.T, role string, ips ...net.IP) secure.Files
 	return f
 }
 
-// Renew writes another certificate into the same files.
+// Renew is like Issue, but overwrites the files in f.
 func (a *Authority) Renew(t *testing.T, f secure.Files, role string, ips ...net.IP) {
 	t.Helper()
 	if len(ips) == 0 {

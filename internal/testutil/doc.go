@@ -1,6 +1,6 @@
-// Package testutil contains helpers that the tests of several packages need and the product does
-// not: certificates, test programs with planted bugs, and the sizes of searches. Helpers that start
-// stores or browsers have their own packages, so that other tests build quickly.
+// Package testutil contains helpers shared by the tests of several packages: certificates, test
+// binaries with planted bugs, and test sizes. Helpers that start stores or browsers have their own
+// packages, so that other tests build quickly.
 package testutil
 
 import "testing"

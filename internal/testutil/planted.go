@@ -12,22 +12,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// PlantedMistake is a mistake that someone could make, to find out whether tests notice it: a piece of a file, and what
-// it is with the mistake, which has planted(N, right, wrong) where the right expression was. All mistakes of a list are
-// compiled into one test program, as choices that the environment makes, so that the product knows nothing of them. It is
-// an alias, so that lists of them need no names of fields.
+// PlantedMistake is a mutation that checks whether tests detect a plausible bug. In File, the text
+// Is is replaced by Planted, which has planted(N, right, wrong) in place of the correct expression.
+// All mutations in a list are compiled into one test binary and selected by an environment
+// variable, so production code is unaffected. The type is an alias so that literals can omit field
+// names.
 type PlantedMistake = struct{ File, Is, Planted string }
 
-// chosen is the variable that says which mistake a program makes.
+// chosen is the environment variable that selects the active mutation.
 const chosen = "ORDEAL_PLANTED_MISTAKE"
 
-// InsidePlanted says whether this is a program with planted mistakes, which must not plant any itself.
+// InsidePlanted reports whether this process is a test binary with planted bugs, which must not
+// plant any itself.
 func InsidePlanted() bool { return os.Getenv(chosen) != "" }
 
-// PlantedProgram is a test program with mistakes.
+// PlantedProgram is the path of a test binary with planted bugs.
 type PlantedProgram string
 
-// Run runs the program with one of the mistakes, or with none for -1.
+// Run runs the binary with the bug at the given index enabled, or with none for -1, and returns its
+// combined output.
 func (p PlantedProgram) Run(mistake int, args ...string) (string, error) {
 	cmd := exec.Command(string(p), args...)
 	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", chosen, mistake))
@@ -35,8 +38,9 @@ func (p PlantedProgram) Run(mistake int, args ...string) (string, error) {
 	return string(out), err
 }
 
-// BuildPlanted builds the tests of the package in the working directory. packages are the names of those that have mistakes,
-// by their folders relative to it, "" or with a slash at the end.
+// BuildPlanted builds the tests of the package in the working directory with the given bugs.
+// packages maps the relative directory of each mutated package ("" or ending in a slash) to its
+// name.
 func BuildPlanted(t *testing.T, mistakes []PlantedMistake, packages map[string]string) PlantedProgram {
 	t.Helper()
 	dir := t.TempDir()
@@ -69,7 +73,7 @@ func BuildPlanted(t *testing.T, mistakes []PlantedMistake, packages map[string]s
 	return PlantedProgram(program)
 }
 
-// choice is a file beside those with mistakes.
+// choice is the source file added to each mutated package.
 const choice = `package %s
 
 import (

@@ -7,8 +7,8 @@ import "runtime/debug"
 // Long reports whether the tests were built with -tags=long.
 const Long = false
 
-// gcPercent trades memory for processor time. The short tests allocate a lot and retain little; the
-// long ones include bounds on memory, and keep the default.
+// gcPercent trades memory for CPU time. The short tests allocate a lot and retain little; the long
+// tests check memory bounds, so they keep the default.
 const gcPercent = 400
 
 func init() { debug.SetGCPercent(gcPercent) }

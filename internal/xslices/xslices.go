@@ -2,7 +2,8 @@
 // modify their input, and they visit its elements in order.
 package xslices
 
-// Map returns f of each element of s, in order. It returns nil if s is empty.
+// Map returns the results of applying f to each element of s, in order. It returns nil if s is
+// empty.
 func Map[E, R any](s []E, f func(E) R) []R {
 	var out []R
 	for _, e := range s {

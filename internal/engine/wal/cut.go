@@ -6,8 +6,9 @@ import (
 	"fmt"
 )
 
-// Cut is a power failure, for simulated disks: it writes the records up to number keep, and half of the next one if torn
-// is set, and closes the files. It panics if a later record than keep is written already.
+// Cut simulates a power failure: it writes the records up to sequence number keep, plus half of the
+// next one if torn is set, and closes the files. It panics if a record after keep has already been
+// written.
 func (l *Log) Cut(keep uint64, torn bool) error {
 	if left := l.cutTail(keep, torn); len(left) > 0 {
 		if err := l.write(left, keep); err != nil {
@@ -17,7 +18,8 @@ func (l *Log) Cut(keep uint64, torn bool) error {
 	return errors.Join(l.mark.file.Sync(), l.closeFiles())
 }
 
-// Keep makes the records up to a number durable and leaves the others in memory, for simulated disks, which write late.
+// Keep makes the records up to upTo durable and leaves the rest in memory. It is for simulated
+// disks, which write lazily.
 func (l *Log) Keep(upTo uint64) error {
 	tail, next := l.tail, l.next
 	done := l.cutTail(max(upTo, l.synced), false)
@@ -37,8 +39,9 @@ func (l *Log) Keep(upTo uint64) error {
 	return l.write(done, l.synced)
 }
 
-// Fail is the end of a process whose disk can't sync the records up to number upTo, for simulated disks: they are
-// written up to the first sync, which fails. It returns the last one that can be read.
+// Fail simulates a process that exits because syncing the records up to upTo failed. It writes
+// records until the first fsync, which must fail, and closes the files. It returns the sequence
+// number of the last readable record.
 func (l *Log) Fail(upTo uint64) (last uint64, err error) {
 	left := l.cutTail(upTo, false)
 	if len(left) > 1 {
@@ -50,8 +53,8 @@ func (l *Log) Fail(upTo uint64) (last uint64, err error) {
 	return upTo, l.closeFiles()
 }
 
-// cutTail returns what is to be written of the records that are in memory only, if those up to number keep are, and half
-// of the next one if torn is set.
+// cutTail discards the buffered records after keep and returns the chunks that remain to be
+// written, including half of the next record if torn is set.
 func (l *Log) cutTail(keep uint64, torn bool) (left []chunk) {
 	seq := l.synced
 	if keep < seq || keep >= l.next {
@@ -82,5 +85,5 @@ func (l *Log) cutTail(keep uint64, torn bool) (left []chunk) {
 	return left
 }
 
-// recordBytes is the length of the record at the beginning of b.
+// recordBytes returns the length of the record at the start of b.
 func recordBytes(b []byte) int { return recordHeader + int(binary.LittleEndian.Uint32(b[4:])) }

@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// written returns a log of some segments in which all was synced, in some steps.
+// written returns a closed log of several segments, written with one sync per ten records.
 func written(t testing.TB, records int) *memFolder {
 	dir := newFolder()
 	l, _ := open(t, dir)
@@ -27,7 +27,7 @@ func refused(dir Folder) bool {
 	return errors.As(err, &bad)
 }
 
-// TestDamageIsRefused flips bits all over the records.
+// TestDamageIsRefused checks that recovery detects bit flips anywhere in records and headers.
 func TestDamageIsRefused(t *testing.T) {
 	t.Parallel()
 	dir := written(t, 60)
@@ -60,8 +60,8 @@ func TestDamageIsRefused(t *testing.T) {
 	require.Zero(t, dir.left())
 }
 
-// TestDamageWithoutMark: a power failure may take the mark. What was synced before the last sync or the last segment is
-// known all the same.
+// TestDamageWithoutMark checks that, if a power failure loses the mark, corruption before the last
+// sync or the last segment is still detected.
 func TestDamageWithoutMark(t *testing.T) {
 	t.Parallel()
 	dir := written(t, 60)
@@ -108,8 +108,8 @@ func TestMark(t *testing.T) {
 	require.Zero(t, decodeMark(make([]byte, markBytes*markPlaces)))
 }
 
-// FuzzTurnLog: whatever is in the files, recovery ends with records that follow each other, or with an error. If all that
-// is wrong is that some sectors of the last write are missing, it ends with all records before.
+// FuzzTurnLog checks that recovery from arbitrary file contents yields consecutive records or an
+// error. If only sectors of the last write are missing, it must recover all earlier records.
 func FuzzTurnLog(f *testing.F) {
 	f.Add(uint64(1), uint16(0), uint16(0), []byte{})
 	f.Add(uint64(2), uint16(1), uint16(70), []byte("turnlog1"))

@@ -1,25 +1,27 @@
-// Package wal is a log of records that are durable in their order: after a crash the first so many of them are
-// there, and no part of another. What a record holds is the business of who writes it.
+// Package wal implements a write-ahead log. Records become durable in order: after a crash, a
+// prefix of them survives, and no partial record. The content of a record is opaque to the log.
 //
 // # Files
 //
-// The log lies in files of a fixed size, its segments. Each is written full once and used again when nobody needs its
-// records any more, so that a write changes no size and the disk has less to do. A segment begins with a header: its
-// number, which rises, the number of its first record, and the oldest segment that was needed then. Records are numbered
-// without a gap, and their checksum includes the number of the segment. So neither what is left of a file's earlier use
-// nor what a crash has left behind the end is ever taken for a record.
+// The log consists of fixed-size segments. Each file is preallocated once and recycled when its
+// records are no longer needed, so that writes do not change the file size and syncs are cheaper. A
+// segment starts with a header that holds its number, the sequence number of its first record, and
+// the oldest segment needed when it was created. Sequence numbers have no gaps, and each record's
+// checksum is salted with the segment number. Stale data from a file's previous use, or garbage
+// left by a crash, is therefore never mistaken for a record.
 //
-// # Order of writes
+// # Write ordering
 //
-// Append puts a record into memory; Sync writes all that wait with one write and one sync. A segment is synced before
-// the next one is begun. A file is only used again if the newest header on the disk says that it is not needed. So at
-// any moment the newest header names segments that are whole, and one that is missing was lost, not removed.
+// Append buffers a record in memory; Sync writes all buffered records with one write and one fsync.
+// A segment is synced before the next one is started. A file is recycled only when the newest
+// header on disk no longer needs it. So the newest header always refers to complete segments, and a
+// missing segment means data loss.
 //
-// # The end
+// # Torn writes and corruption
 //
-// A record that was being written when the power failed and one that was damaged later look alike. The first must be
-// dropped, the second must be refused, since what it held was acknowledged. Three things tell: a later segment exists,
-// a later record says that the one in question was synced, or the mark does, a small file that is written after each
-// sync. The mark itself is not synced, which would double the time of a sync: it survives the death of a process at once,
-// and a power failure soon after.
+// A record torn by a power failure looks the same as one corrupted later. The former must be
+// dropped, but the latter must fail recovery, because it was acknowledged. A record is known to
+// have been synced if a later segment exists, if a later record states so, or if the mark does. The
+// mark is a small file written after each sync. It is not synced itself, which would double the
+// sync latency; it survives a process crash immediately, and a power failure shortly afterward.
 package wal

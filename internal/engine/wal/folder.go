@@ -2,41 +2,41 @@ package wal
 
 import "io"
 
-// Folder is where a log lies. Files of other names may be there too.
+// Folder is the directory that holds a log. It may also contain other files.
 type Folder interface {
 	// List returns the names of all files.
 	List() ([]string, error)
-	// Open opens a file for reading and writing, and creates it if need be.
+	// Open opens a file for reading and writing, creating it if necessary.
 	Open(name string) (File, error)
 	Remove(name string) error
-	// Sync makes names durable.
+	// Sync makes the directory entries durable.
 	Sync() error
 }
 
-// File is a file of a log. Writes behind its end make it longer.
+// File is a log file. Writing past its end extends it.
 type File interface {
 	io.ReaderAt
 	io.WriterAt
 	io.Closer
 	Size() (int64, error)
-	// Sync makes what was written durable.
+	// Sync makes all previous writes durable.
 	Sync() error
 }
 
-// slot is a file for segments, one after the other.
+// slot is a file that holds one segment at a time and is recycled.
 type slot struct {
 	File
 	name string
-	// header is that of the segment which the file holds; the zero value if it holds none.
+	// header is the header of the file's current segment, or the zero value if it has none.
 	header header
-	// full is how far the file was ever written.
+	// full is the size of the file: the highest offset ever written.
 	full int64
 }
 
-// zeros is what files are filled with.
+// zeros is used to preallocate files.
 var zeros [64 << 10]byte
 
-// fill writes zeros behind what was written, up to a byte.
+// fill extends the file with zeros up to offset upTo.
 func (s *slot) fill(upTo int64) error {
 	for s.full < upTo {
 		n := min(upTo-s.full, int64(len(zeros)))

@@ -9,26 +9,27 @@ import (
 	"sync"
 )
 
-// sector is what a disk writes whole or not at all.
+// sector is the unit of atomic disk writes, in bytes.
 const sector = 512
 
-// memFolder is a folder in memory that can lose power: of what was not synced any sectors are left, whatever their order.
+// memFolder is an in-memory directory that simulates power loss: any subset of the unsynced sectors
+// may survive.
 type memFolder struct {
 	mu    sync.Mutex
 	files map[string]*memFile
 	syncs int
-	// fail is what writes return, failSync what syncs do. As with Linux, what a sync has failed to write is not tried
-	// again by the next one, though reads go on showing it.
+	// fail is returned by writes and syncs, and failSync by syncs only. As on Linux, data that a
+	// sync failed to write remains readable but is not retried by the next sync.
 	fail, failSync error
-	// atSync is called before each sync of a file, if it is there.
+	// atSync, if set, is called before each file sync.
 	atSync func()
 }
 
 type memFile struct {
 	in *memFolder
-	// data is what reads show, safe what was synced.
+	// data is the content visible to reads, and safe is the synced content.
 	data, safe []byte
-	// dirty has the sectors that the next sync writes.
+	// dirty is the set of sectors that the next sync writes.
 	dirty map[int]bool
 	open  int
 }
@@ -62,7 +63,7 @@ func (d *memFolder) Remove(name string) error {
 
 func (d *memFolder) Sync() error { return nil }
 
-// lose takes the power: of each sector that was written since the last sync, chance decides whether it is left.
+// lose simulates power loss: each sector written since the last sync survives with probability 1/2.
 func (d *memFolder) lose(r *rand.Rand) {
 	for _, name := range slices.Sorted(maps.Keys(d.files)) {
 		f := d.files[name]
@@ -77,7 +78,7 @@ func (d *memFolder) lose(r *rand.Rand) {
 	}
 }
 
-// left is how many files are open.
+// left returns the number of open file handles.
 func (d *memFolder) left() (n int) {
 	for _, f := range d.files {
 		n += f.open

@@ -5,15 +5,16 @@ import (
 	"hash/crc32"
 )
 
-// header is the beginning of a segment.
+// header is stored at the start of each segment.
 type header struct {
-	// number is that of the segment, first that of its first record.
+	// number is the segment number, and first is the sequence number of its first record.
 	number, first uint64
-	// oldest is the oldest segment that was needed when this one was begun.
+	// oldest is the oldest segment that was needed when this one was created.
 	oldest uint64
 }
 
-// headerBytes is room for a header. It fits into one sector, so it is written whole or not at all.
+// headerBytes is the space reserved for a header. It fits in one sector, so it is written
+// atomically.
 const headerBytes = 64
 
 var magic = [8]byte{'t', 'u', 'r', 'n', 'l', 'o', 'g', '1'}
@@ -26,7 +27,7 @@ func (h header) encode(b []byte) {
 	binary.LittleEndian.PutUint32(b[32:], crc32.Checksum(b[:32], castagnoli))
 }
 
-// decodeHeader reports false if b does not begin with a valid header.
+// decodeHeader decodes the header at the start of b and reports whether it is valid.
 func decodeHeader(b []byte) (h header, ok bool) {
 	if len(b) < headerBytes || [8]byte(b) != magic || crc32.Checksum(b[:32], castagnoli) != binary.LittleEndian.Uint32(b[32:]) {
 		return h, false

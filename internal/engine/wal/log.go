@@ -6,82 +6,85 @@ import (
 	"sync" //tidy:sync in the real world some goroutines append while others wait for the disk
 )
 
-// Options are sizes of a log.
+// Options configures a log.
 type Options struct {
-	// SegmentBytes is the size of a segment. One with a larger record is as large as that needs.
+	// SegmentBytes is the size of a segment. A larger record gets a segment of its own size.
 	SegmentBytes int
-	// FillBytes is how much of a new file is written at a time, ahead of the records.
+	// FillBytes is the increment by which a new file is preallocated ahead of the records. Zero
+	// disables preallocation.
 	FillBytes int
-	// FreeMax is how many files are kept for later use.
+	// FreeMax is the maximum number of files kept for recycling.
 	FreeMax int
 }
 
-// Place is where bytes of a record lie.
+// Place is the address of a byte in the log.
 type Place struct {
 	Segment, Offset uint32
 }
 
-// segment is a part of the log.
+// segment is a contiguous run of records in one file.
 type segment struct {
 	number, first uint64
 	salt          uint32
-	// end is where the next record goes, size where the last one must end.
+	// end is the offset of the next record, and size is the segment's capacity.
 	end, size int64
 	// slot is nil until the first write.
 	slot *slot
 }
 
-// chunk is a part of a segment that is not yet written.
+// chunk is a buffered part of a segment that has not been written yet.
 type chunk struct {
 	seg  *segment
 	off  int64
 	data []byte
 }
 
-// Log is an open log. All methods may be called at the same time, but for Close and Cut.
+// Log is an open write-ahead log. Its methods are safe for concurrent use, except for Close and
+// Cut.
 type Log struct {
 	dir  Folder
 	opts Options
 
 	mu sync.Mutex
-	// ended is told when a write has ended.
+	// ended is signaled when a write finishes.
 	ended sync.Cond
-	// segs are those that are needed, the oldest first; appending goes to the last one unless roll is set.
+	// segs holds the live segments, oldest first. Records are appended to the last one unless roll
+	// is set.
 	segs []*segment
 	roll bool
-	// releases have not taken effect yet. Each is of another segment.
+	// releases holds the pending releases, each for a different segment.
 	releases []release
-	// newest is the highest number that a segment ever had.
+	// newest is the highest segment number used so far.
 	newest uint64
-	// next is the number of the next record; those up to synced are durable.
+	// next is the sequence number of the next record. Records up to synced are durable.
 	next, synced uint64
-	// tail waits to be written, writing is being written now.
+	// tail holds the chunks waiting to be written, and writing holds those being written.
 	tail, writing []chunk
 	waiting       int
 	busy          bool
 	failed        error
-	// spares are the memory of chunks that were written.
+	// spares holds the buffers of written chunks for reuse.
 	spares [][]byte
 
-	// The rest belongs to who writes.
+	// The remaining fields are owned by the goroutine that is writing.
 
 	free []*slot
-	// slots counts the names of files that were used.
+	// slots is the highest file number used so far.
 	slots int
-	// safe is the oldest segment that the newest header on the disk needs.
+	// safe is the oldest segment that the newest header on disk needs.
 	safe uint64
 	mark marker
 }
 
-// Next is the number that the next record will have.
+// Next returns the sequence number of the next record.
 func (l *Log) Next() uint64 {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.next
 }
 
-// Append adds a record whose body is parts, one behind the other, and returns its number and where the body lies. It is
-// durable after the next Sync.
+// Append adds a record whose body is the concatenation of parts. It returns the record's sequence
+// number and the address of its body. The record is durable after the next Sync.
 func (l *Log) Append(parts ...[]byte) (seq uint64, body Place) {
 	n := int64(recordHeader)
 	for _, p := range parts {
@@ -99,7 +102,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Place) {
 	c := &l.tail[len(l.tail)-1]
 	seq, body = l.next, Place{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
 	if cap(c.data)-len(c.data) < int(n) {
-		c.data = slices.Grow(c.data, len(c.data)+int(n)) // append grows large slices by a quarter only
+		c.data = slices.Grow(c.data, len(c.data)+int(n)) // append grows large slices by only 25%
 	}
 	c.data = appendRecord(c.data, s.salt, seq, l.synced, parts)
 	s.end += n
@@ -108,7 +111,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Place) {
 	return seq, body
 }
 
-// begin begins a segment with room for n bytes.
+// begin starts a new segment with space for at least n bytes.
 func (l *Log) begin(n int64) {
 	l.newest++
 	l.roll = false
@@ -118,7 +121,8 @@ func (l *Log) begin(n int64) {
 	})
 }
 
-// newChunk is an empty chunk at the end of a segment; one at the beginning has room for the header.
+// newChunk returns an empty chunk at the end of s. A segment's first chunk reserves space for the
+// header.
 func (l *Log) newChunk(s *segment) chunk {
 	c := chunk{seg: s, off: s.end}
 	if n := len(l.spares); n > 0 {
@@ -130,14 +134,14 @@ func (l *Log) newChunk(s *segment) chunk {
 	return c
 }
 
-// Waiting is how many bytes are not yet written.
+// Waiting returns the number of buffered bytes that have not been written.
 func (l *Log) Waiting() int {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.waiting
 }
 
-// Read reads bytes of a record whose segment was not released.
+// Read reads len(b) bytes of a record at the given address. It panics if the segment was released.
 func (l *Log) Read(at Place, b []byte) error {
 	l.mu.Lock()
 	s := l.segment(uint64(at.Segment))
@@ -163,7 +167,7 @@ func (l *Log) Read(at Place, b []byte) error {
 	return nil
 }
 
-// segment returns the segment with a number, nil if it was released.
+// segment returns the segment with the given number, or nil if it was released.
 func (l *Log) segment(number uint64) *segment {
 	if len(l.segs) == 0 || number < l.segs[0].number || number > l.newest {
 		return nil
@@ -171,15 +175,15 @@ func (l *Log) segment(number uint64) *segment {
 	return l.segs[number-l.segs[0].number]
 }
 
-// Segment describes a part of the log.
+// Segment describes a segment of the log.
 type Segment struct {
 	Number uint32
-	// Last is the number of its last record, Bytes its size.
+	// Last is the sequence number of the segment's last record, and Bytes is its used size.
 	Last  uint64
 	Bytes int64
 }
 
-// Segments lists those that were not released, the oldest first.
+// Segments returns the segments that have not been released, oldest first.
 func (l *Log) Segments() []Segment {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -193,8 +197,8 @@ func (l *Log) Segments() []Segment {
 	return out
 }
 
-// Release says that no record before a segment is needed any more. All that makes them needless must have been appended
-// before: the segments go when it is durable.
+// Release marks all segments before the given one as obsolete. The records that supersede them must
+// already have been appended; the segments are freed once those records are durable.
 func (l *Log) Release(before uint32) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -205,10 +209,11 @@ func (l *Log) Release(before uint32) {
 	l.letGo()
 }
 
-// release lets the segments before one go when record number after is durable.
+// release frees the segments below before once record after is durable.
 type release struct{ before, after uint64 }
 
-// letGo makes the files of segments free whose time has come. The caller holds the lock.
+// letGo frees the files of released segments whose superseding records are durable. The caller must
+// hold the lock.
 func (l *Log) letGo() {
 	for len(l.releases) > 0 && l.releases[0].after <= l.synced {
 		for len(l.segs) > 0 && l.segs[0].number < l.releases[0].before {

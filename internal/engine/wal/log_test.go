@@ -10,15 +10,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// small makes segments end often.
+// small uses tiny segments, so that the log rolls over often.
 var small = Options{SegmentBytes: 4 << 10, FillBytes: 1 << 10, FreeMax: 3}
 
-// body is what record seq has in these tests.
+// body returns the deterministic test content of record seq.
 func body(seq uint64) []byte {
 	r := rand.New(rand.NewPCG(seq, 7))
 	b := make([]byte, r.IntN(300))
 	if r.IntN(30) == 0 {
-		b = make([]byte, 5<<10) // more than a segment
+		b = make([]byte, 5<<10) // larger than a segment
 	}
 	for i := range b {
 		b[i] = byte(r.Uint32())
@@ -26,7 +26,8 @@ func body(seq uint64) []byte {
 	return b
 }
 
-// open opens a log and checks that it has exactly the records from a first one on.
+// open opens a log, checks that its records are consecutive and intact, and returns the first
+// sequence number.
 func open(t testing.TB, dir Folder) (l *Log, first uint64) {
 	t.Helper()
 	next := uint64(0)
@@ -99,7 +100,8 @@ func TestRead(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestPowerFailures loses power again and again: what was synced is there, and whole records of what came behind.
+// TestPowerFailures checks that, across repeated power failures, all synced records survive and
+// later records survive whole or not at all.
 func TestPowerFailures(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
@@ -125,7 +127,7 @@ func TestPowerFailures(t *testing.T) {
 				}
 			}
 			if r.IntN(4) == 0 {
-				// The process dies in the middle of a write.
+				// Simulate a crash in the middle of a write.
 				l.mu.Lock()
 				for _, c := range l.tail[:min(1, len(l.tail))] {
 					if c.seg.slot != nil {
@@ -140,7 +142,8 @@ func TestPowerFailures(t *testing.T) {
 	}
 }
 
-// TestFilesAreUsedAgain: a log of which the past goes all the time takes few files, which do not grow.
+// TestFilesAreUsedAgain checks that a log whose old segments are continually released uses a
+// bounded number of files.
 func TestFilesAreUsedAgain(t *testing.T) {
 	t.Parallel()
 	dir := newFolder()
@@ -151,7 +154,8 @@ func TestFilesAreUsedAgain(t *testing.T) {
 		l.Release(l.Segments()[len(l.Segments())-1].Number)
 	}
 	require.Greater(t, l.newest, uint64(100))
-	// Besides those kept there are the one in use, two that the newest header still names, and the mark.
+	// In addition to the free files: the active one, two that the newest header still needs, and
+	// the mark.
 	require.LessOrEqual(t, len(dir.files), small.FreeMax+4)
 	require.NoError(t, l.Close())
 	_, first := open(t, dir)
@@ -208,7 +212,8 @@ func TestFailedWrite(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestFailedSync: after a sync that failed, reads may show records that the next one does not write either.
+// TestFailedSync checks that recovery rewrites records that are readable after a failed sync but
+// would never reach the disk.
 func TestFailedSync(t *testing.T) {
 	t.Parallel()
 	dir := newFolder()
@@ -221,7 +226,7 @@ func TestFailedSync(t *testing.T) {
 	require.Error(t, l.Close())
 	dir.failSync = nil
 
-	l, _ = open(t, dir) // by a new process, which builds on what it finds
+	l, _ = open(t, dir) // a new process, which appends to the recovered records
 	next := l.Next()
 	write(l, 5)
 	require.NoError(t, l.Sync())
@@ -231,7 +236,7 @@ func TestFailedSync(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestCut: a power failure that leaves exactly what it is told.
+// TestCut checks that Cut keeps exactly the requested records.
 func TestCut(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []bool{false, true} {

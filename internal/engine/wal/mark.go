@@ -8,17 +8,18 @@ import (
 	"io"
 )
 
-// markName is the file with the mark.
+// markName is the name of the file that holds the mark.
 const markName = "turns-synced"
 
-// mark says that the records up to number synced are durable.
+// mark records that all records up to synced are durable.
 type mark struct {
 	synced uint64
-	// count rises with each mark, so that the later of two is known.
+	// count increases with each mark, to identify the later of two.
 	count uint64
 }
 
-// Marks are written alternately to two places of the file, so that a torn write leaves the previous one.
+// Marks alternate between two offsets in the file, so that a torn write leaves the previous mark
+// intact.
 const (
 	markBytes  = 20
 	markPlaces = 2
@@ -30,7 +31,7 @@ func (m mark) encode() []byte {
 	return binary.LittleEndian.AppendUint32(b, crc32.Checksum(b, castagnoli))
 }
 
-// decodeMark returns the latest valid mark in the content of a file; the zero value if there is none.
+// decodeMark returns the latest valid mark in content, or the zero value if there is none.
 func decodeMark(content []byte) (latest mark) {
 	for ; len(content) >= markBytes; content = content[markBytes:] {
 		m := mark{synced: binary.LittleEndian.Uint64(content), count: binary.LittleEndian.Uint64(content[8:])}
@@ -48,7 +49,7 @@ type marker struct {
 	last mark
 }
 
-// openMark reads the mark of a folder. The file is left open.
+// openMark opens the mark file in dir and reads the latest mark. The file stays open.
 func openMark(dir Folder) (m marker, err error) {
 	if m.file, err = dir.Open(markName); err != nil {
 		return m, err

@@ -5,18 +5,19 @@ import (
 	"hash/crc32"
 )
 
-// A record is, in little endian: checksum (4 bytes), length of the body (4), its number (8), the number of the last
-// record that was known to be durable when it was written (8), and the body.
+// recordHeader is the size of a record's header. Its little-endian fields are: checksum (4 bytes),
+// body length (4), sequence number (8), and the last sequence number known to be durable when the
+// record was appended (8). The body follows.
 const recordHeader = 24
 
 var castagnoli = crc32.MakeTable(crc32.Castagnoli)
 
-// saltOf is what the checksums of a segment begin with.
+// saltOf returns the initial checksum value for the records of a segment.
 func saltOf(segment uint64) uint32 {
 	return crc32.Checksum(binary.LittleEndian.AppendUint64(nil, segment), castagnoli)
 }
 
-// appendRecord appends a record whose body is parts, one behind the other.
+// appendRecord appends a record whose body is the concatenation of parts.
 func appendRecord(b []byte, salt uint32, seq, synced uint64, parts [][]byte) []byte {
 	start := len(b)
 	b = append(b, make([]byte, 8)...)
@@ -31,7 +32,8 @@ func appendRecord(b []byte, salt uint32, seq, synced uint64, parts [][]byte) []b
 	return b
 }
 
-// decodeRecord returns the record number seq at the beginning of b; false if there is another one or none.
+// decodeRecord decodes the record at the start of b. It returns false unless that is a valid record
+// with sequence number seq.
 func decodeRecord(b []byte, salt uint32, seq uint64) (body []byte, synced uint64, ok bool) {
 	if len(b) < recordHeader || binary.LittleEndian.Uint64(b[8:]) != seq {
 		return nil, 0, false
@@ -47,11 +49,12 @@ func decodeRecord(b []byte, salt uint32, seq uint64) (body []byte, synced uint64
 	return r[recordHeader:], binary.LittleEndian.Uint64(r[16:]), true
 }
 
-// aheadMax is how many records may follow one that is not there. It only makes the search faster.
+// aheadMax bounds how far a record's sequence number may be ahead of a missing one. It only speeds
+// up the search.
 const aheadMax = 1 << 20
 
-// provesSynced says whether b, which has no record number seq at its beginning, has a later one which says that number
-// seq was synced.
+// provesSynced reports whether b, which does not start with record seq, contains a later record
+// that shows seq to have been synced.
 func provesSynced(b []byte, salt uint32, seq uint64) bool {
 	for ; len(b) >= recordHeader; b = b[1:] {
 		later := binary.LittleEndian.Uint64(b[8:])

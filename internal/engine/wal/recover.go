@@ -7,9 +7,9 @@ import (
 	"slices"
 )
 
-// DamagedError says that a log does not hold what was synced to it.
+// DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
-	// File can be read up to byte At. Why says how it is known that there was more.
+	// File is readable up to offset At. Why is the evidence that more was synced.
 	File string
 	At   int64
 	Why  string
@@ -20,23 +20,25 @@ func (e *DamagedError) Error() string {
 	return fmt.Sprintf("the log is damaged: %s can be read up to byte %d, but %s, so what was acknowledged is lost", e.File, e.At, e.Why)
 }
 
-// Record is a record as recovery finds it. Its body is valid during the call only.
+// Record is a record found by recovery. Its Body is valid only during the callback.
 type Record struct {
 	Seq  uint64
 	Body []byte
-	// Body lies at At. The whole record is the bytes [From, To) of File.
+	// At is the address of Body. The whole record occupies the bytes [From, To) of File.
 	At       Place
 	File     string
 	From, To int64
 }
 
-// Open opens the log of a folder, and calls fn for each record that may still be needed, in their order. It fails with a
-// *DamagedError if records are missing that were synced, and drops those behind the last whole one that were not.
+// Open opens the log in dir and calls fn, in order, for each record that may still be needed. It
+// returns a *DamagedError if synced records are missing, and discards unsynced data after the last
+// complete record.
 func Open(dir Folder, opts Options, fn func(Record) error) (*Log, error) {
 	return openWith(dir, opts, (*Log).writeAgain, fn)
 }
 
-// openWith makes what was found durable by persist, before fn hears of it.
+// openWith is like Open, but uses persist to make the recovered records durable before passing them
+// to fn.
 func openWith(dir Folder, opts Options, persist func(*Log, *slot) error, fn func(Record) error) (*Log, error) {
 	l := &Log{dir: dir, opts: opts, roll: true, next: 1}
 	l.ended.L = &l.mu
@@ -50,7 +52,7 @@ func openWith(dir Folder, opts Options, persist func(*Log, *slot) error, fn func
 	return l, nil
 }
 
-// Look calls fn for the records of a log that is closed, as Open does, and changes nothing.
+// Look calls fn for the records of a closed log, like Open, but does not modify the log.
 func Look(dir Folder, fn func(Record) error) error {
 	l, err := openWith(dir, Options{}, func(*Log, *slot) error { return nil }, fn)
 	if err != nil {
@@ -100,8 +102,9 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	return nil
 }
 
-// writeAgain makes durable what reads of a file show. What the death of a process has left may be in the system's memory
-// only. Syncing is not enough: if a sync has failed, Linux takes what it could not write for written.
+// writeAgain makes a file's readable content durable. After a process crash, the content may exist
+// only in the page cache. An fsync is not enough, because after a failed fsync Linux marks the
+// unwritten pages as clean.
 func (l *Log) writeAgain(s *slot) error {
 	content := make([]byte, s.full)
 	if _, err := s.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
@@ -113,7 +116,7 @@ func (l *Log) writeAgain(s *slot) error {
 	return errors.Join(s.Sync(), l.dir.Sync())
 }
 
-// needed finds the segments that the newest header names.
+// needed finds the segments that the newest header refers to.
 func (l *Log) needed(newest *slot) error {
 	in := map[uint64]*slot{}
 	for _, s := range l.free {
@@ -131,7 +134,8 @@ func (l *Log) needed(newest *slot) error {
 	return nil
 }
 
-// read reads the records of a segment, up to number until if there is a next segment.
+// read reads the records of a segment. until is the first sequence number of the next segment, or 0
+// for the last segment.
 func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) error) error {
 	damaged := func(why string, args ...any) error {
 		return &DamagedError{File: s.slot.name, At: s.end, Why: fmt.Sprintf(why, args...)}
@@ -171,7 +175,7 @@ const slotPrefix = "turns-"
 
 func slotName(n int) string { return fmt.Sprintf(slotPrefix+"%04d", n) }
 
-// openSlots opens all files. Until more is known all of them are free.
+// openSlots opens all segment files and initially treats them as free.
 func (l *Log) openSlots() error {
 	names, err := l.dir.List()
 	if err != nil {

@@ -7,8 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReleaseWaitsForItsReason: what makes a segment needless, such as a copy of what it holds, may be written together with
-// the segment that is the first one not to need it. Only a part of that write may survive.
+// TestReleaseWaitsForItsReason checks that a segment is not released before the records that
+// supersede it are durable. They may be written together with the first header that omits the
+// segment, and only part of that write may survive.
 func TestReleaseWaitsForItsReason(t *testing.T) {
 	t.Parallel()
 	let := 0

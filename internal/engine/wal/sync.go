@@ -5,14 +5,15 @@ import (
 	"fmt"
 )
 
-// sparesMax is how many pieces of memory are kept for the next chunks, spareMax how large one may be.
+// sparesMax is the number of chunk buffers kept for reuse, and spareMax is the maximum size of each
+// in bytes.
 const (
 	sparesMax = 4
 	spareMax  = 8 << 20
 )
 
-// Sync makes all records durable that were appended before. Who calls while another one writes shares the next write
-// with all others that wait. After an error the log can't be written any more.
+// Sync makes all previously appended records durable. Calls that arrive during a write share the
+// next write (group commit). After an error, every later Sync fails.
 func (l *Log) Sync() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -26,7 +27,8 @@ func (l *Log) Sync() error {
 	return l.failed
 }
 
-// writeTail writes what waits. It is called with the lock held, and releases it meanwhile.
+// writeTail writes the buffered records. The caller must hold the lock, which is released during
+// the write.
 func (l *Log) writeTail() {
 	upTo := l.next - 1
 	l.busy, l.writing, l.tail, l.waiting = true, l.tail, nil, 0
@@ -49,7 +51,7 @@ func (l *Log) writeTail() {
 	l.ended.Broadcast()
 }
 
-// write writes and syncs one chunk after the other, then the mark.
+// write writes and syncs each chunk in order, then writes the mark.
 func (l *Log) write(chunks []chunk, upTo uint64) error {
 	for _, c := range chunks {
 		s, created := c.seg.slot, false
@@ -76,7 +78,7 @@ func (l *Log) write(chunks []chunk, upTo uint64) error {
 	return l.mark.write(upTo)
 }
 
-// put writes a chunk, and more of the file if that is new.
+// put writes and syncs a chunk, preallocating more of the file if the chunk extends it.
 func (l *Log) put(s *slot, c chunk) error {
 	end := c.off + int64(len(c.data))
 	if _, err := s.WriteAt(c.data, c.off); err != nil {
@@ -99,8 +101,8 @@ func (l *Log) oldest() uint64 {
 	return l.segs[0].number
 }
 
-// take finds a file for a new segment: one that the newest header on the disk does not need, or a new one. Of the others
-// it removes what is too much.
+// take returns a file for a new segment: one that the newest header on disk no longer needs, or
+// else a new one. It removes free files in excess of FreeMax.
 func (l *Log) take() (found *slot, created bool, err error) {
 	l.mu.Lock()
 	var gone []*slot
@@ -136,7 +138,7 @@ func (l *Log) take() (found *slot, created bool, err error) {
 	return &slot{File: f, name: name}, true, nil
 }
 
-// Close makes everything durable, the mark too, and closes the files.
+// Close syncs the log and the mark, and closes the files.
 func (l *Log) Close() error {
 	err := l.Sync()
 	return errors.Join(err, l.mark.file.Sync(), l.closeFiles())

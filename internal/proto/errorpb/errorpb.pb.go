@@ -4,10 +4,10 @@
 // 	protoc        (unknown)
 // source: ordeal/errorpb/errorpb.proto
 
-// Package errorpb holds the reasons for which a region refuses a request.
+// Package errorpb defines the reasons for which a region rejects a request.
 //
-// It is a subset of the package of the same name in TiKV's protocol: every name and number is TiKV's, and the
-// numbers TiKV uses for fields that are left out here are reserved. See ../README.md.
+// It is a subset of TiKV's package of the same name. All names and numbers match TiKV's, and the
+// numbers of omitted fields are reserved. See ../README.md.
 package errorpb
 
 import (
@@ -26,11 +26,11 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// NotLeader: only the leader serves this request, and the peer asked is none.
+// NotLeader means that the request requires the leader, but was sent to another peer.
 type NotLeader struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	RegionId uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// Who leads as far as this peer knows; unset if it knows nobody.
+	// The leader according to this peer. Unset if it is unknown.
 	Leader        *metapb.Peer `protobuf:"bytes,2,opt,name=leader,proto3" json:"leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -80,7 +80,7 @@ func (x *NotLeader) GetLeader() *metapb.Peer {
 	return nil
 }
 
-// DiskFull: these stores refuse writes for want of space.
+// DiskFull means that these stores reject writes because they are out of space.
 type DiskFull struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	StoreId       []uint64               `protobuf:"varint,1,rep,packed,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
@@ -133,7 +133,7 @@ func (x *DiskFull) GetReason() string {
 	return ""
 }
 
-// StoreNotMatch: the address now belongs to another store than the one the caller meant.
+// StoreNotMatch means that the address now belongs to a different store than the caller expected.
 type StoreNotMatch struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	RequestStoreId uint64                 `protobuf:"varint,1,opt,name=request_store_id,json=requestStoreId,proto3" json:"request_store_id,omitempty"`
@@ -186,7 +186,7 @@ func (x *StoreNotMatch) GetActualStoreId() uint64 {
 	return 0
 }
 
-// RegionNotFound: the store has no peer of the region.
+// RegionNotFound means that the store has no peer of the region.
 type RegionNotFound struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RegionId      uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
@@ -231,7 +231,7 @@ func (x *RegionNotFound) GetRegionId() uint64 {
 	return 0
 }
 
-// RegionNotInitialized: the peer exists but has not received its first snapshot.
+// RegionNotInitialized means that the peer exists but has not received its first snapshot.
 type RegionNotInitialized struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RegionId      uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
@@ -276,7 +276,7 @@ func (x *RegionNotInitialized) GetRegionId() uint64 {
 	return 0
 }
 
-// KeyNotInRegion: the region's range does not contain the key.
+// KeyNotInRegion means that the key is outside the region's range.
 type KeyNotInRegion struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -345,10 +345,10 @@ func (x *KeyNotInRegion) GetEndKey() []byte {
 	return nil
 }
 
-// EpochNotMatch: the region has changed since the caller looked it up.
+// EpochNotMatch means that the region has changed since the caller looked it up.
 type EpochNotMatch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The region as it is now, and after a split what was cut off from it, so that the caller need not ask again.
+	// The current region and any regions split from it, so that the caller can update its cache.
 	CurrentRegions []*metapb.Region `protobuf:"bytes,1,rep,name=current_regions,json=currentRegions,proto3" json:"current_regions,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -391,11 +391,11 @@ func (x *EpochNotMatch) GetCurrentRegions() []*metapb.Region {
 	return nil
 }
 
-// ServerIsBusy: the request was refused before anything was done, for want of capacity.
+// ServerIsBusy means that the request was rejected for lack of capacity, before it had any effect.
 type ServerIsBusy struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Reason string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
-	// How long to wait before the next try; 0 leaves that to the caller.
+	// The suggested backoff before retrying. Zero leaves it to the caller.
 	BackoffMs     uint64 `protobuf:"varint,2,opt,name=backoff_ms,json=backoffMs,proto3" json:"backoff_ms,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -445,7 +445,8 @@ func (x *ServerIsBusy) GetBackoffMs() uint64 {
 	return 0
 }
 
-// StaleCommand: the request was proposed in a term that has ended and was certainly not applied.
+// StaleCommand means that the request was proposed in an earlier term and was definitely not
+// applied.
 type StaleCommand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -482,11 +483,12 @@ func (*StaleCommand) Descriptor() ([]byte, []int) {
 	return file_ordeal_errorpb_errorpb_proto_rawDescGZIP(), []int{8}
 }
 
-// RaftEntryTooLarge: the request would make a log entry above the limit. Trying again is of no use.
+// RaftEntryTooLarge means that the request's log entry would exceed the size limit. Retrying does
+// not help.
 type RaftEntryTooLarge struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	RegionId uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// Bytes.
+	// In bytes.
 	EntrySize     uint64 `protobuf:"varint,2,opt,name=entry_size,json=entrySize,proto3" json:"entry_size,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -536,7 +538,8 @@ func (x *RaftEntryTooLarge) GetEntrySize() uint64 {
 	return 0
 }
 
-// ReadIndexNotReady: the leader cannot confirm reads yet, for example because its term has no committed entry.
+// ReadIndexNotReady means that the leader cannot confirm reads yet, for example because it has not
+// committed an entry in its term.
 type ReadIndexNotReady struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Reason        string                 `protobuf:"bytes,1,opt,name=reason,proto3" json:"reason,omitempty"`
@@ -589,7 +592,7 @@ func (x *ReadIndexNotReady) GetRegionId() uint64 {
 	return 0
 }
 
-// ProposalInMergingMode: the region is being merged and takes no proposals.
+// ProposalInMergingMode means that the region is being merged and accepts no proposals.
 type ProposalInMergingMode struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RegionId      uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
@@ -634,7 +637,7 @@ func (x *ProposalInMergingMode) GetRegionId() uint64 {
 	return 0
 }
 
-// MismatchPeerId: the store holds the region by another peer than the one the caller meant.
+// MismatchPeerId means that the store has a different peer of the region than the caller expected.
 type MismatchPeerId struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RequestPeerId uint64                 `protobuf:"varint,1,opt,name=request_peer_id,json=requestPeerId,proto3" json:"request_peer_id,omitempty"`
@@ -687,7 +690,7 @@ func (x *MismatchPeerId) GetStorePeerId() uint64 {
 	return 0
 }
 
-// UndeterminedResult: the request may or may not have taken effect, or may yet do so.
+// UndeterminedResult means that the request may have taken effect, or may still do so.
 type UndeterminedResult struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Message       string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
@@ -732,10 +735,10 @@ func (x *UndeterminedResult) GetMessage() string {
 	return ""
 }
 
-// Error has one of the reasons set. Unless that is undetermined_result, the request had no effect.
+// Error has one reason set. Unless it is undetermined_result, the request had no effect.
 type Error struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// For people; no program should depend on it.
+	// A human-readable description. Programs must not depend on it.
 	Message               string                 `protobuf:"bytes,1,opt,name=message,proto3" json:"message,omitempty"`
 	NotLeader             *NotLeader             `protobuf:"bytes,2,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
 	RegionNotFound        *RegionNotFound        `protobuf:"bytes,3,opt,name=region_not_found,json=regionNotFound,proto3" json:"region_not_found,omitempty"`

@@ -4,15 +4,16 @@
 // 	protoc        (unknown)
 // source: ordeal/kvrpcpb/kvrpcpb.proto
 
-// Package kvrpcpb holds what clients ask of stores: the raw calls, which read and write keys without transactions, and
-// the transactional calls.
+// Package kvrpcpb defines the requests that clients send to stores: raw calls, which read and write
+// keys without transactions, and transactional calls.
 //
-// It is a subset of the package of the same name in TiKV's protocol: every name and number is TiKV's, and the
-// numbers TiKV uses for fields that are left out here are reserved. See ../README.md.
+// It is a subset of TiKV's package of the same name. All names and numbers match TiKV's, and the
+// numbers of omitted fields are reserved. See ../README.md.
 //
-// Every response carries region_error if the region refused the request (see errorpb). A raw call has error, a sentence,
-// if the request itself was wrong. Column families (cf) and times to live (ttl, seconds) are TiKV's; a server that
-// does not have them must refuse a request that sets them.
+// Every response has region_error set if the region rejected the request (see errorpb). A raw
+// response has error set to a message if the request was invalid. Column families (cf) and times to
+// live (ttl, in seconds) are TiKV features; a server that lacks them must reject a request that
+// sets them.
 package kvrpcpb
 
 import (
@@ -32,7 +33,7 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// IsolationLevel of a read. RC does not wait for locks.
+// IsolationLevel is the isolation level of a read. RC does not wait for locks.
 type IsolationLevel int32
 
 const (
@@ -79,13 +80,13 @@ func (IsolationLevel) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{0}
 }
 
-// Op is what a transaction does to a key, or the kind of a lock.
+// Op is a transaction's operation on a key, or the type of a lock.
 type Op int32
 
 const (
 	Op_Put Op = 0
 	Op_Del Op = 1
-	// Nothing changes, but others must not change the key either.
+	// Locks the key without changing it.
 	Op_Lock Op = 2
 	// Put, if the key does not exist.
 	Op_Insert          Op = 4
@@ -140,7 +141,7 @@ func (Op) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{1}
 }
 
-// Assertion is what a client believes of a key.
+// Assertion is a client's expectation about the existence of a key.
 type Assertion int32
 
 const (
@@ -236,7 +237,7 @@ func (AssertionLevel) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{3}
 }
 
-// PessimisticLockWakeUpMode says how the answer looks: with ForceLock it has results.
+// PessimisticLockWakeUpMode selects the response format. With ForceLock, results is set.
 type PessimisticLockWakeUpMode int32
 
 const (
@@ -332,7 +333,7 @@ func (PessimisticLockKeyResultType) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{5}
 }
 
-// Action is what CheckTxnStatus did.
+// Action is the action that CheckTxnStatus took.
 type Action int32
 
 const (
@@ -443,12 +444,12 @@ func (WriteConflict_Reason) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{30, 0}
 }
 
-// PessimisticAction is what to check of a key, in a transaction that has locked keys before.
+// PessimisticAction selects the check for a key in a pessimistic transaction.
 type PrewriteRequest_PessimisticAction int32
 
 const (
 	PrewriteRequest_SKIP_PESSIMISTIC_CHECK PrewriteRequest_PessimisticAction = 0
-	// The key must have been locked.
+	// The key must already be locked.
 	PrewriteRequest_DO_PESSIMISTIC_CHECK PrewriteRequest_PessimisticAction = 1
 	// As in an optimistic transaction.
 	PrewriteRequest_DO_CONSTRAINT_CHECK PrewriteRequest_PessimisticAction = 2
@@ -495,26 +496,27 @@ func (PrewriteRequest_PessimisticAction) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_kvrpcpb_kvrpcpb_proto_rawDescGZIP(), []int{43, 0}
 }
 
-// Context says for which region, at which epoch and of which peer a request was made.
+// Context specifies the region, epoch and peer that a request is addressed to.
 type Context struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RegionId    uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	RegionEpoch *metapb.RegionEpoch    `protobuf:"bytes,2,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
 	Peer        *metapb.Peer           `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
-	// The term the caller believes in; 0 if it does not care.
+	// The term that the caller expects, or 0 for any.
 	Term           uint64         `protobuf:"varint,5,opt,name=term,proto3" json:"term,omitempty"`
 	IsolationLevel IsolationLevel `protobuf:"varint,7,opt,name=isolation_level,json=isolationLevel,proto3,enum=ordeal.kvrpcpb.IsolationLevel" json:"isolation_level,omitempty"`
-	// A follower may answer, after it has confirmed the read with its leader.
+	// Allows a follower to serve the read after confirming the read index with its leader.
 	ReplicaRead bool `protobuf:"varint,12,opt,name=replica_read,json=replicaRead,proto3" json:"replica_read,omitempty"`
-	// Transactions, by start_ts, whose locks don't stop a read: they commit later than it reads, or never.
+	// The start_ts of transactions whose locks a read may ignore, because they commit after the read
+	// or never.
 	ResolvedLocks []uint64 `protobuf:"varint,13,rep,packed,name=resolved_locks,json=resolvedLocks,proto3" json:"resolved_locks,omitempty"`
-	// How long the caller waits; 0 for no bound.
+	// The caller's timeout, or 0 for none.
 	MaxExecutionDurationMs uint64 `protobuf:"varint,14,opt,name=max_execution_duration_ms,json=maxExecutionDurationMs,proto3" json:"max_execution_duration_ms,omitempty"`
-	// What the caller calls its request, in reports of deadlocks.
+	// The caller's tag for the request, used in deadlock reports.
 	ResourceGroupTag []byte `protobuf:"bytes,18,opt,name=resource_group_tag,json=resourceGroupTag,proto3" json:"resource_group_tag,omitempty"`
-	// Transactions that committed before a read. It takes the values in their locks.
+	// Transactions that committed before a read. The read uses the values in their locks.
 	CommittedLocks []uint64 `protobuf:"varint,22,rep,packed,name=committed_locks,json=committedLocks,proto3" json:"committed_locks,omitempty"`
-	// The cluster that the caller means; 0 for any. Stores of other clusters refuse the call.
+	// The cluster that the caller expects, or 0 for any. Stores of other clusters reject the call.
 	ClusterId     uint64 `protobuf:"varint,35,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -629,7 +631,7 @@ func (x *Context) GetClusterId() uint64 {
 
 type KvPair struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A transactional read could not tell the value of this key.
+	// Set if a transactional read could not determine the key's value.
 	Error         *KeyError `protobuf:"bytes,1,opt,name=error,proto3" json:"error,omitempty"`
 	Key           []byte    `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Value         []byte    `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
@@ -761,7 +763,7 @@ type RawGetResponse struct {
 	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	Error       string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
 	Value       []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	// Tells an absent key from one with an empty value.
+	// Distinguishes a missing key from one with an empty value.
 	NotFound      bool `protobuf:"varint,4,opt,name=not_found,json=notFound,proto3" json:"not_found,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1071,7 +1073,7 @@ type RawBatchPutRequest struct {
 	Context *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	Pairs   []*KvPair              `protobuf:"bytes,2,rep,name=pairs,proto3" json:"pairs,omitempty"`
 	Cf      string                 `protobuf:"bytes,3,opt,name=cf,proto3" json:"cf,omitempty"`
-	// None, one for all pairs, or one for each.
+	// Empty, a single TTL for all pairs, or one TTL per pair.
 	Ttls          []uint64 `protobuf:"varint,6,rep,packed,name=ttls,proto3" json:"ttls,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1411,7 +1413,7 @@ func (x *RawBatchDeleteResponse) GetError() string {
 	return ""
 }
 
-// RawDeleteRangeRequest deletes [start_key, end_key), which must lie in the region.
+// RawDeleteRangeRequest deletes [start_key, end_key), which must be within the region.
 type RawDeleteRangeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -1532,15 +1534,15 @@ func (x *RawDeleteRangeResponse) GetError() string {
 	return ""
 }
 
-// RawScanRequest reads [start_key, end_key) upwards. With reverse set it reads downwards from start_key, which is
-// then exclusive, to end_key, which is then inclusive. The answer ends at the region's border.
+// RawScanRequest reads [start_key, end_key) in ascending order. If reverse is set, it reads
+// [end_key, start_key) in descending order. The scan stops at the region's boundary.
 type RawScanRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Context  *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	StartKey []byte                 `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// The most pairs to return.
+	// The maximum number of pairs to return.
 	Limit uint32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
-	// Leave the values out.
+	// Omit the values.
 	KeyOnly       bool   `protobuf:"varint,4,opt,name=key_only,json=keyOnly,proto3" json:"key_only,omitempty"`
 	Cf            string `protobuf:"bytes,5,opt,name=cf,proto3" json:"cf,omitempty"`
 	Reverse       bool   `protobuf:"varint,6,opt,name=reverse,proto3" json:"reverse,omitempty"`
@@ -1680,7 +1682,8 @@ func (x *RawScanResponse) GetKvs() []*KvPair {
 	return nil
 }
 
-// RawCASRequest writes value if the key still holds previous_value (or is absent, if previous_not_exist).
+// RawCASRequest writes value if the key still holds previous_value (or is absent, if
+// previous_not_exist).
 type RawCASRequest struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Context          *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -1782,7 +1785,7 @@ func (x *RawCASRequest) GetDelete() bool {
 	return false
 }
 
-// RawCASResponse returns what the key held before, whether or not it was changed.
+// RawCASResponse returns the key's previous value, whether or not the swap succeeded.
 type RawCASResponse struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	RegionError      *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
@@ -1919,7 +1922,8 @@ func (x *RawGetKeyTTLRequest) GetCf() string {
 	return ""
 }
 
-// RawGetKeyTTLResponse says how many seconds a pair has left; 0 if it does not expire.
+// RawGetKeyTTLResponse returns a pair's remaining time to live in seconds, or 0 if it does not
+// expire.
 type RawGetKeyTTLResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RegionError   *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
@@ -2032,7 +2036,8 @@ func (x *KeyRange) GetEndKey() []byte {
 	return nil
 }
 
-// RawChecksumRequest asks for a checksum of the pairs of some ranges, as far as they are in the region.
+// RawChecksumRequest requests a checksum of the pairs in the intersection of some ranges with the
+// region.
 type RawChecksumRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -2089,7 +2094,7 @@ type RawChecksumResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	Error       string                 `protobuf:"bytes,2,opt,name=error,proto3" json:"error,omitempty"`
-	// The CRC-64 of every key followed by its value, all of them combined by exclusive or.
+	// The XOR of the CRC-64 of each key concatenated with its value.
 	Checksum      uint64 `protobuf:"varint,3,opt,name=checksum,proto3" json:"checksum,omitempty"`
 	TotalKvs      uint64 `protobuf:"varint,4,opt,name=total_kvs,json=totalKvs,proto3" json:"total_kvs,omitempty"`
 	TotalBytes    uint64 `protobuf:"varint,5,opt,name=total_bytes,json=totalBytes,proto3" json:"total_bytes,omitempty"`
@@ -2232,17 +2237,17 @@ func (x *Mutation) GetAssertion() Assertion {
 
 type LockInfo struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The key whose lock decides the transaction.
+	// The primary key, whose lock determines the transaction's outcome.
 	PrimaryLock []byte `protobuf:"bytes,1,opt,name=primary_lock,json=primaryLock,proto3" json:"primary_lock,omitempty"`
 	LockVersion uint64 `protobuf:"varint,2,opt,name=lock_version,json=lockVersion,proto3" json:"lock_version,omitempty"`
 	Key         []byte `protobuf:"bytes,3,opt,name=key,proto3" json:"key,omitempty"`
 	// Milliseconds after start_ts.
 	LockTtl uint64 `protobuf:"varint,4,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
-	// How many keys the transaction has, about.
+	// The approximate number of keys in the transaction.
 	TxnSize         uint64 `protobuf:"varint,5,opt,name=txn_size,json=txnSize,proto3" json:"txn_size,omitempty"`
 	LockType        Op     `protobuf:"varint,6,opt,name=lock_type,json=lockType,proto3,enum=ordeal.kvrpcpb.Op" json:"lock_type,omitempty"`
 	LockForUpdateTs uint64 `protobuf:"varint,7,opt,name=lock_for_update_ts,json=lockForUpdateTs,proto3" json:"lock_for_update_ts,omitempty"`
-	// The transaction commits at this or later.
+	// A lower bound on the transaction's commit_ts.
 	MinCommitTs   uint64 `protobuf:"varint,9,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2334,16 +2339,16 @@ func (x *LockInfo) GetMinCommitTs() uint64 {
 	return 0
 }
 
-// Deadlock: to wait for the lock would close a circle of transactions that wait for each other.
+// Deadlock means that waiting for the lock would create a cycle in the wait-for graph.
 type Deadlock struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The transaction that has the lock, by start_ts, and the key.
+	// The start_ts of the transaction that holds the lock, and the locked key.
 	LockTs          uint64 `protobuf:"varint,1,opt,name=lock_ts,json=lockTs,proto3" json:"lock_ts,omitempty"`
 	LockKey         []byte `protobuf:"bytes,2,opt,name=lock_key,json=lockKey,proto3" json:"lock_key,omitempty"`
 	DeadlockKeyHash uint64 `protobuf:"varint,3,opt,name=deadlock_key_hash,json=deadlockKeyHash,proto3" json:"deadlock_key_hash,omitempty"`
-	// Who waits for whom, from the owner of the lock on. The last one is the caller.
+	// The wait-for chain, from the lock's owner to the caller.
 	WaitChain []*WaitForEntry `protobuf:"bytes,4,rep,name=wait_chain,json=waitChain,proto3" json:"wait_chain,omitempty"`
-	// The key that the caller has locked, and another one of the circle waits for.
+	// The key that the caller has locked and another transaction in the cycle is waiting for.
 	DeadlockKey   []byte `protobuf:"bytes,5,opt,name=deadlock_key,json=deadlockKey,proto3" json:"deadlock_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2414,7 +2419,7 @@ func (x *Deadlock) GetDeadlockKey() []byte {
 	return nil
 }
 
-// WaitForEntry is a transaction that waits for the lock of another one.
+// WaitForEntry is an edge in the wait-for graph: one transaction waiting for another's lock.
 type WaitForEntry struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	Txn              uint64                 `protobuf:"varint,1,opt,name=txn,proto3" json:"txn,omitempty"`
@@ -2499,7 +2504,7 @@ func (x *WaitForEntry) GetWaitTime() uint64 {
 	return 0
 }
 
-// KeyError says why a transactional call failed. One field is set.
+// KeyError is the reason why a transactional call failed. One field is set.
 type KeyError struct {
 	state           protoimpl.MessageState `protogen:"open.v1"`
 	Locked          *LockInfo              `protobuf:"bytes,1,opt,name=locked,proto3" json:"locked,omitempty"`
@@ -2624,7 +2629,7 @@ func (x *KeyError) GetTxnLockNotFound() *TxnLockNotFound {
 	return nil
 }
 
-// WriteConflict: another transaction committed a key after start_ts.
+// WriteConflict means that another transaction committed a key after start_ts.
 type WriteConflict struct {
 	state            protoimpl.MessageState `protogen:"open.v1"`
 	StartTs          uint64                 `protobuf:"varint,1,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
@@ -3302,7 +3307,8 @@ func (x *BatchGetResponse) GetPairs() []*KvPair {
 	return nil
 }
 
-// ScanRequest reads as RawScanRequest does. Clients take fewer pairs than limit for the end of the region.
+// ScanRequest has the same range semantics as RawScanRequest. Clients treat fewer pairs than limit
+// as the end of the region.
 type ScanRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -3447,7 +3453,7 @@ func (x *ScanResponse) GetPairs() []*KvPair {
 	return nil
 }
 
-// PrewriteRequest locks keys, all or none, and leaves the new values in the locks.
+// PrewriteRequest atomically locks keys and stores the new values in the locks.
 type PrewriteRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Context      *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -3626,8 +3632,8 @@ func (x *PrewriteResponse) GetErrors() []*KeyError {
 	return nil
 }
 
-// PessimisticLockRequest locks keys before the transaction knows what it writes, all or none. It fails if one was committed
-// after for_update_ts.
+// PessimisticLockRequest atomically locks keys before the transaction writes them. It fails if any
+// key was committed after for_update_ts.
 type PessimisticLockRequest struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	Context      *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -3636,7 +3642,8 @@ type PessimisticLockRequest struct {
 	StartVersion uint64                 `protobuf:"varint,4,opt,name=start_version,json=startVersion,proto3" json:"start_version,omitempty"`
 	LockTtl      uint64                 `protobuf:"varint,5,opt,name=lock_ttl,json=lockTtl,proto3" json:"lock_ttl,omitempty"`
 	ForUpdateTs  uint64                 `protobuf:"varint,6,opt,name=for_update_ts,json=forUpdateTs,proto3" json:"for_update_ts,omitempty"`
-	// Milliseconds to wait for the locks of others; negative to not wait, and 0 for as long as the store likes.
+	// The time to wait for other locks, in milliseconds. Negative means no wait, and 0 selects the
+	// store's default.
 	WaitTimeout      int64                     `protobuf:"varint,8,opt,name=wait_timeout,json=waitTimeout,proto3" json:"wait_timeout,omitempty"`
 	ReturnValues     bool                      `protobuf:"varint,10,opt,name=return_values,json=returnValues,proto3" json:"return_values,omitempty"`
 	MinCommitTs      uint64                    `protobuf:"varint,11,opt,name=min_commit_ts,json=minCommitTs,proto3" json:"min_commit_ts,omitempty"`
@@ -3765,7 +3772,7 @@ type PessimisticLockResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
 	Errors      []*KeyError            `protobuf:"bytes,2,rep,name=errors,proto3" json:"errors,omitempty"`
-	// One for each key, if they were asked for.
+	// One per key, if requested.
 	Values        [][]byte                    `protobuf:"bytes,5,rep,name=values,proto3" json:"values,omitempty"`
 	NotFounds     []bool                      `protobuf:"varint,6,rep,packed,name=not_founds,json=notFounds,proto3" json:"not_founds,omitempty"`
 	Results       []*PessimisticLockKeyResult `protobuf:"bytes,8,rep,name=results,proto3" json:"results,omitempty"`
@@ -3843,7 +3850,8 @@ type PessimisticLockKeyResult struct {
 	Type      PessimisticLockKeyResultType `protobuf:"varint,1,opt,name=type,proto3,enum=ordeal.kvrpcpb.PessimisticLockKeyResultType" json:"type,omitempty"`
 	Value     []byte                       `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	Existence bool                         `protobuf:"varint,3,opt,name=existence,proto3" json:"existence,omitempty"`
-	// When the key was last committed, if that is above for_update_ts. The lock then has this as for_update_ts.
+	// The key's last commit_ts, if it is greater than for_update_ts. The lock then uses it as its
+	// for_update_ts.
 	LockedWithConflictTs uint64 `protobuf:"varint,4,opt,name=locked_with_conflict_ts,json=lockedWithConflictTs,proto3" json:"locked_with_conflict_ts,omitempty"`
 	unknownFields        protoimpl.UnknownFields
 	sizeCache            protoimpl.SizeCache
@@ -3907,7 +3915,8 @@ func (x *PessimisticLockKeyResult) GetLockedWithConflictTs() uint64 {
 	return 0
 }
 
-// PessimisticRollbackRequest removes pessimistic locks up to for_update_ts: of keys, or all of the transaction in the region.
+// PessimisticRollbackRequest removes a transaction's pessimistic locks up to for_update_ts, either
+// on the given keys or in the whole region.
 type PessimisticRollbackRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -4260,7 +4269,8 @@ func (x *BatchRollbackResponse) GetError() *KeyError {
 	return nil
 }
 
-// CheckTxnStatusRequest asks what became of a transaction, and ends it if its lock has expired at current_ts.
+// CheckTxnStatusRequest queries a transaction's status, and rolls it back if its lock has expired
+// at current_ts.
 type CheckTxnStatusRequest struct {
 	state                    protoimpl.MessageState `protogen:"open.v1"`
 	Context                  *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -4576,7 +4586,7 @@ func (x *TxnHeartBeatResponse) GetLockTtl() uint64 {
 type ScanLockRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Context *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
-	// Only locks of this start_ts or an earlier one.
+	// Return only locks whose start_ts is at most this.
 	MaxVersion    uint64 `protobuf:"varint,2,opt,name=max_version,json=maxVersion,proto3" json:"max_version,omitempty"`
 	StartKey      []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	Limit         uint32 `protobuf:"varint,4,opt,name=limit,proto3" json:"limit,omitempty"`
@@ -4702,7 +4712,7 @@ func (x *ScanLockResponse) GetLocks() []*LockInfo {
 	return nil
 }
 
-// TxnInfo is how a transaction ended: when it committed, or 0.
+// TxnInfo is a transaction's outcome: its commit_ts, or 0 if it was rolled back.
 type TxnInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Txn           uint64                 `protobuf:"varint,1,opt,name=txn,proto3" json:"txn,omitempty"`
@@ -4755,8 +4765,9 @@ func (x *TxnInfo) GetStatus() uint64 {
 	return 0
 }
 
-// ResolveLockRequest ends locks as their transactions ended: those of keys, or all of the region. Either start_version
-// with commit_version or txn_infos is set.
+// ResolveLockRequest commits or rolls back locks according to their transactions' outcomes, either
+// on the given keys or in the whole region. Either start_version and commit_version are set, or
+// txn_infos is.
 type ResolveLockRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Context       *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -4883,7 +4894,7 @@ type DeleteRangeRequest struct {
 	Context  *Context               `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
 	StartKey []byte                 `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	EndKey   []byte                 `protobuf:"bytes,3,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// Others are told, but nothing is deleted.
+	// Only notify; do not delete anything.
 	NotifyOnly    bool `protobuf:"varint,4,opt,name=notify_only,json=notifyOnly,proto3" json:"notify_only,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5054,7 +5065,7 @@ func (x *SplitRegionRequest) GetIsRawKv() bool {
 type SplitRegionResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// All parts, in order of keys.
+	// All resulting regions, in key order.
 	Regions       []*metapb.Region `protobuf:"bytes,4,rep,name=regions,proto3" json:"regions,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5200,13 +5211,13 @@ func (x *GetHealthFeedbackResponse) GetHealthFeedback() *HealthFeedback {
 	return nil
 }
 
-// HealthFeedback tells clients how slow a store is, so that they can read from other replicas.
+// HealthFeedback reports how slow a store is, so that clients can read from other replicas.
 type HealthFeedback struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	StoreId uint64                 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// Rises with each feedback of the store, also over restarts.
+	// Increases with each feedback from the store, including across restarts.
 	FeedbackSeqNo uint64 `protobuf:"varint,2,opt,name=feedback_seq_no,json=feedbackSeqNo,proto3" json:"feedback_seq_no,omitempty"`
-	// From 1, not slow, to 100.
+	// From 1 (not slow) to 100.
 	SlowScore     int32 `protobuf:"varint,3,opt,name=slow_score,json=slowScore,proto3" json:"slow_score,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5263,7 +5274,7 @@ func (x *HealthFeedback) GetSlowScore() int32 {
 	return 0
 }
 
-// ForUpdateTSConstraint says which lock a mutation must find.
+// ForUpdateTSConstraint specifies the lock that a mutation must find.
 type PrewriteRequest_ForUpdateTSConstraint struct {
 	state               protoimpl.MessageState `protogen:"open.v1"`
 	Index               uint32                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`

@@ -4,10 +4,11 @@
 // 	protoc        (unknown)
 // source: ordeal/metapb/metapb.proto
 
-// Package metapb describes what a cluster is made of: stores, regions, and the peers that hold a region's replicas.
+// Package metapb defines the metadata of a cluster: stores, regions, and the peers that replicate a
+// region.
 //
-// It is a subset of the package of the same name in TiKV's protocol: every name and number is TiKV's, and the
-// numbers TiKV uses for fields that are left out here are reserved. See ../README.md.
+// It is a subset of TiKV's package of the same name. All names and numbers match TiKV's, and the
+// numbers of omitted fields are reserved. See ../README.md.
 package metapb
 
 import (
@@ -25,15 +26,16 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// StoreState is PD's decision on a store. It says nothing about whether the store answers.
+// StoreState is a store's administrative state in PD. It does not indicate whether the store is
+// reachable.
 type StoreState int32
 
 const (
-	// The store takes part.
+	// The store is in service.
 	StoreState_Up StoreState = 0
-	// The store is being emptied: its peers move elsewhere and it gets no new ones.
+	// The store is being drained: its peers move elsewhere and it gets no new ones.
 	StoreState_Offline StoreState = 1
-	// The store is empty and its id is never used again.
+	// The store is empty, and its ID is never reused.
 	StoreState_Tombstone StoreState = 2
 )
 
@@ -78,7 +80,8 @@ func (StoreState) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{0}
 }
 
-// PeerRole is a peer's part in its Raft group. The two middle states exist only during a joint change.
+// PeerRole is a peer's role in its Raft group. IncomingVoter and DemotingVoter occur only in a
+// joint configuration.
 type PeerRole int32
 
 const (
@@ -131,11 +134,11 @@ func (PeerRole) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_metapb_metapb_proto_rawDescGZIP(), []int{1}
 }
 
-// Cluster is what all stores of one cluster agree on.
+// Cluster holds the cluster-wide settings.
 type Cluster struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// How many voters a region should have.
+	// The desired number of voters per region.
 	MaxPeerCount  uint32 `protobuf:"varint,2,opt,name=max_peer_count,json=maxPeerCount,proto3" json:"max_peer_count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -242,14 +245,14 @@ func (x *StoreLabel) GetValue() string {
 type Store struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// host:port where clients reach the store.
+	// The host:port for clients.
 	Address string        `protobuf:"bytes,2,opt,name=address,proto3" json:"address,omitempty"`
 	State   StoreState    `protobuf:"varint,3,opt,name=state,proto3,enum=ordeal.metapb.StoreState" json:"state,omitempty"`
 	Labels  []*StoreLabel `protobuf:"bytes,4,rep,name=labels,proto3" json:"labels,omitempty"`
 	Version string        `protobuf:"bytes,5,opt,name=version,proto3" json:"version,omitempty"`
-	// host:port for other stores; empty if that is address.
+	// The host:port for other stores. Empty if it equals address.
 	PeerAddress string `protobuf:"bytes,6,opt,name=peer_address,json=peerAddress,proto3" json:"peer_address,omitempty"`
-	// host:port of metrics and debugging pages; may be empty.
+	// The host:port for metrics and debug pages. May be empty.
 	StatusAddress string `protobuf:"bytes,7,opt,name=status_address,json=statusAddress,proto3" json:"status_address,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -334,12 +337,12 @@ func (x *Store) GetStatusAddress() string {
 	return ""
 }
 
-// RegionEpoch counts the changes of a region. Whoever holds a lower number in either field is out of date.
+// RegionEpoch counts the changes to a region. An epoch with a lower value in either field is stale.
 type RegionEpoch struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Rises with every change of membership.
+	// Incremented by every membership change.
 	ConfVer uint64 `protobuf:"varint,1,opt,name=conf_ver,json=confVer,proto3" json:"conf_ver,omitempty"`
-	// Rises with every change of the key range.
+	// Incremented by every change to the key range.
 	Version       uint64 `protobuf:"varint,2,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -468,7 +471,8 @@ func (x *Region) GetPeers() []*Peer {
 	return nil
 }
 
-// Peer is one replica of a region. Its id is never used twice, so a peer that comes back to a store is a new one.
+// Peer is one replica of a region. Peer IDs are never reused, so a replica that returns to a store
+// is a new peer.
 type Peer struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Id            uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`

@@ -4,9 +4,9 @@
 // 	protoc        (unknown)
 // source: ordeal/ordealpb/ordealpb.proto
 
-// Package ordealpb holds what Ordeal's own processes say to each other and what a store writes to its disk:
-// everything that TiKV's public protocol leaves to the implementation. No other program reads it, so it may change;
-// but disks and logs outlive programs, so a field's number is never used again for something else.
+// Package ordealpb defines Ordeal's internal messages and on-disk records: everything that TiKV's
+// public protocol leaves to the implementation. No other program reads them, so they may change,
+// but disks and logs outlive binaries, so field numbers must never be reused.
 package ordealpb
 
 import (
@@ -33,11 +33,11 @@ type PeerState int32
 
 const (
 	PeerState_NORMAL PeerState = 0
-	// The peer is gone from this store and no message may bring it back.
+	// The peer was removed from this store, and no message may recreate it.
 	PeerState_TOMBSTONE PeerState = 1
-	// The region is frozen until it is merged or its merge is taken back.
+	// The region is frozen until its merge commits or is rolled back.
 	PeerState_MERGING PeerState = 2
-	// The peer's data can't be trusted; it waits to be removed and replaced.
+	// The peer's data cannot be trusted. It is waiting to be removed and replaced.
 	PeerState_QUARANTINED PeerState = 3
 )
 
@@ -87,11 +87,11 @@ func (PeerState) EnumDescriptor() ([]byte, []int) {
 type MergeAnswer_Outcome int32
 
 const (
-	// The region that was asked can't say, or the merge can still go either way.
+	// The outcome is unknown to the responder, or not yet decided.
 	MergeAnswer_UNKNOWN MergeAnswer_Outcome = 0
-	// The source was merged; region is what holds its range, or held it at some time.
+	// The source was merged. region is a region that holds, or once held, its range.
 	MergeAnswer_MERGED MergeAnswer_Outcome = 1
-	// The source was not merged and will not be.
+	// The source was not merged and never will be.
 	MergeAnswer_NOT_MERGED MergeAnswer_Outcome = 2
 )
 
@@ -143,9 +143,9 @@ const (
 	Op_DELETE             Op_Kind = 1
 	Op_COMPARE_AND_SWAP   Op_Kind = 2
 	Op_COMPARE_AND_DELETE Op_Kind = 3
-	// Deletes from key up to value, exclusively; an empty value is the end of the region.
+	// Deletes the range [key, value). An empty value means the end of the region.
 	Op_DELETE_RANGE Op_Kind = 4
-	// Puts that come into effect together.
+	// Puts that are applied atomically.
 	Op_BATCH_PUT Op_Kind = 5
 	// A transactional call: value is a tikvpb.BatchCommandsRequest.Request.
 	Op_TXN Op_Kind = 6
@@ -200,23 +200,24 @@ func (Op_Kind) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{53, 0}
 }
 
-// RaftMessage is one message of one Raft group, addressed from peer to peer.
+// RaftMessage is a message from one peer of a Raft group to another.
 type RaftMessage struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	RegionId uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	FromPeer *metapb.Peer           `protobuf:"bytes,2,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	ToPeer   *metapb.Peer           `protobuf:"bytes,3,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The sender's epoch: a receiver that was removed at a lower conf_ver learns from it that it is stale.
+	// The sender's epoch. A receiver that was removed at a lower conf_ver learns from it that it is
+	// stale.
 	RegionEpoch *metapb.RegionEpoch `protobuf:"bytes,4,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
-	// The sender's range. A store that does not have the region yet uses it to see whether a peer made by this
-	// message would overlap a region it has.
+	// The sender's range. A store that does not have the region yet uses it to check whether a peer
+	// created by this message would overlap an existing region.
 	StartKey []byte `protobuf:"bytes,5,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	EndKey   []byte `protobuf:"bytes,6,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
-	// The receiver is no member at region_epoch and must destroy itself; message is empty.
+	// The receiver is not a member at region_epoch and must destroy itself. message is empty.
 	IsTombstone bool `protobuf:"varint,7,opt,name=is_tombstone,json=isTombstone,proto3" json:"is_tombstone,omitempty"`
-	// A marshalled raftpb.Message.
+	// A marshaled raftpb.Message.
 	Message []byte `protobuf:"bytes,8,opt,name=message,proto3" json:"message,omitempty"`
-	// What peers say to each other outside of Raft; message is empty.
+	// A message outside the Raft protocol. message is empty.
 	Extra         *ExtraMessage `protobuf:"bytes,9,opt,name=extra,proto3" json:"extra,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -315,7 +316,7 @@ func (x *RaftMessage) GetExtra() *ExtraMessage {
 	return nil
 }
 
-// ExtraMessage is what peers of a region say to each other outside of Raft.
+// ExtraMessage is a message between the peers of a region outside the Raft protocol.
 type ExtraMessage struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -430,12 +431,13 @@ func (*ExtraMessage_Quarantined) isExtraMessage_Body() {}
 
 func (*ExtraMessage_HashReport) isExtraMessage_Body() {}
 
-// Hibernate is a leader's wish that the region go to sleep, or a follower's consent.
+// Hibernate is a leader's request to hibernate the region, or a follower's acknowledgment.
 type Hibernate struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Answers a wish. A follower that sleeps says it again now and then, in case that its leader knows nothing of it.
+	// Set in an acknowledgment. A hibernating follower repeats it periodically, in case its leader is
+	// unaware of its state.
 	Consent bool `protobuf:"varint,1,opt,name=consent,proto3" json:"consent,omitempty"`
-	// The term and the last index of whoever speaks.
+	// The sender's term and last index.
 	Term          uint64 `protobuf:"varint,2,opt,name=term,proto3" json:"term,omitempty"`
 	LastIndex     uint64 `protobuf:"varint,3,opt,name=last_index,json=lastIndex,proto3" json:"last_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -493,7 +495,7 @@ func (x *Hibernate) GetLastIndex() uint64 {
 	return 0
 }
 
-// Wake ends the sleep of a region.
+// Wake ends a region's hibernation.
 type Wake struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -530,7 +532,8 @@ func (*Wake) Descriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{3}
 }
 
-// Quarantined asks for the sender to be removed from its region: its data can't be trusted, and it is out of service.
+// Quarantined requests the sender's removal from its region, because its data cannot be trusted and
+// it is out of service.
 type Quarantined struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -567,7 +570,8 @@ func (*Quarantined) Descriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{4}
 }
 
-// HashReport tells the leader what a peer's data and region are after it applied the ComputeHashCommand at index.
+// HashReport sends the leader the hash of a peer's data and region metadata after it applied the
+// ComputeHashCommand at index.
 type HashReport struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -620,24 +624,26 @@ func (x *HashReport) GetHash() uint64 {
 	return 0
 }
 
-// SnapshotChunk is one piece of a snapshot on its way from store to store.
+// SnapshotChunk is one chunk of a snapshot sent between stores.
 type SnapshotChunk struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Names the snapshot among all of its sender's.
+	// Identifies the snapshot among those of its sender.
 	Id       uint64       `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	RegionId uint64       `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	FromPeer *metapb.Peer `protobuf:"bytes,3,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	ToPeer   *metapb.Peer `protobuf:"bytes,4,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// Counts from 0.
+	// The chunk's sequence number, starting at 0.
 	Seq  uint32 `protobuf:"varint,5,opt,name=seq,proto3" json:"seq,omitempty"`
 	Last bool   `protobuf:"varint,6,opt,name=last,proto3" json:"last,omitempty"`
 	// xxhash64 over header and data.
 	Checksum uint64 `protobuf:"varint,7,opt,name=checksum,proto3" json:"checksum,omitempty"`
-	// Pairs one after the other: length of the key as a varint, key, length of the value as a varint, value.
+	// Concatenated pairs, each encoded as varint key length, key, varint value length, value.
 	Data []byte `protobuf:"bytes,8,opt,name=data,proto3" json:"data,omitempty"`
-	// In the first chunk: the RaftMessage that the receiver's group is given once all chunks are there, marshalled.
+	// Set in the first chunk: the marshaled RaftMessage to deliver to the receiver's group once all
+	// chunks have arrived.
 	Header []byte `protobuf:"bytes,9,opt,name=header,proto3" json:"header,omitempty"`
-	// In the last chunk: xxhash64 over the checksums of all chunks, in order, 8 bytes each, big-endian.
+	// Set in the last chunk: xxhash64 over the checksums of all chunks, in order, as 8 big-endian
+	// bytes each.
 	StreamChecksum uint64 `protobuf:"varint,10,opt,name=stream_checksum,json=streamChecksum,proto3" json:"stream_checksum,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -743,18 +749,18 @@ func (x *SnapshotChunk) GetStreamChecksum() uint64 {
 	return 0
 }
 
-// SnapshotAck says how much of a snapshot has come, or that the receiver does not want it.
+// SnapshotAck reports the progress of a snapshot transfer, or rejects the snapshot.
 type SnapshotAck struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Id       uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
 	RegionId uint64                 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	FromPeer *metapb.Peer           `protobuf:"bytes,3,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
 	ToPeer   *metapb.Peer           `protobuf:"bytes,4,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The next chunk that the receiver wants; 0 if it knows nothing of the snapshot.
+	// The next chunk that the receiver expects, or 0 if the snapshot is unknown to it.
 	Next uint32 `protobuf:"varint,5,opt,name=next,proto3" json:"next,omitempty"`
-	// The receiver will not take it now.
+	// The receiver cannot accept the snapshot now.
 	Refused bool `protobuf:"varint,6,opt,name=refused,proto3" json:"refused,omitempty"`
-	// The receiver has all of it and has given it to its group, or needs nothing of it any more.
+	// The receiver has delivered the complete snapshot to its group, or no longer needs it.
 	Done          bool `protobuf:"varint,7,opt,name=done,proto3" json:"done,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -839,20 +845,20 @@ func (x *SnapshotAck) GetDone() bool {
 	return false
 }
 
-// MergeQuery asks a peer what became of a region that was to be merged into its own.
+// MergeQuery asks a peer of the target region for the outcome of a merge.
 type MergeQuery struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	RegionId uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
 	ToPeer   *metapb.Peer           `protobuf:"bytes,2,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
-	// The region that asks and its peer.
+	// The querying region and its peer.
 	SourceId uint64       `protobuf:"varint,3,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`
 	FromPeer *metapb.Peer `protobuf:"bytes,4,opt,name=from_peer,json=fromPeer,proto3" json:"from_peer,omitempty"`
-	// Set by a region that waits to be merged: where its PrepareMerge lies, its version since then, and the target as of
-	// it.
+	// Set by a region that is waiting to be merged: the index of its PrepareMerge, its version since
+	// then, and the target at that time.
 	CommitIndex   uint64         `protobuf:"varint,5,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	SourceVersion uint64         `protobuf:"varint,6,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
 	Target        *metapb.Region `protobuf:"bytes,7,opt,name=target,proto3" json:"target,omitempty"`
-	// To be proposed if the peer that is asked leads the target.
+	// The command to propose if the receiver is the target's leader.
 	Commit        *CommitMergeCommand `protobuf:"bytes,8,opt,name=commit,proto3" json:"commit,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -944,16 +950,16 @@ func (x *MergeQuery) GetCommit() *CommitMergeCommand {
 	return nil
 }
 
-// MergeAnswer answers a MergeQuery from a state that is durable.
+// MergeAnswer is the response to a MergeQuery. It reflects only durable state.
 type MergeAnswer struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	SourceId uint64                 `protobuf:"varint,1,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`
 	ToPeer   *metapb.Peer           `protobuf:"bytes,2,opt,name=to_peer,json=toPeer,proto3" json:"to_peer,omitempty"`
 	Outcome  MergeAnswer_Outcome    `protobuf:"varint,3,opt,name=outcome,proto3,enum=ordeal.ordealpb.MergeAnswer_Outcome" json:"outcome,omitempty"`
 	Region   *metapb.Region         `protobuf:"bytes,4,opt,name=region,proto3" json:"region,omitempty"`
-	// The query's: an answer is about one merge and no later one.
+	// Copied from the query, so that the response cannot be applied to a later merge.
 	CommitIndex uint64 `protobuf:"varint,5,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
-	// Of a merged source: how it ended.
+	// For a merged source: the record of its merge.
 	End           *MergedRegion `protobuf:"bytes,7,opt,name=end,proto3" json:"end,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1031,7 +1037,8 @@ func (x *MergeAnswer) GetEnd() *MergedRegion {
 	return nil
 }
 
-// StorePacket is a one-way message to a store: all that one turn of the sender had for it.
+// StorePacket is a one-way message that batches everything one iteration of the sender's loop
+// produced for a store.
 type StorePacket struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Raft           []*RaftMessage         `protobuf:"bytes,1,rep,name=raft,proto3" json:"raft,omitempty"`
@@ -1041,8 +1048,8 @@ type StorePacket struct {
 	MergeQueries   []*MergeQuery          `protobuf:"bytes,5,rep,name=merge_queries,json=mergeQueries,proto3" json:"merge_queries,omitempty"`
 	MergeAnswers   []*MergeAnswer         `protobuf:"bytes,6,rep,name=merge_answers,json=mergeAnswers,proto3" json:"merge_answers,omitempty"`
 	Alive          *StoreAlive            `protobuf:"bytes,7,opt,name=alive,proto3" json:"alive,omitempty"`
-	// The sender's cluster. Stores drop packets of other clusters. 0 from older versions, and from PD members that have
-	// no id yet.
+	// The sender's cluster. Stores drop packets from other clusters. It is 0 from older versions, and
+	// from PD members that have no cluster ID yet.
 	ClusterId     uint64 `protobuf:"varint,8,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1134,18 +1141,20 @@ func (x *StorePacket) GetClusterId() uint64 {
 	return 0
 }
 
-// StoreAlive is a sign of life. It stands for the heartbeats of all the leaders here whose regions sleep.
+// StoreAlive is a store-level heartbeat. It replaces the heartbeats of all hibernating leaders on
+// the store.
 type StoreAlive struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	StoreId uint64                 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// Differs in each life of the store: who sleeps in trust of what a store promised wakes up when it changes.
+	// Changes with each incarnation of the store. Peers that hibernate based on the store's promises
+	// wake up when it changes.
 	Nonce uint64 `protobuf:"varint,2,opt,name=nonce,proto3" json:"nonce,omitempty"`
-	// Answers another one: who sends it relies on nobody there.
+	// Set in a reply to another StoreAlive, whose sender does not depend on the receiver.
 	Answer bool `protobuf:"varint,3,opt,name=answer,proto3" json:"answer,omitempty"`
-	// How many ticks the store has lived for.
+	// The number of ticks since the store started.
 	Tick uint64 `protobuf:"varint,4,opt,name=tick,proto3" json:"tick,omitempty"`
-	// The latest nonce and tick that the store knows of the one that this is for. They prove that it lived when that one
-	// said them, however late they come.
+	// The receiver's latest nonce and tick known to the sender. They prove that the sender was alive
+	// after the receiver sent them, however late this message arrives.
 	EchoNonce     uint64 `protobuf:"varint,5,opt,name=echo_nonce,json=echoNonce,proto3" json:"echo_nonce,omitempty"`
 	Echo          uint64 `protobuf:"varint,6,opt,name=echo,proto3" json:"echo,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -1224,7 +1233,7 @@ func (x *StoreAlive) GetEcho() uint64 {
 	return 0
 }
 
-// Request is one call to a store. The context of the inner request names region, epoch and peer.
+// Request is one call to a store. The inner request's context specifies the region, epoch and peer.
 type Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -1388,7 +1397,7 @@ type Request_Delete struct {
 }
 
 type Request_Cas struct {
-	// Compare-and-swap; with its delete field set, compare-and-delete.
+	// Compare-and-swap, or compare-and-delete if its delete field is set.
 	Cas *kvrpcpb.RawCASRequest `protobuf:"bytes,4,opt,name=cas,proto3,oneof"`
 }
 
@@ -1405,7 +1414,7 @@ type Request_BatchGet struct {
 }
 
 type Request_BatchPut struct {
-	// Atomic: all pairs must lie in one region.
+	// Atomic. All pairs must be in one region.
 	BatchPut *kvrpcpb.RawBatchPutRequest `protobuf:"bytes,8,opt,name=batch_put,json=batchPut,proto3,oneof"`
 }
 
@@ -1438,8 +1447,8 @@ func (*Request_DeleteRange) isRequest_Body() {}
 
 func (*Request_Txn) isRequest_Body() {}
 
-// Response answers a Request of the same kind. Errors of the region layer are in the inner response's
-// region_error; for an admin call in AdminResponse.
+// Response is the response to a Request of the same kind. Region errors are in the inner response's
+// region_error, or in AdminResponse for an admin call.
 type Response struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Types that are valid to be assigned to Body:
@@ -1456,12 +1465,13 @@ type Response struct {
 	//	*Response_Txn
 	Body     isResponse_Body `protobuf_oneof:"body"`
 	ServedAt *ServedAt       `protobuf:"bytes,7,opt,name=served_at,json=servedAt,proto3" json:"served_at,omitempty"`
-	// The request itself is wrong, for kinds whose response has no field for that.
+	// The reason why the request is invalid, for kinds whose response has no such field.
 	Error string `protobuf:"bytes,11,opt,name=error,proto3" json:"error,omitempty"`
-	// A scan stopped at its limit, or at the store's bound on an answer, though there is more of its range in the region.
+	// A scan stopped at its limit, or at the store's response size limit, before the end of its range
+	// in the region.
 	More bool `protobuf:"varint,12,opt,name=more,proto3" json:"more,omitempty"`
-	// Where a transactional scan of which there is more goes on: a plain key, with which the next part begins. In a reverse
-	// scan, the next part ends before it.
+	// The plain key at which an incomplete transactional scan resumes. In a reverse scan, it is the
+	// exclusive end of the next part.
 	NextKey       []byte `protobuf:"bytes,14,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1686,7 +1696,8 @@ func (*Response_DeleteRange) isResponse_Body() {}
 
 func (*Response_Txn) isResponse_Body() {}
 
-// ServedAt says where and when in the region's log an answer was made. Checkers may use it, never trust it.
+// ServedAt identifies the replica and log position at which a response was produced. Checkers may
+// use it as a hint, but must not trust it.
 type ServedAt struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	RegionId      uint64                 `protobuf:"varint,1,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
@@ -1763,7 +1774,7 @@ func (x *ServedAt) GetStoreId() uint64 {
 	return 0
 }
 
-// AdminRequest changes a region rather than its data. Exactly one of the bodies is set.
+// AdminRequest changes a region rather than its data. Exactly one body is set.
 type AdminRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Context *kvrpcpb.Context       `protobuf:"bytes,1,opt,name=context,proto3" json:"context,omitempty"`
@@ -1950,12 +1961,13 @@ func (*AdminRequest_ConsistencyCheck) isAdminRequest_Body() {}
 
 func (*AdminRequest_CollectGarbage) isAdminRequest_Body() {}
 
-// SplitRequest asks the leader to split its region at some keys; the store gets the new ids from PD.
+// SplitRequest asks the leader to split its region at the given keys. The store gets the new IDs
+// from PD.
 type SplitRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ascending, each inside of the region and not its start.
+	// In ascending order. Each must be inside the region and differ from its start key.
 	SplitKeys [][]byte `protobuf:"bytes,2,rep,name=split_keys,json=splitKeys,proto3" json:"split_keys,omitempty"`
-	// The old region keeps its last part instead of its first.
+	// The original region keeps the last part instead of the first.
 	RightDerive   bool `protobuf:"varint,3,opt,name=right_derive,json=rightDerive,proto3" json:"right_derive,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2005,11 +2017,12 @@ func (x *SplitRequest) GetRightDerive() bool {
 	return false
 }
 
-// ChangePeerV2Request makes several changes through a joint configuration. Without changes it leaves one.
+// ChangePeerV2Request applies several changes through a joint configuration. With no changes, it
+// leaves the joint configuration.
 type ChangePeerV2Request struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Changes []*ChangePeerRequest   `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
-	// Stay in the joint configuration until told to leave.
+	// Stay in the joint configuration until a request to leave it.
 	ExplicitLeave bool `protobuf:"varint,2,opt,name=explicit_leave,json=explicitLeave,proto3" json:"explicit_leave,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2059,7 +2072,8 @@ func (x *ChangePeerV2Request) GetExplicitLeave() bool {
 	return false
 }
 
-// MergeRequest asks the leader to merge its region into a neighbour, as which it was last seen.
+// MergeRequest asks the leader to merge its region into a neighbor, given as last observed by the
+// caller.
 type MergeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        *metapb.Region         `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -2104,7 +2118,7 @@ func (x *MergeRequest) GetTarget() *metapb.Region {
 	return nil
 }
 
-// ConsistencyCheckRequest asks the leader to compare the replicas' data.
+// ConsistencyCheckRequest asks the leader to compare the data of its replicas.
 type ConsistencyCheckRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2141,14 +2155,15 @@ func (*ConsistencyCheckRequest) Descriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{19}
 }
 
-// CollectGarbageRequest removes what only transactions before safe_point could read, from start_key on, and looks for locks.
-// It does a part of the region: the answer says where the next one begins.
+// CollectGarbageRequest removes the versions that only transactions before safe_point could read,
+// starting at start_key, and scans for locks. It processes part of the region; the response
+// contains the key at which to resume.
 type CollectGarbageRequest struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	SafePoint uint64                 `protobuf:"varint,1,opt,name=safe_point,json=safePoint,proto3" json:"safe_point,omitempty"`
-	// The answer has the locks of transactions that began up to this timestamp.
+	// The response includes the locks of transactions that started at or before this timestamp.
 	LocksUntil uint64 `protobuf:"varint,2,opt,name=locks_until,json=locksUntil,proto3" json:"locks_until,omitempty"`
-	// A key as the region has it.
+	// An encoded key, as stored in the region.
 	StartKey      []byte `protobuf:"bytes,3,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2302,7 +2317,8 @@ func (x *TransferLeaderRequest) GetPeer() *metapb.Peer {
 	return nil
 }
 
-// StatusRequest asks a peer (leader or not) what it believes of its region. It is not replicated.
+// StatusRequest returns a peer's local view of its region, whether or not it is the leader. It is
+// not replicated.
 type StatusRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	unknownFields protoimpl.UnknownFields
@@ -2342,12 +2358,13 @@ func (*StatusRequest) Descriptor() ([]byte, []int) {
 type AdminResponse struct {
 	state       protoimpl.MessageState `protogen:"open.v1"`
 	RegionError *errorpb.Error         `protobuf:"bytes,1,opt,name=region_error,json=regionError,proto3" json:"region_error,omitempty"`
-	// After a split: both halves, left first. After a conf change or for a status: the region.
+	// After a split: both halves, left first. After a conf change or for a status request: the
+	// region.
 	Regions []*metapb.Region `protobuf:"bytes,2,rep,name=regions,proto3" json:"regions,omitempty"`
 	Status  *RegionStatus    `protobuf:"bytes,3,opt,name=status,proto3" json:"status,omitempty"`
-	// The call makes no sense for the region, whoever leads it; nothing was started.
+	// The request is invalid for the region regardless of its leader. Nothing was started.
 	Error string `protobuf:"bytes,4,opt,name=error,proto3" json:"error,omitempty"`
-	// Of CollectGarbageRequest: the locks that it found, and where the next part begins, if there is one.
+	// For CollectGarbageRequest: the locks found, and the key at which to resume, if any.
 	Locks         []*kvrpcpb.LockInfo `protobuf:"bytes,5,rep,name=locks,proto3" json:"locks,omitempty"`
 	NextKey       []byte              `protobuf:"bytes,6,opt,name=next_key,json=nextKey,proto3" json:"next_key,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -2510,8 +2527,8 @@ func (x *RegionStatus) GetApproximateSize() uint64 {
 	return 0
 }
 
-// PDRequest is one call to PD. Stores send it one-way and find the answer by id in a
-// StorePacket; clients make a call of it.
+// PDRequest is one call to PD. Stores send it one-way and match the response in a StorePacket by
+// id; clients send it as an RPC.
 type PDRequest struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
@@ -2539,9 +2556,10 @@ type PDRequest struct {
 	//	*PDRequest_SafePoints
 	//	*PDRequest_WaitFor
 	Body isPDRequest_Body `protobuf_oneof:"body"`
-	// From one member of PD to another; there is no body then, and no answer.
+	// A packet between PD members. It has no body and no response.
 	PdPacket *PDPacket `protobuf:"bytes,18,opt,name=pd_packet,json=pdPacket,proto3" json:"pd_packet,omitempty"`
-	// The version of the list of PD's members that the sender has. An answer brings a newer one.
+	// The version of the sender's PD member list. The response includes a newer list, if there is
+	// one.
 	MembersVersion uint64 `protobuf:"varint,19,opt,name=members_version,json=membersVersion,proto3" json:"members_version,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -2855,7 +2873,7 @@ type PDRequest_RemoveStore struct {
 }
 
 type PDRequest_GetMembers struct {
-	// The only one that a member which does not lead answers.
+	// The only request that followers also serve.
 	GetMembers *pdpb.GetMembersRequest `protobuf:"bytes,16,opt,name=get_members,json=getMembers,proto3,oneof"`
 }
 
@@ -2925,20 +2943,20 @@ func (*PDRequest_SafePoints) isPDRequest_Body() {}
 
 func (*PDRequest_WaitFor) isPDRequest_Body() {}
 
-// PDPacket is what one turn of a PD member has for another one.
+// PDPacket batches everything that one iteration of a PD member's loop produced for another member.
 type PDPacket struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Who belongs to another cluster is not listened to.
+	// Packets from other clusters are dropped.
 	ClusterId uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
-	// Marshalled raftpb.Messages.
+	// Marshaled raftpb.Messages.
 	Raft [][]byte `protobuf:"bytes,2,rep,name=raft,proto3" json:"raft,omitempty"`
-	// Not 0 if the sender wants an answer, with the same number in answer.
+	// Nonzero if the sender requests a response, which echoes the number in answer.
 	Question uint64 `protobuf:"varint,4,opt,name=question,proto3" json:"question,omitempty"`
 	Answer   uint64 `protobuf:"varint,5,opt,name=answer,proto3" json:"answer,omitempty"`
-	// With a question, the version of the newest list of members that the sender knows; with an answer, the version of the
+	// In a request, the version of the sender's newest member list. In a response, the version of the
 	// list on its disk.
 	MembersVersion uint64 `protobuf:"varint,6,opt,name=members_version,json=membersVersion,proto3" json:"members_version,omitempty"`
-	// A list of members that is newer than the receiver's. It is committed.
+	// A committed member list that is newer than the receiver's.
 	Members       *PDMembers `protobuf:"bytes,7,opt,name=members,proto3" json:"members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3016,15 +3034,15 @@ func (x *PDPacket) GetMembers() *PDMembers {
 	return nil
 }
 
-// PDMember is a PD member.
+// PDMember describes a PD member.
 type PDMember struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The node that it is; no other member ever gets the same one.
+	// The member's node ID. It is never reused.
 	Id uint64 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Where other nodes and clients reach it, as host:port. Empty where nodes are reached by their ids.
+	// The host:port addresses for other nodes and for clients. Empty if nodes are addressed by ID.
 	Peers   string `protobuf:"bytes,2,opt,name=peers,proto3" json:"peers,omitempty"`
 	Clients string `protobuf:"bytes,3,opt,name=clients,proto3" json:"clients,omitempty"`
-	// It has no vote yet, since it has not caught up.
+	// The member has not caught up yet and has no vote.
 	Learner       bool `protobuf:"varint,4,opt,name=learner,proto3" json:"learner,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3088,14 +3106,14 @@ func (x *PDMember) GetLearner() bool {
 	return false
 }
 
-// PDMembers are all PD members.
+// PDMembers lists all PD members.
 type PDMembers struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ascending by id.
+	// Sorted by ID.
 	Members []*PDMember `protobuf:"bytes,1,rep,name=members,proto3" json:"members,omitempty"`
-	// The highest id that a member ever had.
+	// The highest member ID ever used.
 	LastId uint64 `protobuf:"varint,2,opt,name=last_id,json=lastId,proto3" json:"last_id,omitempty"`
-	// Rises by one with each change; 0 are the members that PD began with.
+	// Incremented by each change. The initial membership has version 0.
 	Version       uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3152,7 +3170,7 @@ func (x *PDMembers) GetVersion() uint64 {
 	return 0
 }
 
-// ChangePDMemberRequest adds a member to PD, or removes one. It may be repeated.
+// ChangePDMemberRequest adds or removes a PD member. It is idempotent.
 type ChangePDMemberRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -3236,7 +3254,7 @@ type ChangePDMemberRequest_Add struct {
 }
 
 type ChangePDMemberRequest_Remove struct {
-	// The id of a member.
+	// The ID of the member to remove.
 	Remove uint64 `protobuf:"varint,3,opt,name=remove,proto3,oneof"`
 }
 
@@ -3244,7 +3262,8 @@ func (*ChangePDMemberRequest_Add) isChangePDMemberRequest_Change() {}
 
 func (*ChangePDMemberRequest_Remove) isChangePDMemberRequest_Change() {}
 
-// ChangePDMemberResponse says that the change is made. A new member votes as soon as it has caught up.
+// ChangePDMemberResponse confirms the change. A new member becomes a voter as soon as it has caught
+// up.
 type ChangePDMemberResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -3289,8 +3308,8 @@ func (x *ChangePDMemberResponse) GetHeader() *pdpb.ResponseHeader {
 	return nil
 }
 
-// TransferPDLeaderRequest asks the member that leads to hand over to another one. TiKV's driver has this in its HTTP
-// interface only.
+// TransferPDLeaderRequest asks PD's leader to transfer leadership to another member. TiKV's PD
+// offers this only in its HTTP API.
 type TransferPDLeaderRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -3343,7 +3362,7 @@ func (x *TransferPDLeaderRequest) GetMemberId() uint64 {
 	return 0
 }
 
-// TransferPDLeaderResponse says that the attempt was made, not that it succeeded.
+// TransferPDLeaderResponse confirms that the transfer was attempted, not that it succeeded.
 type TransferPDLeaderResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -3388,13 +3407,13 @@ func (x *TransferPDLeaderResponse) GetHeader() *pdpb.ResponseHeader {
 	return nil
 }
 
-// RemoveStoreRequest wants a store emptied: all its peers move away, and then it is a tombstone for good. TiKV's driver has
-// this in its HTTP interface only.
+// RemoveStoreRequest decommissions a store: all its peers move away, and it then becomes a
+// permanent tombstone. TiKV's PD offers this only in its HTTP API.
 type RemoveStoreRequest struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	StoreId uint64                 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// Takes the wish back, as long as the store is no tombstone.
+	// Cancels the decommission, unless the store is already a tombstone.
 	Cancel        bool `protobuf:"varint,3,opt,name=cancel,proto3" json:"cancel,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3522,10 +3541,10 @@ type PDResponse struct {
 	//	*PDResponse_SafePoints
 	//	*PDResponse_WaitFor
 	Body isPDResponse_Body `protobuf_oneof:"body"`
-	// Instead of a body: the member that was asked does not lead, or not any more. Nothing came of the request that anybody
-	// could rely on.
+	// Set instead of a body if the member is not, or is no longer, the leader. The caller must not
+	// rely on any effect of the request.
 	NotLeader *NotPDLeader `protobuf:"bytes,18,opt,name=not_leader,json=notLeader,proto3" json:"not_leader,omitempty"`
-	// PD's members, if the request came with an older version of them.
+	// PD's members, if the request carried an older version of the list.
 	PdMembers     *PDMembers `protobuf:"bytes,19,opt,name=pd_members,json=pdMembers,proto3" json:"pd_members,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3811,7 +3830,7 @@ type PDResponse_GetRegion struct {
 }
 
 type PDResponse_GetRegionById struct {
-	// GetRegionByID answers with the same message as GetRegion.
+	// GetRegionByID has the same response type as GetRegion.
 	GetRegionById *pdpb.GetRegionResponse `protobuf:"bytes,9,opt,name=get_region_by_id,json=getRegionById,proto3,oneof"`
 }
 
@@ -3909,12 +3928,12 @@ func (*PDResponse_SafePoints) isPDResponse_Body() {}
 
 func (*PDResponse_WaitFor) isPDResponse_Body() {}
 
-// NotPDLeader names the member that leads, as far as the one that was asked knows.
+// NotPDLeader identifies PD's leader, as far as the responder knows.
 type NotPDLeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Empty if nobody is known to lead.
+	// Empty if the leader is unknown.
 	Leader string `protobuf:"bytes,1,opt,name=leader,proto3" json:"leader,omitempty"`
-	// The member led when it was asked: what it was asked to change may yet come to be changed.
+	// The member was the leader when the request arrived, so the request may still take effect.
 	Deposed       bool `protobuf:"varint,2,opt,name=deposed,proto3" json:"deposed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -3964,7 +3983,7 @@ func (x *NotPDLeader) GetDeposed() bool {
 	return false
 }
 
-// PDWrites is the payload of one entry of PD's log, and in a snapshot all that PD keeps.
+// PDWrites is the payload of an entry in PD's log. In a snapshot, it holds PD's entire state.
 type PDWrites struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Writes        []*PDWrite             `protobuf:"bytes,1,rep,name=writes,proto3" json:"writes,omitempty"`
@@ -4009,7 +4028,7 @@ func (x *PDWrites) GetWrites() []*PDWrite {
 	return nil
 }
 
-// PDWrite sets or deletes a key of PD's key space.
+// PDWrite sets or deletes a key in PD's key space.
 type PDWrite struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -4070,14 +4089,14 @@ func (x *PDWrite) GetDelete() bool {
 	return false
 }
 
-// PDIdentity is what a PD member must find on its disk again.
+// PDIdentity is the persistent identity of a PD member.
 type PDIdentity struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId uint64                 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	MemberId  uint64                 `protobuf:"varint,2,opt,name=member_id,json=memberId,proto3" json:"member_id,omitempty"`
-	// The members that the group began with, ascending; none if this one joined later.
+	// The group's initial members in ascending order. Empty if this member joined later.
 	Members []uint64 `protobuf:"varint,3,rep,packed,name=members,proto3" json:"members,omitempty"`
-	// The member was removed, and its data are of no use any more.
+	// The member was removed, and its data is obsolete.
 	Removed       bool `protobuf:"varint,4,opt,name=removed,proto3" json:"removed,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4141,12 +4160,13 @@ func (x *PDIdentity) GetRemoved() bool {
 	return false
 }
 
-// SafePointsRequest raises the safe points to those given, as far as barriers allow, and asks for them. They never go back.
+// SafePointsRequest advances the safe points to the given values, as far as barriers allow, and
+// returns them. Safe points never decrease.
 type SafePointsRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Raise  *pdpb.GCState          `protobuf:"bytes,2,opt,name=raise,proto3" json:"raise,omitempty"`
-	// A barrier to set, or without ttl_seconds to delete.
+	// A barrier to set, or to delete if it has no ttl_seconds.
 	Barrier       *pdpb.GCBarrierInfo `protobuf:"bytes,3,opt,name=barrier,proto3" json:"barrier,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4203,7 +4223,7 @@ func (x *SafePointsRequest) GetBarrier() *pdpb.GCBarrierInfo {
 	return nil
 }
 
-// WaitForRequest says that a transaction waits for a lock, or does not any more.
+// WaitForRequest reports that a transaction has started or stopped waiting for a lock.
 type WaitForRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4264,8 +4284,8 @@ func (x *WaitForRequest) GetEnded() bool {
 	return false
 }
 
-// WaitForResponse has the circle of transactions that this would close, as kvrpcpb.Deadlock does. If there is one, the
-// transaction must not wait.
+// WaitForResponse holds the wait-for cycle that the wait would create, like kvrpcpb.Deadlock. If
+// there is a cycle, the transaction must not wait.
 type WaitForResponse struct {
 	state         protoimpl.MessageState  `protogen:"open.v1"`
 	Header        *pdpb.ResponseHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4318,8 +4338,8 @@ func (x *WaitForResponse) GetChain() []*kvrpcpb.WaitForEntry {
 	return nil
 }
 
-// PolicyRequest changes by what PD goes, and asks for it; without a change it only asks. TiKV's driver has
-// this, and what OperatorRequest is for, in its HTTP interface only.
+// PolicyRequest applies an optional change to PD's placement policy and returns the policy. TiKV's
+// PD offers this, like OperatorRequest, only in its HTTP API.
 type PolicyRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4419,8 +4439,8 @@ type isPolicyRequest_Change interface {
 }
 
 type PolicyRequest_Add struct {
-	// Names of checkers and schedulers, such as hot-region or evict-leader-3. To add one that is there, or to remove one that
-	// is not, changes nothing.
+	// Names of checkers and schedulers, such as hot-region or evict-leader-3. Adding an existing
+	// one or removing a missing one has no effect.
 	Add string `protobuf:"bytes,2,opt,name=add,proto3,oneof"`
 }
 
@@ -4447,7 +4467,7 @@ func (*PolicyRequest_Rules) isPolicyRequest_Change() {}
 type PolicyResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// What holds after the change.
+	// The policy after the change.
 	Policy        *PlacementPolicy `protobuf:"bytes,2,opt,name=policy,proto3" json:"policy,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4497,7 +4517,7 @@ func (x *PolicyResponse) GetPolicy() *PlacementPolicy {
 	return nil
 }
 
-// SchedulerPause keeps one checker or scheduler from running for a time; 0 lets it run on.
+// SchedulerPause pauses a checker or scheduler for a duration. Zero resumes it.
 type SchedulerPause struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -4550,7 +4570,8 @@ func (x *SchedulerPause) GetMilliseconds() uint64 {
 	return 0
 }
 
-// PlacementPolicy is what people want of PD. It is kept over a restart and a change of leader, with which pauses begin anew.
+// PlacementPolicy is PD's user-defined configuration. It survives restarts and leader changes,
+// which restart the timers of pauses.
 type PlacementPolicy struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Schedulers    []string               `protobuf:"bytes,1,rep,name=schedulers,proto3" json:"schedulers,omitempty"`
@@ -4611,17 +4632,17 @@ func (x *PlacementPolicy) GetRules() *PlacementRules {
 	return nil
 }
 
-// PlacementRules are what checkers and schedulers go by; 0 stands for never, or none.
+// PlacementRules configures checkers and schedulers. Zero means never or none.
 type PlacementRules struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The widest first, such as zone, rack, host.
+	// Ordered from widest to narrowest, such as zone, rack, host.
 	LocationLabels   []string `protobuf:"bytes,1,rep,name=location_labels,json=locationLabels,proto3" json:"location_labels,omitempty"`
 	TolerancePercent uint32   `protobuf:"varint,2,opt,name=tolerance_percent,json=tolerancePercent,proto3" json:"tolerance_percent,omitempty"`
 	SplitBytes       uint64   `protobuf:"varint,3,opt,name=split_bytes,json=splitBytes,proto3" json:"split_bytes,omitempty"`
 	SplitKeys        uint64   `protobuf:"varint,4,opt,name=split_keys,json=splitKeys,proto3" json:"split_keys,omitempty"`
 	MergeBytes       uint64   `protobuf:"varint,5,opt,name=merge_bytes,json=mergeBytes,proto3" json:"merge_bytes,omitempty"`
 	MergeKeys        uint64   `protobuf:"varint,6,opt,name=merge_keys,json=mergeKeys,proto3" json:"merge_keys,omitempty"`
-	// Bytes a second.
+	// In bytes per second.
 	HotBytes      uint64 `protobuf:"varint,7,opt,name=hot_bytes,json=hotBytes,proto3" json:"hot_bytes,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4706,7 +4727,7 @@ func (x *PlacementRules) GetHotBytes() uint64 {
 	return 0
 }
 
-// OperatorRequest wants something done with one region, once.
+// OperatorRequest requests a one-time operation on a region.
 type OperatorRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Header   *pdpb.RequestHeader    `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -4834,7 +4855,7 @@ type isOperatorRequest_What interface {
 }
 
 type OperatorRequest_LeadFrom struct {
-	// The store that should lead it.
+	// The store that should become the leader.
 	LeadFrom uint64 `protobuf:"varint,3,opt,name=lead_from,json=leadFrom,proto3,oneof"`
 }
 
@@ -4843,22 +4864,22 @@ type OperatorRequest_Move struct {
 }
 
 type OperatorRequest_Split struct {
-	// Cut it in two.
+	// Split the region in two.
 	Split bool `protobuf:"varint,5,opt,name=split,proto3,oneof"`
 }
 
 type OperatorRequest_MergeInto struct {
-	// The region that it should become a part of.
+	// The target region of a merge.
 	MergeInto uint64 `protobuf:"varint,6,opt,name=merge_into,json=mergeInto,proto3,oneof"`
 }
 
 type OperatorRequest_Scatter struct {
-	// Peers go to stores at random.
+	// Move the peers to random stores.
 	Scatter bool `protobuf:"varint,7,opt,name=scatter,proto3,oneof"`
 }
 
 type OperatorRequest_Cancel struct {
-	// Give up what is under way.
+	// Cancel the running operator.
 	Cancel bool `protobuf:"varint,8,opt,name=cancel,proto3,oneof"`
 }
 
@@ -4877,7 +4898,7 @@ func (*OperatorRequest_Cancel) isOperatorRequest_What() {}
 type OperatorResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *pdpb.ResponseHeader   `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// What was begun, or given up, for people.
+	// A description of the operator that was started or canceled.
 	Operator      string `protobuf:"bytes,2,opt,name=operator,proto3" json:"operator,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -4927,7 +4948,7 @@ func (x *OperatorResponse) GetOperator() string {
 	return ""
 }
 
-// PeerMove takes the peer of a region from one store to another.
+// PeerMove moves a region's peer from one store to another.
 type PeerMove struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	FromStore     uint64                 `protobuf:"varint,1,opt,name=from_store,json=fromStore,proto3" json:"from_store,omitempty"`
@@ -4980,12 +5001,12 @@ func (x *PeerMove) GetToStore() uint64 {
 	return 0
 }
 
-// Command is the payload of one log entry: some data operations of one turn, or one admin command.
+// Command is the payload of one log entry: either a batch of data operations or one admin command.
 type Command struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The epoch the command was made for; checked again when it is applied.
+	// The epoch at which the command was proposed. It is checked again when the command is applied.
 	Epoch *metapb.RegionEpoch `protobuf:"bytes,1,opt,name=epoch,proto3" json:"epoch,omitempty"`
-	// Applied in this order, each by itself.
+	// Applied in order, each independently.
 	Ops           []*Op         `protobuf:"bytes,2,rep,name=ops,proto3" json:"ops,omitempty"`
 	Admin         *AdminCommand `protobuf:"bytes,3,opt,name=admin,proto3" json:"admin,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5048,7 +5069,7 @@ type Op struct {
 	Kind  Op_Kind                `protobuf:"varint,1,opt,name=kind,proto3,enum=ordeal.ordealpb.Op_Kind" json:"kind,omitempty"`
 	Key   []byte                 `protobuf:"bytes,2,opt,name=key,proto3" json:"key,omitempty"`
 	Value []byte                 `protobuf:"bytes,3,opt,name=value,proto3" json:"value,omitempty"`
-	// For the compare kinds: what the key must hold.
+	// For the compare kinds: the expected value.
 	ExpectAbsent  bool        `protobuf:"varint,4,opt,name=expect_absent,json=expectAbsent,proto3" json:"expect_absent,omitempty"`
 	Expect        []byte      `protobuf:"bytes,5,opt,name=expect,proto3" json:"expect,omitempty"`
 	Pairs         []*KeyValue `protobuf:"bytes,6,rep,name=pairs,proto3" json:"pairs,omitempty"`
@@ -5338,11 +5359,11 @@ func (*AdminCommand_RefuseMerge) isAdminCommand_Body() {}
 
 func (*AdminCommand_CollectGarbage) isAdminCommand_Body() {}
 
-// CollectGarbageCommand raises the region's safe point, and removes what that allows.
+// CollectGarbageCommand advances the region's safe point and removes the obsolete versions.
 type CollectGarbageCommand struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	SafePoint uint64                 `protobuf:"varint,1,opt,name=safe_point,json=safePoint,proto3" json:"safe_point,omitempty"`
-	// Deletions, some of which compare.
+	// Deletions, some of them conditional.
 	Ops           []*Op `protobuf:"bytes,2,rep,name=ops,proto3" json:"ops,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5392,7 +5413,8 @@ func (x *CollectGarbageCommand) GetOps() []*Op {
 	return nil
 }
 
-// SplitCommand cuts a region at some keys. The old region keeps its id and its first part, or its last one.
+// SplitCommand splits a region at the given keys. The original region keeps its ID and either its
+// first or its last part.
 type SplitCommand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Regions       []*NewRegion           `protobuf:"bytes,1,rep,name=regions,proto3" json:"regions,omitempty"`
@@ -5445,12 +5467,12 @@ func (x *SplitCommand) GetRightDerive() bool {
 	return false
 }
 
-// NewRegion is one cut of a split with what the new region is called.
+// NewRegion holds one split key and the IDs for the resulting region.
 type NewRegion struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	SplitKey []byte                 `protobuf:"bytes,1,opt,name=split_key,json=splitKey,proto3" json:"split_key,omitempty"`
 	RegionId uint64                 `protobuf:"varint,2,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// Ids of the new region's peers, in the order of the old region's peers.
+	// The IDs of the new region's peers, in the order of the original region's peers.
 	PeerIds       []uint64 `protobuf:"varint,3,rep,packed,name=peer_ids,json=peerIds,proto3" json:"peer_ids,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5507,10 +5529,10 @@ func (x *NewRegion) GetPeerIds() []uint64 {
 	return nil
 }
 
-// PrepareMergeCommand freezes a region that is to become part of target.
+// PrepareMergeCommand freezes a region so that it can be merged into target.
 type PrepareMergeCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Every peer of the region has the log up to here.
+	// Every peer of the region has the log up to this index.
 	MinIndex      uint64         `protobuf:"varint,1,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	Target        *metapb.Region `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -5561,15 +5583,15 @@ func (x *PrepareMergeCommand) GetTarget() *metapb.Region {
 	return nil
 }
 
-// CommitMergeCommand, in the log of the target, takes over a frozen region.
+// CommitMergeCommand, in the target's log, absorbs a frozen region.
 type CommitMergeCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// The source as of its PrepareMerge.
 	Source *metapb.Region `protobuf:"bytes,1,opt,name=source,proto3" json:"source,omitempty"`
-	// Where the source's PrepareMerge lies in its log.
+	// The index of the PrepareMerge in the source's log.
 	CommitIndex uint64 `protobuf:"varint,2,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	CommitTerm  uint64 `protobuf:"varint,3,opt,name=commit_term,json=commitTerm,proto3" json:"commit_term,omitempty"`
-	// The source's log entries up to commit_index that not every peer had, marshalled.
+	// The source's marshaled log entries up to commit_index that some peer may lack.
 	Entries       [][]byte `protobuf:"bytes,4,rep,name=entries,proto3" json:"entries,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5633,10 +5655,10 @@ func (x *CommitMergeCommand) GetEntries() [][]byte {
 	return nil
 }
 
-// RollbackMergeCommand thaws a region whose merge did not come about.
+// RollbackMergeCommand unfreezes a region whose merge failed.
 type RollbackMergeCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Where the PrepareMerge lies that is taken back.
+	// The index of the PrepareMerge to roll back.
 	CommitIndex   uint64 `protobuf:"varint,1,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5679,11 +5701,11 @@ func (x *RollbackMergeCommand) GetCommitIndex() uint64 {
 	return 0
 }
 
-// RefuseMergeCommand, in the log of the target, raises its version: no CommitMerge that was meant for what it was can be
-// applied behind it.
+// RefuseMergeCommand, in the target's log, increments the target's version, so that no CommitMerge
+// for an earlier version can be applied after it.
 type RefuseMergeCommand struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The source that is not taken over.
+	// The rejected source region.
 	SourceId      uint64 `protobuf:"varint,1,opt,name=source_id,json=sourceId,proto3" json:"source_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5763,8 +5785,8 @@ func (*ComputeHashCommand) Descriptor() ([]byte, []int) {
 	return file_ordeal_ordealpb_ordealpb_proto_rawDescGZIP(), []int{62}
 }
 
-// VerifyHashCommand tells every replica what hash a majority of the voters has as of index, which is that of a
-// ComputeHashCommand.
+// VerifyHashCommand gives every replica the hash that a majority of voters computed for the
+// ComputeHashCommand at index.
 type VerifyHashCommand struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Index         uint64                 `protobuf:"varint,1,opt,name=index,proto3" json:"index,omitempty"`
@@ -5862,17 +5884,18 @@ func (x *CompactLogCommand) GetCompactIndex() uint64 {
 	return 0
 }
 
-// TxnKey is the state of a key in a cluster for transactions. See package system/mvcc.
+// TxnKey is the state of a key in a transactional cluster. See package system/mvcc.
 type TxnKey struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// The lock, if there is one, without its key. value is what its transaction writes, unless that has a record of its own.
+	// The lock, if any, without its key. value is the transaction's pending write, unless that is
+	// stored in a separate record.
 	Lock       *kvrpcpb.LockInfo `protobuf:"bytes,1,opt,name=lock,proto3" json:"lock,omitempty"`
 	Value      []byte            `protobuf:"bytes,2,opt,name=value,proto3" json:"value,omitempty"`
 	ValueApart bool              `protobuf:"varint,6,opt,name=value_apart,json=valueApart,proto3" json:"value_apart,omitempty"`
-	// The last transaction that was committed here: when, and its start_ts.
+	// The commit_ts and start_ts of the last transaction committed on the key.
 	CommitTs uint64 `protobuf:"varint,3,opt,name=commit_ts,json=commitTs,proto3" json:"commit_ts,omitempty"`
 	StartTs  uint64 `protobuf:"varint,4,opt,name=start_ts,json=startTs,proto3" json:"start_ts,omitempty"`
-	// When the value was committed that the key has now; 0 if it does not exist.
+	// The commit_ts of the key's current value, or 0 if the key does not exist.
 	ValueTs       uint64 `protobuf:"varint,5,opt,name=value_ts,json=valueTs,proto3" json:"value_ts,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -5950,16 +5973,17 @@ func (x *TxnKey) GetValueTs() uint64 {
 	return 0
 }
 
-// StoreIdent says whose disk it is.
+// StoreIdent identifies the store that owns a disk.
 type StoreIdent struct {
 	state     protoimpl.MessageState `protogen:"open.v1"`
 	ClusterId uint64                 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	StoreId   uint64                 `protobuf:"varint,2,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
-	// A number that no other disk of the cluster has, drawn when the disk was empty; 0 on disks older than that.
+	// A random number, unique in the cluster, generated when the disk was empty. It is 0 on disks
+	// that predate this field.
 	DiskId uint64 `protobuf:"varint,3,opt,name=disk_id,json=diskId,proto3" json:"disk_id,omitempty"`
 	// PD has registered the store with this disk.
 	Registered bool `protobuf:"varint,4,opt,name=registered,proto3" json:"registered,omitempty"`
-	// The data are those of transactions.
+	// The disk holds transactional data.
 	Txn           bool `protobuf:"varint,5,opt,name=txn,proto3" json:"txn,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6030,13 +6054,13 @@ func (x *StoreIdent) GetTxn() bool {
 	return false
 }
 
-// MergeState is what a frozen region knows of its merge.
+// MergeState describes the pending merge of a frozen region.
 type MergeState struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Every peer has the log up to here.
+	// Every peer has the log up to this index.
 	MinIndex uint64         `protobuf:"varint,1,opt,name=min_index,json=minIndex,proto3" json:"min_index,omitempty"`
 	Target   *metapb.Region `protobuf:"bytes,2,opt,name=target,proto3" json:"target,omitempty"`
-	// Where the PrepareMerge lies.
+	// The index of the PrepareMerge.
 	CommitIndex   uint64 `protobuf:"varint,3,opt,name=commit_index,json=commitIndex,proto3" json:"commit_index,omitempty"`
 	CommitTerm    uint64 `protobuf:"varint,4,opt,name=commit_term,json=commitTerm,proto3" json:"commit_term,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6101,12 +6125,13 @@ func (x *MergeState) GetCommitTerm() uint64 {
 	return 0
 }
 
-// Merged is the memory of a region: whom it, or one that it was merged from or split off, has swallowed.
+// Merged is a region's merge history: the regions absorbed by it, by regions merged into it, or by
+// those it was split from.
 type Merged struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Ascending by id.
+	// Sorted by ID.
 	Regions []*MergedRegion `protobuf:"bytes,3,rep,name=regions,proto3" json:"regions,omitempty"`
-	// Of merges that made a version up to this one nothing is known unless they are named.
+	// The history may omit merges that produced a version up to this one.
 	Forgotten     uint64 `protobuf:"varint,4,opt,name=forgotten,proto3" json:"forgotten,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6156,14 +6181,14 @@ func (x *Merged) GetForgotten() uint64 {
 	return 0
 }
 
-// MergedRegion is one region that was swallowed.
+// MergedRegion describes a region that was merged into another.
 type MergedRegion struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	Id    uint64                 `protobuf:"varint,1,opt,name=id,proto3" json:"id,omitempty"`
-	// Who swallowed it, and the version that one had from then on.
+	// The target region and its version after the merge.
 	Into    uint64 `protobuf:"varint,2,opt,name=into,proto3" json:"into,omitempty"`
 	Version uint64 `protobuf:"varint,3,opt,name=version,proto3" json:"version,omitempty"`
-	// The versions that the two had before.
+	// The versions of the two regions before the merge.
 	SourceVersion uint64 `protobuf:"varint,4,opt,name=source_version,json=sourceVersion,proto3" json:"source_version,omitempty"`
 	TargetVersion uint64 `protobuf:"varint,5,opt,name=target_version,json=targetVersion,proto3" json:"target_version,omitempty"`
 	unknownFields protoimpl.UnknownFields
@@ -6235,18 +6260,19 @@ func (x *MergedRegion) GetTargetVersion() uint64 {
 	return 0
 }
 
-// RegionLocalState is what a store knows of a region it has, or had, a peer of.
+// RegionLocalState is a store's persistent state for a region of which it has, or had, a peer.
 type RegionLocalState struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	State  PeerState              `protobuf:"varint,1,opt,name=state,proto3,enum=ordeal.ordealpb.PeerState" json:"state,omitempty"`
 	Region *metapb.Region         `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
-	// This store's peer; for a tombstone the one that is gone.
+	// This store's peer or, for a tombstone, the removed peer.
 	Peer *metapb.Peer `protobuf:"bytes,3,opt,name=peer,proto3" json:"peer,omitempty"`
 	// Set while state is MERGING.
 	Merge *MergeState `protobuf:"bytes,4,opt,name=merge,proto3" json:"merge,omitempty"`
-	// Of a tombstone: what is known of the merge that the region ended in, if it was one.
+	// For a tombstone: the merge that ended the region, if any.
 	Merged *Merged `protobuf:"bytes,5,opt,name=merged,proto3" json:"merged,omitempty"`
-	// The region is in a joint configuration, as its peers' roles say, that its leader leaves by itself.
+	// The region is in a joint configuration, as shown by its peers' roles, that its leader leaves
+	// automatically.
 	AutoLeave     bool `protobuf:"varint,6,opt,name=auto_leave,json=autoLeave,proto3" json:"auto_leave,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -6329,7 +6355,7 @@ type ApplyState struct {
 	state        protoimpl.MessageState `protogen:"open.v1"`
 	AppliedIndex uint64                 `protobuf:"varint,1,opt,name=applied_index,json=appliedIndex,proto3" json:"applied_index,omitempty"`
 	AppliedTerm  uint64                 `protobuf:"varint,2,opt,name=applied_term,json=appliedTerm,proto3" json:"applied_term,omitempty"`
-	// The last entry that the log no longer holds.
+	// The last entry removed by log compaction.
 	TruncatedIndex uint64 `protobuf:"varint,3,opt,name=truncated_index,json=truncatedIndex,proto3" json:"truncated_index,omitempty"`
 	TruncatedTerm  uint64 `protobuf:"varint,4,opt,name=truncated_term,json=truncatedTerm,proto3" json:"truncated_term,omitempty"`
 	// Versions that only reads before this timestamp need may be missing.
@@ -6455,14 +6481,14 @@ func (x *KeyValue) GetValue() []byte {
 	return nil
 }
 
-// SnapshotData is the payload of a Raft snapshot: all of a region at one applied index but its data, which goes in
-// SnapshotChunks.
+// SnapshotData is the payload of a Raft snapshot: a region's metadata at one applied index. The
+// data is sent separately in SnapshotChunks.
 type SnapshotData struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Region *metapb.Region         `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
 	Merge  *MergeState            `protobuf:"bytes,4,opt,name=merge,proto3" json:"merge,omitempty"`
 	Merged *Merged                `protobuf:"bytes,5,opt,name=merged,proto3" json:"merged,omitempty"`
-	// The id of the chunks.
+	// The ID of the chunk stream.
 	Id uint64 `protobuf:"varint,6,opt,name=id,proto3" json:"id,omitempty"`
 	// As in ApplyState.
 	SafePoint     uint64 `protobuf:"varint,7,opt,name=safe_point,json=safePoint,proto3" json:"safe_point,omitempty"`

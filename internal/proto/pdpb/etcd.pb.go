@@ -57,7 +57,7 @@ func (*MemberListRequest) Descriptor() ([]byte, []int) {
 	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{0}
 }
 
-// MemberListResponse answers /etcdserverpb.Cluster/MemberList.
+// MemberListResponse is the response to /etcdserverpb.Cluster/MemberList.
 type MemberListResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *EtcdHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -266,7 +266,8 @@ func (*MetaStorageGetRequest) Descriptor() ([]byte, []int) {
 	return file_ordeal_pdpb_etcd_proto_rawDescGZIP(), []int{4}
 }
 
-// MetaStorageGetResponse answers /meta_storagepb.MetaStorage/Get: nothing is stored there.
+// MetaStorageGetResponse is the response to /meta_storagepb.MetaStorage/Get. The storage is always
+// empty.
 type MetaStorageGetResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -311,7 +312,7 @@ func (x *MetaStorageGetResponse) GetHeader() *ResponseHeader {
 	return nil
 }
 
-// EtcdRangeRequest asks for one key.
+// EtcdRangeRequest reads one key.
 type EtcdRangeRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Key           []byte                 `protobuf:"bytes,1,opt,name=key,proto3" json:"key,omitempty"`
@@ -356,7 +357,7 @@ func (x *EtcdRangeRequest) GetKey() []byte {
 	return nil
 }
 
-// EtcdRangeResponse answers /etcdserverpb.KV/Range.
+// EtcdRangeResponse is the response to /etcdserverpb.KV/Range.
 type EtcdRangeResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *EtcdHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -521,7 +522,7 @@ func (x *EtcdPutRequest) GetValue() []byte {
 	return nil
 }
 
-// EtcdPutResponse answers /etcdserverpb.KV/Put.
+// EtcdPutResponse is the response to /etcdserverpb.KV/Put.
 type EtcdPutResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *EtcdHeader            `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`

@@ -4,11 +4,10 @@
 // 	protoc        (unknown)
 // source: ordeal/pdpb/pdpb.proto
 
-// Package pdpb holds what stores and clients ask of PD.
+// Package pdpb defines the requests that stores and clients send to PD.
 //
-// It is a subset of the package of the same name in TiKV's protocol: every name and number is TiKV's, except that
-// ConfChangeType lives here, and the numbers TiKV uses for fields that are left out here are reserved. See
-// ../README.md.
+// It is a subset of TiKV's package of the same name, plus ConfChangeType. All names and numbers
+// match TiKV's, and the numbers of omitted fields are reserved. See ../README.md.
 package pdpb
 
 import (
@@ -94,11 +93,12 @@ func (ErrorType) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{0}
 }
 
-// ConfChangeType is what to do with a peer. TiKV has this enum in eraftpb, a package for the inside of its Raft
-// library that this subset has no other use for. An enum's home does not show on the wire, so it lives here.
+// ConfChangeType is a kind of membership change. TiKV defines it in eraftpb, its Raft library's
+// internal package, which this subset does not otherwise need. An enum's package does not affect
+// the wire format, so it is defined here.
 //
-// These are not the numbers of go.etcd.io/raft's raftpb.ConfChangeType, where 2 is something else and a learner
-// is 3: convert by name, never by number.
+// The numbers differ from those of go.etcd.io/raft's raftpb.ConfChangeType, where adding a learner
+// is 3 rather than 2. Always convert by name.
 type ConfChangeType int32
 
 const (
@@ -150,15 +150,15 @@ func (ConfChangeType) EnumDescriptor() ([]byte, []int) {
 	return file_ordeal_pdpb_pdpb_proto_rawDescGZIP(), []int{1}
 }
 
-// CheckPolicy is how a store finds the keys to split at.
+// CheckPolicy selects how a store finds split keys.
 type CheckPolicy int32
 
 const (
-	// By reading all of the region.
+	// Scan the whole region.
 	CheckPolicy_SCAN CheckPolicy = 0
-	// By the engine's estimates.
+	// Use the engine's estimates.
 	CheckPolicy_APPROXIMATE CheckPolicy = 1
-	// The keys are given.
+	// Use the given keys.
 	CheckPolicy_USEKEY CheckPolicy = 2
 )
 
@@ -205,7 +205,7 @@ func (CheckPolicy) EnumDescriptor() ([]byte, []int) {
 
 type RequestHeader struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// A member answers only its own cluster.
+	// A member serves only requests for its own cluster.
 	ClusterId     uint64 `protobuf:"varint,1,opt,name=cluster_id,json=clusterId,proto3" json:"cluster_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -353,7 +353,7 @@ func (x *Error) GetMessage() string {
 	return ""
 }
 
-// Member is one process of PD.
+// Member is one PD process.
 type Member struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Name          string                 `protobuf:"bytes,1,opt,name=name,proto3" json:"name,omitempty"`
@@ -470,9 +470,9 @@ type GetMembersResponse struct {
 	state   protoimpl.MessageState `protogen:"open.v1"`
 	Header  *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	Members []*Member              `protobuf:"bytes,2,rep,name=members,proto3" json:"members,omitempty"`
-	// The member that answers all other calls.
+	// The member that serves all other calls.
 	Leader *Member `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
-	// TiKV keeps its members in etcd; here it is the same as leader.
+	// TiKV's PD has a separate etcd leader. Here it equals leader.
 	EtcdLeader    *Member `protobuf:"bytes,4,opt,name=etcd_leader,json=etcdLeader,proto3" json:"etcd_leader,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -539,7 +539,7 @@ func (x *GetMembersResponse) GetEtcdLeader() *Member {
 type AllocIDRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many; 0 means 1.
+	// The number of IDs to allocate. Zero means one.
 	Count         uint32 `protobuf:"varint,2,opt,name=count,proto3" json:"count,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -589,7 +589,7 @@ func (x *AllocIDRequest) GetCount() uint32 {
 	return 0
 }
 
-// AllocIDResponse gives the ids from id-count+1 up to id. No id is ever given twice.
+// AllocIDResponse allocates the IDs from id-count+1 to id. IDs are never reused.
 type AllocIDResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -650,7 +650,7 @@ func (x *AllocIDResponse) GetCount() uint32 {
 	return 0
 }
 
-// Timestamp orders events of the whole cluster: first by physical, then by logical.
+// Timestamp orders events across the cluster, first by physical and then by logical.
 type Timestamp struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
 	// Unix milliseconds.
@@ -756,7 +756,7 @@ func (x *TsoRequest) GetCount() uint32 {
 	return 0
 }
 
-// TsoResponse gives count timestamps, the last of which is timestamp.
+// TsoResponse allocates count timestamps, the last of which is timestamp.
 type TsoResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -817,7 +817,8 @@ func (x *TsoResponse) GetTimestamp() *Timestamp {
 	return nil
 }
 
-// BootstrapRequest makes a cluster of one store and one region that covers all keys. It succeeds once.
+// BootstrapRequest initializes a cluster with one store and one region that covers all keys. It
+// succeeds only once.
 type BootstrapRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1384,7 +1385,7 @@ func (x *TimeInterval) GetEndTimestamp() uint64 {
 	return 0
 }
 
-// StoreStats is a store's account of itself. Sizes are in bytes.
+// StoreStats holds the statistics that a store reports. Sizes are in bytes.
 type StoreStats struct {
 	state              protoimpl.MessageState `protogen:"open.v1"`
 	StoreId            uint64                 `protobuf:"varint,1,opt,name=store_id,json=storeId,proto3" json:"store_id,omitempty"`
@@ -1680,7 +1681,7 @@ func (x *GetRegionByIDRequest) GetRegionId() uint64 {
 type GetRegionResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// Unset if no region is known there.
+	// Unset if no matching region is known.
 	Region        *metapb.Region `protobuf:"bytes,2,opt,name=region,proto3" json:"region,omitempty"`
 	Leader        *metapb.Peer   `protobuf:"bytes,3,opt,name=leader,proto3" json:"leader,omitempty"`
 	DownPeers     []*PeerStats   `protobuf:"bytes,5,rep,name=down_peers,json=downPeers,proto3" json:"down_peers,omitempty"`
@@ -1754,8 +1755,8 @@ func (x *GetRegionResponse) GetPendingPeers() []*metapb.Peer {
 	return nil
 }
 
-// QueryRegionRequest asks for many regions at once, by their ids, by keys that they hold, and by keys that the next
-// region holds.
+// QueryRegionRequest looks up many regions at once: by ID, by a key that they contain, or by a key
+// in the following region.
 type QueryRegionRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -1827,10 +1828,10 @@ func (x *QueryRegionRequest) GetPrevKeys() [][]byte {
 type QueryRegionResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// The ids of the regions of keys and of prev_keys, in the order asked; 0 if none is known there.
+	// The region IDs for keys and prev_keys, in request order, or 0 if no region is known.
 	KeyIdMap     []uint64 `protobuf:"varint,2,rep,packed,name=key_id_map,json=keyIdMap,proto3" json:"key_id_map,omitempty"`
 	PrevKeyIdMap []uint64 `protobuf:"varint,3,rep,packed,name=prev_key_id_map,json=prevKeyIdMap,proto3" json:"prev_key_id_map,omitempty"`
-	// TiKV has a map here, which is the same on the wire.
+	// TiKV declares a map here, which has the same wire format.
 	RegionsById   []*QueryRegionResponse_RegionsByIdEntry `protobuf:"bytes,4,rep,name=regions_by_id,json=regionsById,proto3" json:"regions_by_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -1966,7 +1967,7 @@ type ScanRegionsRequest struct {
 	state    protoimpl.MessageState `protogen:"open.v1"`
 	Header   *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	StartKey []byte                 `protobuf:"bytes,2,opt,name=start_key,json=startKey,proto3" json:"start_key,omitempty"`
-	// The most regions to return; 0 or less for no bound.
+	// The maximum number of regions to return. Zero or less means no limit.
 	Limit int32 `protobuf:"varint,3,opt,name=limit,proto3" json:"limit,omitempty"`
 	// Empty for the end of the key space.
 	EndKey        []byte `protobuf:"bytes,4,opt,name=end_key,json=endKey,proto3" json:"end_key,omitempty"`
@@ -2032,7 +2033,7 @@ func (x *ScanRegionsRequest) GetEndKey() []byte {
 	return nil
 }
 
-// Region is a region with what its leader last said of it.
+// Region is a region together with the status last reported by its leader.
 type Region struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Region        *metapb.Region         `protobuf:"bytes,1,opt,name=region,proto3" json:"region,omitempty"`
@@ -2101,7 +2102,8 @@ func (x *Region) GetPendingPeers() []*metapb.Peer {
 	return nil
 }
 
-// ScanRegionsResponse is in the order of keys. The first two lists say again what regions says, for old clients.
+// ScanRegionsResponse lists regions in key order. The first two lists duplicate regions, for older
+// clients.
 type ScanRegionsResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2170,7 +2172,7 @@ func (x *ScanRegionsResponse) GetRegions() []*Region {
 	return nil
 }
 
-// SplitRegionsRequest asks for regions that begin at these keys.
+// SplitRegionsRequest requests splits at the given keys.
 type SplitRegionsRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2226,9 +2228,9 @@ func (x *SplitRegionsRequest) GetSplitKeys() [][]byte {
 type SplitRegionsResponse struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
-	// How many of a hundred keys are borders now.
+	// The percentage of the keys that are now region boundaries.
 	FinishedPercentage uint64 `protobuf:"varint,2,opt,name=finished_percentage,json=finishedPercentage,proto3" json:"finished_percentage,omitempty"`
-	// The regions that begin at keys which were none before.
+	// The regions that start at the new boundaries.
 	RegionsId     []uint64 `protobuf:"varint,3,rep,packed,name=regions_id,json=regionsId,proto3" json:"regions_id,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2285,7 +2287,7 @@ func (x *SplitRegionsResponse) GetRegionsId() []uint64 {
 	return nil
 }
 
-// PeerStats is a peer that its leader has not heard of for a while.
+// PeerStats describes a peer that has not responded to its leader for some time.
 type PeerStats struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Peer          *metapb.Peer           `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
@@ -2338,7 +2340,7 @@ func (x *PeerStats) GetDownSeconds() uint64 {
 	return 0
 }
 
-// RegionHeartbeatRequest is sent by a region's leader, at intervals and when something has changed.
+// RegionHeartbeatRequest is sent by a region's leader, periodically and after changes.
 type RegionHeartbeatRequest struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Header *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2352,12 +2354,12 @@ type RegionHeartbeatRequest struct {
 	BytesRead    uint64         `protobuf:"varint,7,opt,name=bytes_read,json=bytesRead,proto3" json:"bytes_read,omitempty"`
 	KeysWritten  uint64         `protobuf:"varint,8,opt,name=keys_written,json=keysWritten,proto3" json:"keys_written,omitempty"`
 	KeysRead     uint64         `protobuf:"varint,9,opt,name=keys_read,json=keysRead,proto3" json:"keys_read,omitempty"`
-	// Bytes.
+	// In bytes.
 	ApproximateSize uint64 `protobuf:"varint,10,opt,name=approximate_size,json=approximateSize,proto3" json:"approximate_size,omitempty"`
-	// The time that the read and written amounts are of.
+	// The period covered by the read and write statistics.
 	Interval        *TimeInterval `protobuf:"bytes,12,opt,name=interval,proto3" json:"interval,omitempty"`
 	ApproximateKeys uint64        `protobuf:"varint,13,opt,name=approximate_keys,json=approximateKeys,proto3" json:"approximate_keys,omitempty"`
-	// The leader's Raft term; a heartbeat of a lower term than a known one is stale.
+	// The leader's Raft term. A heartbeat with a lower term than the known one is stale.
 	Term          uint64 `protobuf:"varint,14,opt,name=term,proto3" json:"term,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2484,17 +2486,17 @@ func (x *RegionHeartbeatRequest) GetTerm() uint64 {
 	return 0
 }
 
-// RegionHeartbeatResponse asks a leader for at most one step. It is no answer to a certain heartbeat: PD
-// may send it at any time.
+// RegionHeartbeatResponse asks a leader to perform at most one step. It does not correspond to a
+// particular heartbeat; PD may send it at any time.
 type RegionHeartbeatResponse struct {
 	state          protoimpl.MessageState `protogen:"open.v1"`
 	Header         *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
 	ChangePeer     *ChangePeer            `protobuf:"bytes,2,opt,name=change_peer,json=changePeer,proto3" json:"change_peer,omitempty"`
 	TransferLeader *TransferLeader        `protobuf:"bytes,3,opt,name=transfer_leader,json=transferLeader,proto3" json:"transfer_leader,omitempty"`
 	RegionId       uint64                 `protobuf:"varint,4,opt,name=region_id,json=regionId,proto3" json:"region_id,omitempty"`
-	// The epoch the step was made for. A leader at another epoch must not take it.
+	// The epoch for which the step was planned. A leader at a different epoch must ignore it.
 	RegionEpoch *metapb.RegionEpoch `protobuf:"bytes,5,opt,name=region_epoch,json=regionEpoch,proto3" json:"region_epoch,omitempty"`
-	// Who leads as far as PD knows.
+	// The leader according to PD.
 	TargetPeer    *metapb.Peer  `protobuf:"bytes,6,opt,name=target_peer,json=targetPeer,proto3" json:"target_peer,omitempty"`
 	Merge         *Merge        `protobuf:"bytes,7,opt,name=merge,proto3" json:"merge,omitempty"`
 	SplitRegion   *SplitRegion  `protobuf:"bytes,8,opt,name=split_region,json=splitRegion,proto3" json:"split_region,omitempty"`
@@ -2648,7 +2650,8 @@ func (x *ChangePeer) GetChangeType() ConfChangeType {
 	return ConfChangeType_AddNode
 }
 
-// ChangePeerV2 makes several changes at once, through a joint configuration. Without changes it leaves one.
+// ChangePeerV2 applies several changes atomically through a joint configuration. With no changes,
+// it leaves the joint configuration.
 type ChangePeerV2 struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Changes       []*ChangePeer          `protobuf:"bytes,1,rep,name=changes,proto3" json:"changes,omitempty"`
@@ -2693,7 +2696,7 @@ func (x *ChangePeerV2) GetChanges() []*ChangePeer {
 	return nil
 }
 
-// TransferLeader names one wanted leader, or several of which the region may choose.
+// TransferLeader specifies the new leader, or several candidates for the region to choose from.
 type TransferLeader struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Peer          *metapb.Peer           `protobuf:"bytes,1,opt,name=peer,proto3" json:"peer,omitempty"`
@@ -2738,7 +2741,7 @@ func (x *TransferLeader) GetPeer() *metapb.Peer {
 	return nil
 }
 
-// Merge makes the region part of target, its neighbour.
+// Merge merges the region into the adjacent region target.
 type Merge struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Target        *metapb.Region         `protobuf:"bytes,1,opt,name=target,proto3" json:"target,omitempty"`
@@ -2786,7 +2789,7 @@ func (x *Merge) GetTarget() *metapb.Region {
 type SplitRegion struct {
 	state  protoimpl.MessageState `protogen:"open.v1"`
 	Policy CheckPolicy            `protobuf:"varint,1,opt,name=policy,proto3,enum=ordeal.pdpb.CheckPolicy" json:"policy,omitempty"`
-	// With USEKEY only.
+	// Used only with USEKEY.
 	Keys          [][]byte `protobuf:"bytes,2,rep,name=keys,proto3" json:"keys,omitempty"`
 	unknownFields protoimpl.UnknownFields
 	sizeCache     protoimpl.SizeCache
@@ -2836,7 +2839,7 @@ func (x *SplitRegion) GetKeys() [][]byte {
 	return nil
 }
 
-// AskBatchSplitRequest asks for the ids that a split into split_count+1 regions needs.
+// AskBatchSplitRequest requests the IDs for a split into split_count+1 regions.
 type AskBatchSplitRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -2897,7 +2900,8 @@ func (x *AskBatchSplitRequest) GetSplitCount() uint32 {
 	return 0
 }
 
-// SplitID has the ids of one new region and of its peers, one for each peer of the region that is split.
+// SplitID holds the IDs of one new region and of its peers, one for each peer of the original
+// region.
 type SplitID struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	NewRegionId   uint64                 `protobuf:"varint,1,opt,name=new_region_id,json=newRegionId,proto3" json:"new_region_id,omitempty"`
@@ -3002,8 +3006,9 @@ func (x *AskBatchSplitResponse) GetIds() []*SplitID {
 	return nil
 }
 
-// GCState has two timestamps. Transactions that began before txn_safe_point must not go on. When their locks are resolved,
-// gc_safe_point follows: what was overwritten or deleted before it may be removed.
+// GCState holds the two safe points. Transactions that started before txn_safe_point must abort.
+// Once their locks are resolved, gc_safe_point advances, and versions overwritten or deleted before
+// it may be removed.
 type GCState struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TxnSafePoint  uint64                 `protobuf:"varint,3,opt,name=txn_safe_point,json=txnSafePoint,proto3" json:"txn_safe_point,omitempty"`
@@ -3064,7 +3069,7 @@ func (x *GCState) GetGcBarriers() []*GCBarrierInfo {
 	return nil
 }
 
-// GCBarrierInfo keeps safe points from passing barrier_ts, until ttl_seconds are over.
+// GCBarrierInfo keeps the safe points from passing barrier_ts for ttl_seconds.
 type GCBarrierInfo struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	BarrierId     string                 `protobuf:"bytes,1,opt,name=barrier_id,json=barrierId,proto3" json:"barrier_id,omitempty"`
@@ -3349,7 +3354,8 @@ func (x *DeleteGCBarrierResponse) GetDeletedBarrierInfo() *GCBarrierInfo {
 	return nil
 }
 
-// UpdateServiceGCSafePointRequest is how older clients set a barrier, or delete one if TTL is not above 0.
+// UpdateServiceGCSafePointRequest is used by older clients to set a barrier, or to delete one if
+// TTL is not positive.
 type UpdateServiceGCSafePointRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *RequestHeader         `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`
@@ -3418,7 +3424,8 @@ func (x *UpdateServiceGCSafePointRequest) GetSafePoint() uint64 {
 	return 0
 }
 
-// UpdateServiceGCSafePointResponse has the safe point of transactions. If it is above that of the request, there is no barrier.
+// UpdateServiceGCSafePointResponse returns the transaction safe point. If it exceeds the requested
+// one, no barrier was set.
 type UpdateServiceGCSafePointResponse struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	Header        *ResponseHeader        `protobuf:"bytes,1,opt,name=header,proto3" json:"header,omitempty"`

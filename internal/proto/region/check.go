@@ -5,13 +5,13 @@ import (
 	"fmt"
 )
 
-// Pair is a key with its value, in whatever message it stands.
+// Pair is implemented by any message that holds a key and a value.
 type Pair interface {
 	GetKey() []byte
 	GetValue() []byte
 }
 
-// CheckKey says what is wrong with a key that one wants to read or write. Any bytes are allowed.
+// CheckKey returns an error unless key has 1 to MaxKeySize bytes. Any byte values are allowed.
 func CheckKey(key []byte) error {
 	switch {
 	case len(key) == 0:
@@ -22,7 +22,7 @@ func CheckKey(key []byte) error {
 	return nil
 }
 
-// CheckValue says what is wrong with a value. An empty one is a value like any other.
+// CheckValue returns an error if value exceeds MaxValueSize. Empty values are valid.
 func CheckValue(value []byte) error {
 	if len(value) > MaxValueSize {
 		return fmt.Errorf("the value has %d B, want at most %d B", len(value), MaxValueSize)
@@ -30,7 +30,7 @@ func CheckValue(value []byte) error {
 	return nil
 }
 
-// CheckBatchGet says what is wrong with the keys of a batch to read.
+// CheckBatchGet returns an error unless keys holds 1 to BatchKeysMax valid keys.
 func CheckBatchGet(keys [][]byte) error {
 	if len(keys) == 0 || len(keys) > BatchKeysMax {
 		return fmt.Errorf("the batch has %d keys, want 1 to %d", len(keys), BatchKeysMax)
@@ -43,7 +43,8 @@ func CheckBatchGet(keys [][]byte) error {
 	return nil
 }
 
-// CheckBatchPut says what is wrong with the pairs of a batch to write.
+// CheckBatchPut returns an error unless pairs holds 1 to BatchKeysMax valid pairs of at most
+// BatchBytesMax bytes in total.
 func CheckBatchPut[P Pair](pairs []P) error {
 	if len(pairs) == 0 || len(pairs) > BatchKeysMax {
 		return fmt.Errorf("the batch has %d pairs, want 1 to %d", len(pairs), BatchKeysMax)
@@ -64,8 +65,8 @@ func CheckBatchPut[P Pair](pairs []P) error {
 	return nil
 }
 
-// CheckRange says what is wrong with a range of keys, where an empty start is the beginning of the key space and an
-// empty end its end.
+// CheckRange returns an error if [start, end) is empty or a bound exceeds MaxKeySize. An empty
+// start or end means that the range is unbounded on that side.
 func CheckRange(start, end []byte) error {
 	switch {
 	case len(end) > 0 && bytes.Compare(start, end) >= 0:

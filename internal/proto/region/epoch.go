@@ -2,10 +2,10 @@ package region
 
 import "ordeal/internal/proto/metapb"
 
-// CheckEpoch reports whether a request made for epoch req may be served at epoch cur, comparing only what the request
-// depends on: checkVersion for anything that names keys, checkConfVer for anything that names peers. A request without
-// an epoch is refused unless nothing is compared. Numbers must be equal: a request from the future is refused as well,
-// since this replica has yet to learn what its sender knows.
+// CheckEpoch reports whether a request made at epoch req may be served at epoch cur. Set
+// checkVersion for requests that refer to keys, and checkConfVer for requests that refer to peers.
+// A request without an epoch is rejected unless neither is set. The checked fields must be equal: a
+// request with a newer epoch is also rejected, because this replica is behind its sender.
 func CheckEpoch(req, cur *metapb.RegionEpoch, checkConfVer, checkVersion bool) bool {
 	if !checkConfVer && !checkVersion {
 		return true
@@ -19,13 +19,14 @@ func CheckEpoch(req, cur *metapb.RegionEpoch, checkConfVer, checkVersion bool) b
 	return !checkVersion || req.GetVersion() == cur.GetVersion()
 }
 
-// StaleEpoch reports whether a is older than b in version or in conf_ver. Of two epochs of one region never both are
-// older than the other; those of different regions are not comparable in conf_ver.
+// StaleEpoch reports whether a is older than b in version or in conf_ver. Two epochs of the same
+// region are never each older than the other. The conf_ver values of different regions are not
+// comparable.
 func StaleEpoch(a, b *metapb.RegionEpoch) bool {
 	return a.GetVersion() < b.GetVersion() || a.GetConfVer() < b.GetConfVer()
 }
 
-// SameEpoch reports whether a and b are equal in both numbers.
+// SameEpoch reports whether a and b have the same version and conf_ver.
 func SameEpoch(a, b *metapb.RegionEpoch) bool {
 	return a.GetVersion() == b.GetVersion() && a.GetConfVer() == b.GetConfVer()
 }

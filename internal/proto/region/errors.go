@@ -12,9 +12,9 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// Definite reports whether e says that the request certainly had no effect and never will, so that the caller may try
-// again without the danger of doing it twice. That is so for every reason but UndeterminedResult. No error, and an
-// error without a reason that this version knows, promise nothing and are not definite either.
+// Definite reports whether e guarantees that the request had no effect and never will, so that it
+// is safe to retry. This holds for every reason except UndeterminedResult. It returns false for a
+// nil error and for an error with no known reason.
 func Definite(e *errorpb.Error) bool {
 	if e == nil || e.GetUndeterminedResult() != nil {
 		return false
@@ -27,7 +27,7 @@ func Definite(e *errorpb.Error) bool {
 	return known
 }
 
-// NotLeader refuses a request to a follower. leader is a hint and may be nil.
+// NotLeader returns the error for a request sent to a follower. leader is a hint and may be nil.
 func NotLeader(regionID uint64, leader *metapb.Peer) *errorpb.Error {
 	hint := "its leader is not known here"
 	if leader != nil {
@@ -39,8 +39,9 @@ func NotLeader(regionID uint64, leader *metapb.Peer) *errorpb.Error {
 	}
 }
 
-// EpochNotMatch refuses a request made for another epoch. current are the regions that hold the keys now as far as
-// this store knows, for the caller to learn from; they are not copied.
+// EpochNotMatch returns the error for a request made at a different epoch. current lists the
+// regions that now hold the keys according to this store, so that the client can update its cache.
+// They are not copied.
 func EpochNotMatch(current ...*metapb.Region) *errorpb.Error {
 	shown := xslices.Map(current, Format)
 	return &errorpb.Error{
@@ -49,7 +50,7 @@ func EpochNotMatch(current ...*metapb.Region) *errorpb.Error {
 	}
 }
 
-// RegionNotFound refuses a request to a store that has no peer of the region.
+// RegionNotFound returns the error for a request to a store that has no peer of the region.
 func RegionNotFound(regionID uint64) *errorpb.Error {
 	return &errorpb.Error{
 		Message:        fmt.Sprintf("region %d has no peer on this store", regionID),
@@ -57,7 +58,7 @@ func RegionNotFound(regionID uint64) *errorpb.Error {
 	}
 }
 
-// KeyNotInRegion refuses a key outside of r's range.
+// KeyNotInRegion returns the error for a key outside r's range.
 func KeyNotInRegion(key []byte, r *metapb.Region) *errorpb.Error {
 	return &errorpb.Error{
 		Message: fmt.Sprintf("key %s is not in %s", FormatKey(key), Format(r)),
@@ -67,7 +68,8 @@ func KeyNotInRegion(key []byte, r *metapb.Region) *errorpb.Error {
 	}
 }
 
-// ServerIsBusy refuses a request for want of capacity, before anything was done.
+// ServerIsBusy returns the error for a request that was rejected for lack of capacity, before it
+// had any effect.
 func ServerIsBusy(reason string) *errorpb.Error {
 	return &errorpb.Error{
 		Message:      "the store is busy: " + reason,
@@ -75,8 +77,8 @@ func ServerIsBusy(reason string) *errorpb.Error {
 	}
 }
 
-// ProposalInMergingMode refuses a request to a region that is frozen because it is being merged. Its keys are served
-// again when the merge is done, by another region, or when it is rolled back.
+// ProposalInMergingMode returns the error for a request to a region that is frozen for a merge. Its
+// keys become available again when the merge commits, in the target region, or is rolled back.
 func ProposalInMergingMode(regionID uint64) *errorpb.Error {
 	return &errorpb.Error{
 		Message:               fmt.Sprintf("region %d is being merged", regionID),
@@ -84,14 +86,15 @@ func ProposalInMergingMode(regionID uint64) *errorpb.Error {
 	}
 }
 
-// BusyFor is ServerIsBusy with a hint: before so long it is of no use to try again.
+// BusyFor is like ServerIsBusy, but suggests how long to back off before retrying.
 func BusyFor(reason string, backoff time.Duration) *errorpb.Error {
 	e := ServerIsBusy(reason)
 	e.ServerIsBusy.BackoffMs = uint64(backoff.Milliseconds())
 	return e
 }
 
-// StaleCommand says that the request was proposed in a term that has ended and was certainly not applied.
+// StaleCommand returns the error for a request that was proposed in an earlier term and was
+// definitely not applied.
 func StaleCommand() *errorpb.Error {
 	return &errorpb.Error{
 		Message:      "the request was overtaken by a new leader and not applied",
@@ -99,8 +102,8 @@ func StaleCommand() *errorpb.Error {
 	}
 }
 
-// ReadIndexNotReady says that a read could not be confirmed; it had no effect and may be tried again, here or
-// elsewhere.
+// ReadIndexNotReady returns the error for a read that could not be confirmed. The read may be
+// retried on any replica.
 func ReadIndexNotReady(regionID uint64, reason string) *errorpb.Error {
 	return &errorpb.Error{
 		Message:           fmt.Sprintf("region %d can't confirm the read: %s", regionID, reason),
@@ -108,7 +111,7 @@ func ReadIndexNotReady(regionID uint64, reason string) *errorpb.Error {
 	}
 }
 
-// StoreNotMatch refuses a request meant for another store.
+// StoreNotMatch returns the error for a request addressed to a different store.
 func StoreNotMatch(requested, actual uint64) *errorpb.Error {
 	return &errorpb.Error{
 		Message:       fmt.Sprintf("the request is for store %d, this is store %d", requested, actual),
@@ -116,7 +119,8 @@ func StoreNotMatch(requested, actual uint64) *errorpb.Error {
 	}
 }
 
-// MismatchPeerID refuses a request meant for another peer of the region on the same store.
+// MismatchPeerID returns the error for a request addressed to a different peer of the region on
+// this store.
 func MismatchPeerID(requested, actual uint64) *errorpb.Error {
 	return &errorpb.Error{
 		Message:        fmt.Sprintf("the request is for peer %d, this store has peer %d", requested, actual),
@@ -124,7 +128,8 @@ func MismatchPeerID(requested, actual uint64) *errorpb.Error {
 	}
 }
 
-// RaftEntryTooLarge refuses a request that would make a log entry of size bytes. Trying again is of no use.
+// RaftEntryTooLarge returns the error for a request whose log entry of size bytes would exceed
+// RaftEntrySizeMax. Retrying does not help.
 func RaftEntryTooLarge(regionID, size uint64) *errorpb.Error {
 	return &errorpb.Error{
 		Message: fmt.Sprintf("the request to region %d makes a log entry of %d B, at most %d B are allowed",
@@ -133,14 +138,15 @@ func RaftEntryTooLarge(regionID, size uint64) *errorpb.Error {
 	}
 }
 
-// Invalid refuses a call whose answer has no other field for what is wrong with it. TiKV's clients hand on this reason to
-// their callers, and repeat a call for most others.
+// Invalid returns the error for an invalid request whose response has no other error field. It uses
+// the RaftEntryTooLarge reason, which TiKV's clients return to their callers, whereas they retry on
+// most others.
 func Invalid(regionID uint64, wrong string) *errorpb.Error {
 	return &errorpb.Error{Message: wrong, RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: regionID}}
 }
 
-// UndeterminedResult says that the request may have taken effect, or may yet do so. Only the caller may decide to try
-// it again.
+// UndeterminedResult returns the error for a request that may have taken effect or may still do so.
+// Only the application can decide whether to retry.
 func UndeterminedResult(message string) *errorpb.Error {
 	return &errorpb.Error{
 		Message:            "the outcome is not known: " + message,

@@ -10,10 +10,10 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// infinite stands for the end of the key space where ranges are compared with a plain order.
+// infinite represents the end of the key space in the model, which compares plain strings.
 const infinite = "\xff\xff\xff\xff\xff\xff\xff\xff end"
 
-// position is a border as a key that is compared like any other.
+// position converts an end key to a string that sorts correctly.
 func position(end []byte) string {
 	if len(end) == 0 {
 		return infinite
@@ -21,9 +21,9 @@ func position(end []byte) string {
 	return string(end)
 }
 
-// FuzzKeys: a range is cut at keys as a split cuts a region. Each key that was in the range is in exactly one part,
-// parts do not overlap, and the questions about ranges have the answers of a plain order of strings in which the end of
-// the key space is the last.
+// FuzzKeys splits a range at arbitrary keys. It checks that every key of the range is in exactly
+// one part, that the parts are disjoint, and that the range functions agree with a model based on
+// string order.
 func FuzzKeys(f *testing.F) {
 	f.Add([]byte(""), []byte(""), []byte("m"), []byte("t"), []byte("p"))
 	f.Add([]byte("a"), []byte("c"), []byte("b"), []byte("b\x00"), []byte("b"))
@@ -69,7 +69,7 @@ func FuzzKeys(f *testing.F) {
 	})
 }
 
-// checkRangeAgrees compares what CheckRange says with the plain order.
+// checkRangeAgrees compares CheckRange with the model.
 func checkRangeAgrees(t *testing.T, start, end []byte) {
 	sound := string(start) < position(end) && len(start) <= MaxKeySize && len(end) <= MaxKeySize
 	require.Equal(t, sound, CheckRange(start, end) == nil)

@@ -1,49 +1,50 @@
 package region
 
-// DiskLabel is the label of a store that tells its disk from others, in hexadecimal: a store that starts with another
-// disk than before has lost its votes and acknowledged entries.
+// DiskLabel is the store label that holds a hexadecimal ID of the store's disk. A store that
+// restarts with a different disk has lost its votes and acknowledged entries.
 const DiskLabel = "disk"
 
-// ClientsLabel is the label of a store that says where clients reach it, as host:port. Its address is for our own frames.
+// ClientsLabel is the store label that holds the host:port for clients. The store's main address is
+// for traffic between nodes.
 const ClientsLabel = "clients"
 
-// APILabel is the label of a store that takes transactional calls, with the value APITxn; others have none. It is the same
-// for all stores of a cluster.
+// APILabel is the store label that is set to APITxn on stores that serve the transactional API, and
+// absent otherwise. It is the same on all stores of a cluster.
 const APILabel = "api"
 
-// The kinds of calls that a cluster can take.
+// The APIs that a cluster can serve.
 const (
 	APIRaw = "raw"
 	APITxn = "txn"
 )
 
-// Bounds on what one request may carry. Stores check them before they propose, so that nothing larger is ever
-// replicated.
+// Limits on the size of a request. Stores check them before proposing, so that nothing larger is
+// ever replicated.
 const (
-	// MaxKeySize is the longest key, in bytes.
+	// MaxKeySize is the maximum key length in bytes.
 	MaxKeySize = 4 << 10
-	// MaxValueSize is the longest value, in bytes.
+	// MaxValueSize is the maximum value length in bytes.
 	MaxValueSize = 1 << 20
-	// BatchKeysMax is the most keys of one batch, read or written.
+	// BatchKeysMax is the maximum number of keys in a read or write batch.
 	BatchKeysMax = 1024
-	// BatchBytesMax is the most bytes of keys and values in one batch, read or written.
+	// BatchBytesMax is the maximum total size of the keys and values in a read or write batch.
 	BatchBytesMax = 4 << 20
-	// RaftEntrySizeMax is the largest log entry, in bytes. One operation of the largest kind, a compare-and-swap of
-	// one largest value by another, fits with room to spare.
+	// RaftEntrySizeMax is the maximum size of a log entry in bytes. It comfortably fits the largest
+	// operation, a compare-and-swap with two values of maximum size.
 	RaftEntrySizeMax = 8 << 20
-	// ScanLimitMax is the most pairs that one scan of one region returns.
+	// ScanLimitMax is the maximum number of pairs returned by one scan of one region.
 	ScanLimitMax = 10_000
-	// ScanBytesMax is about where the answer to a scan ends at the latest, in bytes of keys and values; the pair that
-	// crosses it is the last.
+	// ScanBytesMax is a soft limit on the total size of the keys and values in a scan response. The
+	// pair that exceeds it is the last one returned.
 	ScanBytesMax = 4 << 20
-	// PeersMax is the most peers of one region.
+	// PeersMax is the maximum number of peers in a region.
 	PeersMax = 9
-	// SplitKeysMax is the most keys that one split cuts a region at.
+	// SplitKeysMax is the maximum number of split keys in one split.
 	SplitKeysMax = 64
 )
 
-// The build fails here if the largest batch, with something for each key, would not fit into an entry.
+// Compile-time check that the largest batch, with some overhead per key, fits in an entry.
 const _ = uint(RaftEntrySizeMax - (BatchBytesMax + BatchKeysMax*32))
 
-// The build fails here if the largest operation (key, value and expected value) would not fit into an entry.
+// Compile-time check that the largest operation (key, value and expected value) fits in an entry.
 const _ = uint(RaftEntrySizeMax - (MaxKeySize + 2*MaxValueSize))

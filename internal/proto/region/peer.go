@@ -16,7 +16,7 @@ func FindPeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 	return findPeer(r, func(p *metapb.Peer) bool { return p.GetStoreId() == storeID })
 }
 
-// FindPeerByID returns r's peer of that id, or nil.
+// FindPeerByID returns r's peer with the given ID, or nil.
 func FindPeerByID(r *metapb.Region, peerID uint64) *metapb.Peer {
 	return findPeer(r, func(p *metapb.Peer) bool { return p.GetId() == peerID })
 }
@@ -28,8 +28,8 @@ func findPeer(r *metapb.Region, match func(*metapb.Peer) bool) *metapb.Peer {
 	return nil
 }
 
-// RemovePeer takes the peer on a store out of r, which it modifies, and returns the peer, or nil if there was none. The
-// others keep their order. The epoch is the caller's to raise.
+// RemovePeer removes the peer on a store from r and returns it, or nil if there is none. It
+// preserves the order of the other peers. The caller must increment the epoch.
 func RemovePeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 	p := FindPeer(r, storeID)
 	if p != nil {
@@ -38,20 +38,21 @@ func RemovePeer(r *metapb.Region, storeID uint64) *metapb.Peer {
 	return p
 }
 
-// Joint reports whether r is in a joint configuration: what is decided needs a majority of the voters before the change
-// and one of those after it. Every such region has a peer whose role says so.
+// Joint reports whether r is in a joint configuration, in which decisions need a majority of both
+// the old and the new voters. Such a region always has an incoming or demoting voter.
 func Joint(r *metapb.Region) bool {
 	return findPeer(r, func(p *metapb.Peer) bool {
 		return p.GetRole() == metapb.PeerRole_IncomingVoter || p.GetRole() == metapb.PeerRole_DemotingVoter
 	}) != nil
 }
 
-// Votes reports whether p is a voter of its region, at present or, in a joint configuration, once that is left.
+// Votes reports whether p is a voter or, in a joint configuration, will be one after the
+// configuration is left.
 func Votes(p *metapb.Peer) bool {
 	return p.GetRole() == metapb.PeerRole_Voter || p.GetRole() == metapb.PeerRole_IncomingVoter
 }
 
-// Voters counts r's peers that Votes is true of.
+// Voters returns the number of voters in r, including incoming but not demoting voters.
 func Voters(r *metapb.Region) int {
 	n := 0
 	for _, p := range r.GetPeers() {
@@ -62,7 +63,7 @@ func Voters(r *metapb.Region) int {
 	return n
 }
 
-// Clone returns a deep copy of r; nil stays nil.
+// Clone returns a deep copy of r, or nil if r is nil.
 func Clone(r *metapb.Region) *metapb.Region {
 	if r == nil {
 		return nil
@@ -70,12 +71,11 @@ func Clone(r *metapb.Region) *metapb.Region {
 	return proto.CloneOf(r)
 }
 
-// Format prints a region in one short form for logs, errors and golden files, such as
+// Format returns a compact description of a region for logs, errors and golden files, such as
 //
 //	r1001 [a,m) v2 c3 {s1:1002,s2:1003,s3:1004(Learner)}
 //
-// with peers as store:peer in the region's order and the role unless it is Voter. Keys that are not plain are quoted
-// and long ones cut; see FormatKey.
+// Peers are listed in order and formatted by [FormatPeer], and keys by [FormatKey].
 func Format(r *metapb.Region) string {
 	if r == nil {
 		return "no region"
@@ -89,7 +89,8 @@ func Format(r *metapb.Region) string {
 		e.GetVersion(), e.GetConfVer(), strings.Join(peers, ","))
 }
 
-// FormatPeer prints a peer as s<store>:<id>, with its role in brackets unless that is Voter.
+// FormatPeer formats a peer as s<store>:<id>, followed by its role in parentheses unless it is
+// Voter.
 func FormatPeer(p *metapb.Peer) string {
 	if p == nil {
 		return "no peer"
@@ -101,11 +102,11 @@ func FormatPeer(p *metapb.Peer) string {
 	return fmt.Sprintf("s%d:%d%s", p.GetStoreId(), p.GetId(), role)
 }
 
-// formatKeyMax is how many bytes of a key are printed.
+// formatKeyMax is the maximum number of key bytes that FormatKey prints.
 const formatKeyMax = 64
 
-// FormatKey prints a key for people: as it is if it is made of letters, digits and _-./: only, otherwise quoted, and
-// cut after 64 bytes with its full length in bytes behind.
+// FormatKey formats a key for display. It quotes keys that contain anything other than letters,
+// digits and _-./: and truncates keys after 64 bytes, appending the full length.
 func FormatKey(key []byte) string {
 	shown, cut := key, ""
 	if len(key) > formatKeyMax {

@@ -1,12 +1,14 @@
-// Package region has the values that everything in a multi-raft store talks about: key ranges, epochs, peers, and the
-// errors with which a region refuses a request.
+// Package region provides helpers for the basic types of a multi-raft store: key ranges, epochs,
+// peers, and the errors with which a region rejects a request.
 //
-// A region is a range of keys [start, end) replicated by one Raft group. An empty start is the beginning of the key
-// space and an empty end its end, so the empty key belongs to the first region. The epoch says which incarnation of the
-// region one means: version rises whenever the range changes, conf_ver whenever the members do. Somebody who holds an
-// older epoch may be asking the wrong replicas for the wrong keys, and must be refused rather than served.
+// A region is a key range [start, end) replicated by one Raft group. An empty start or end means
+// that the range is unbounded on that side, so the empty key belongs to the first region. The epoch
+// identifies a configuration of the region: version increases when the range changes, and conf_ver
+// when the membership changes. A client with a stale epoch may be sending the wrong keys to the
+// wrong replicas, so its requests must be rejected.
 //
-// The package only reads and builds protocol messages. Functions that modify their argument say so.
+// The package only reads and builds protocol messages. Functions do not modify their arguments
+// unless documented otherwise.
 package region
 
 import (
@@ -15,7 +17,7 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// InRange reports whether key lies in [start, end). An empty end is the end of the key space.
+// InRange reports whether key is in [start, end). An empty end means no upper bound.
 func InRange(key, start, end []byte) bool {
 	return bytes.Compare(key, start) >= 0 && (len(end) == 0 || bytes.Compare(key, end) < 0)
 }
@@ -25,7 +27,7 @@ func Contains(r *metapb.Region, key []byte) bool {
 	return InRange(key, r.GetStartKey(), r.GetEndKey())
 }
 
-// EndsIn reports whether a range of keys that ends at end, which is exclusive, has its last keys in r.
+// EndsIn reports whether r contains the last keys of a range with the given exclusive end.
 func EndsIn(r *metapb.Region, end []byte) bool {
 	if len(end) == 0 {
 		return len(r.GetEndKey()) == 0
@@ -33,12 +35,13 @@ func EndsIn(r *metapb.Region, end []byte) bool {
 	return bytes.Compare(end, r.GetStartKey()) > 0 && (len(r.GetEndKey()) == 0 || bytes.Compare(end, r.GetEndKey()) <= 0)
 }
 
-// Overlaps reports whether [aStart, aEnd) and [bStart, bEnd) have a key in common. Ranges that only touch do not.
+// Overlaps reports whether [aStart, aEnd) and [bStart, bEnd) have a key in common. Adjacent ranges
+// do not overlap.
 func Overlaps(aStart, aEnd, bStart, bEnd []byte) bool {
 	return beforeEnd(aStart, bEnd) && beforeEnd(bStart, aEnd)
 }
 
-// beforeEnd compares a start key, where empty is the lowest, with an end key, where empty is above all.
+// beforeEnd reports whether start sorts before end, treating an empty end as infinite.
 func beforeEnd(start, end []byte) bool {
 	return len(end) == 0 || bytes.Compare(start, end) < 0
 }

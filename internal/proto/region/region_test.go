@@ -17,8 +17,8 @@ func TestInRange(t *testing.T) {
 		want            bool
 	}{
 		{"b", "a", "c", true},
-		{"a", "a", "c", true},  // the start is in
-		{"c", "a", "c", false}, // the end is not
+		{"a", "a", "c", true},  // start is inclusive
+		{"c", "a", "c", false}, // end is exclusive
 		{"", "", "", true},
 		{"", "", "a", true},
 		{"", "a", "", false},
@@ -69,7 +69,7 @@ func TestEpochs(t *testing.T) {
 		{e(1, 1), e(2, 1), false, true, true},
 		{e(1, 1), e(1, 2), false, true, false},
 		{e(1, 1), e(1, 2), true, false, true},
-		{e(1, 3), e(1, 2), true, true, false}, // from the future
+		{e(1, 3), e(1, 2), true, true, false}, // newer than the current epoch
 		{nil, e(1, 1), true, true, false},
 		{nil, e(0, 0), true, true, false},
 		{nil, e(1, 1), false, false, true},

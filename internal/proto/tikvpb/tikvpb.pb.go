@@ -4,9 +4,10 @@
 // 	protoc        (unknown)
 // source: ordeal/tikvpb/tikvpb.proto
 
-// Package tikvpb is what clients call a store with: raw and transactional calls, one by one or many on a stream.
+// Package tikvpb defines a store's client-facing service: raw and transactional calls, sent
+// individually or batched on a stream.
 //
-// It is a subset of the package of the same name in TiKV's protocol, as pdpb is. See ../README.md.
+// It is a subset of TiKV's package of the same name. See ../README.md.
 package tikvpb
 
 import (
@@ -25,8 +26,8 @@ const (
 	_ = protoimpl.EnforceVersion(protoimpl.MaxVersion - 20)
 )
 
-// BatchCommandsRequest is several calls at once. Each has an id, at the same place in its list, which is the client's
-// own and comes back with the answer. Answers come in any order.
+// BatchCommandsRequest carries several calls. Each has a client-chosen ID at the same index in
+// request_ids, which is returned with its response. Responses may arrive in any order.
 type BatchCommandsRequest struct {
 	state         protoimpl.MessageState          `protogen:"open.v1"`
 	Requests      []*BatchCommandsRequest_Request `protobuf:"bytes,1,rep,name=requests,proto3" json:"requests,omitempty"`
@@ -83,7 +84,7 @@ type BatchCommandsResponse struct {
 	state      protoimpl.MessageState            `protogen:"open.v1"`
 	Responses  []*BatchCommandsResponse_Response `protobuf:"bytes,1,rep,name=responses,proto3" json:"responses,omitempty"`
 	RequestIds []uint64                          `protobuf:"varint,2,rep,packed,name=request_ids,json=requestIds,proto3" json:"request_ids,omitempty"`
-	// Set if one of the responses has it.
+	// Set if one of the responses contains health feedback.
 	HealthFeedback *kvrpcpb.HealthFeedback `protobuf:"bytes,4,opt,name=health_feedback,json=healthFeedback,proto3" json:"health_feedback,omitempty"`
 	unknownFields  protoimpl.UnknownFields
 	sizeCache      protoimpl.SizeCache
@@ -140,7 +141,7 @@ func (x *BatchCommandsResponse) GetHealthFeedback() *kvrpcpb.HealthFeedback {
 	return nil
 }
 
-// BatchCommandsEmptyRequest does nothing; clients use it to see whether a stream works.
+// BatchCommandsEmptyRequest does nothing. Clients use it to check that a stream works.
 type BatchCommandsEmptyRequest struct {
 	state         protoimpl.MessageState `protogen:"open.v1"`
 	TestId        uint64                 `protobuf:"varint,1,opt,name=test_id,json=testId,proto3" json:"test_id,omitempty"`
@@ -231,7 +232,7 @@ func (x *BatchCommandsEmptyResponse) GetTestId() uint64 {
 
 type BatchCommandsRequest_Request struct {
 	state protoimpl.MessageState `protogen:"open.v1"`
-	// Numbers left out are calls that Ordeal does not have.
+	// The omitted numbers belong to calls that Ordeal does not support.
 	//
 	// Types that are valid to be assigned to Cmd:
 	//

@@ -10,16 +10,17 @@ import (
 	"ordeal/internal/proto/tikvpb"
 )
 
-// BatchCommands has a message with a place for each kind of call, and one with a place for each answer. A call and its
-// answer have the same number. Answers have the error of the region layer as their first field, but that of the coprocessor
-// as its second, after the data.
+// Field numbers in BatchCommands. Its request and response messages have one field per kind of
+// call, with matching numbers. The region error is field 1 of every response except the
+// coprocessor's, where it is field 2.
 const (
 	coprocessor            = 22
 	regionError            = 1
 	coprocessorRegionError = 2
 )
 
-// Refuse answers a call with an error, even if its kind is not known.
+// Refuse returns a response to call that carries a region error, even if the kind of call is
+// unknown.
 func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikvpb.BatchCommandsResponse_Response {
 	m := call.ProtoReflect()
 	number, _, _ := protowire.ConsumeTag(m.GetUnknown())
@@ -28,7 +29,7 @@ func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikv
 	}
 	answer := &tikvpb.BatchCommandsResponse_Response{}
 	if number < protowire.MinValidNumber {
-		return answer // there is no call
+		return answer // the request is empty
 	}
 	field := protowire.Number(regionError)
 	if number == coprocessor {

@@ -89,7 +89,8 @@ func Reject(call Call, err *errorpb.Error, invalid string) proto.Message {
 	return resp.Interface()
 }
 
-// Failure is like Reject for a call in its envelope. It accepts any request, even an empty one.
+// Failure is like Reject, but for a call in its envelope. It accepts any request, even an empty
+// one.
 func Failure(req *ordealpb.Request, err *errorpb.Error, invalid string) *ordealpb.Response {
 	switch b := req.GetBody().(type) {
 	case nil:

@@ -11,8 +11,8 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// TestKinds checks that each call that reaches a store's actor fits into its envelope, and that both
-// kinds of errors can be read back from the response.
+// TestKinds checks that each call that reaches a store's actor fits in its envelope, and that both
+// kinds of error can be read back from the response.
 func TestKinds(t *testing.T) {
 	t.Parallel()
 	for _, kind := range wire.Kinds {
@@ -20,7 +20,8 @@ func TestKinds(t *testing.T) {
 		require.Equal(t, kind.Method, wire.KindOf(call).Method)
 		require.IsType(t, kind.Response.New().Interface(), wire.Reject(call, nil, "bad"))
 		switch kind.Method {
-		case "SplitRegion", "RawGetKeyTTL", "RawChecksum": // the server translates these into other calls
+		// the server translates these into other calls
+		case "SplitRegion", "RawGetKeyTTL", "RawChecksum":
 			require.Panics(t, func() { wire.Wrap(&ordealpb.Request{}, call) })
 			continue
 		}

@@ -1,8 +1,9 @@
 package wire_test
 
-// tikvMessages is what TiKV's kvproto (July 2026) says of the messages and fields that the subset has: number, name
-// and kind of each field. It was written from kvproto, not from the .proto files here, so that it can contradict them.
-// The one liberty is ConfChangeType, whose package there is eraftpb.
+// tikvMessages lists the number, name and kind of each field in our subset, as defined by TiKV's
+// kvproto (July 2026). It was written from kvproto rather than from our .proto files, so that it is
+// an independent check. The only deviation is ConfChangeType, which kvproto defines in package
+// eraftpb.
 var tikvMessages = map[string]string{
 	"tikvpb.BatchCommandsRequest": "1 requests []tikvpb.BatchCommandsRequest.Request, 2 request_ids []uint64",
 	"tikvpb.BatchCommandsRequest.Request": "1 Get kvrpcpb.GetRequest, 2 Scan kvrpcpb.ScanRequest, 3 Prewrite kvrpcpb.PrewriteRequest, 4 Commit kvrpcpb.CommitRequest, 7 BatchGet kvrpcpb.BatchGetRequest, 8 BatchRollback kvrpcpb.BatchRollbackRequest, 9 ScanLock kvrpcpb.ScanLockRequest, 10 ResolveLock kvrpcpb.ResolveLockRequest, 12 DeleteRange kvrpcpb.DeleteRangeRequest, " +
@@ -237,7 +238,7 @@ var tikvMessages = map[string]string{
 	"kvrpcpb.PessimisticRollbackResponse": "1 region_error errorpb.Error",
 }
 
-// tikvEnums is the same for enums.
+// tikvEnums lists kvproto's values for the enums in our subset.
 var tikvEnums = map[string]string{
 	"metapb.StoreState": "Up=0 Offline=1 Tombstone=2",
 	"metapb.PeerRole":   "Voter=0 Learner=1 IncomingVoter=2 DemotingVoter=3",
@@ -255,7 +256,7 @@ var tikvEnums = map[string]string{
 	"kvrpcpb.PessimisticLockKeyResultType": "LockResultNormal=0 LockResultLockedWithConflict=1 LockResultFailed=2",
 }
 
-// tikvServices has the calls whose path and shape the subset shares with kvproto.
+// tikvServices lists the path and signature of each RPC that our subset shares with kvproto.
 var tikvServices = map[string]string{
 	"/pdpb.PD/GetMembers":      "pdpb.GetMembersRequest -> pdpb.GetMembersResponse",
 	"/pdpb.PD/Tso":             "stream pdpb.TsoRequest -> stream pdpb.TsoResponse",

@@ -1,4 +1,4 @@
-// Package wire_test holds the .proto files to what TiKV's clients expect on the wire.
+// Package wire_test checks that the .proto files are wire-compatible with TiKV's clients.
 package wire_test
 
 import (
@@ -17,7 +17,7 @@ import (
 	"ordeal/internal/proto/tikvpb"
 )
 
-// sharedFiles are the files whose content is TiKV's. ordealpb is our own and may change as it likes.
+// sharedFiles lists the files that must match kvproto. ordealpb is our own and may change freely.
 var sharedFiles = []protoreflect.FileDescriptor{
 	metapb.File_ordeal_metapb_metapb_proto,
 	errorpb.File_ordeal_errorpb_errorpb_proto,
@@ -79,8 +79,8 @@ func TestServicesHaveTiKVsPaths(t *testing.T) {
 	require.Equal(t, tikvServices, got)
 }
 
-// The bytes below were put together by hand from kvproto's field numbers: a tag is number<<3 | wire type, where 0 is a
-// varint and 2 a length and that many bytes.
+// TestWireBytes compares encodings with bytes assembled by hand from kvproto's field numbers. A tag
+// is number<<3 | wire type, where type 0 is a varint and type 2 is length-delimited.
 func TestWireBytes(t *testing.T) {
 	t.Parallel()
 	tests := []struct {
@@ -132,7 +132,8 @@ func TestWireBytes(t *testing.T) {
 	}
 }
 
-// TiKV's clients send fields that the subset leaves out. They must be skipped, not refused.
+// TestLeftOutFieldsAreSkipped checks that fields which TiKV's clients send but our subset omits are
+// ignored rather than rejected.
 func TestLeftOutFieldsAreSkipped(t *testing.T) {
 	t.Parallel()
 	// priority = High, then resource_control_context, an empty message.
@@ -141,7 +142,8 @@ func TestLeftOutFieldsAreSkipped(t *testing.T) {
 	require.Equal(t, uint64(7), got.GetRegionId())
 }
 
-// tikvName is what kvproto calls something. Here it has a name of its own, so that both fit into one program.
+// tikvName returns kvproto's name for a descriptor. Our names have a prefix, so that both can be
+// linked into one program.
 func tikvName(d protoreflect.Descriptor) string {
 	return strings.TrimPrefix(string(d.FullName()), "ordeal.")
 }

@@ -1,5 +1,5 @@
-// Package wire has helpers for protocol messages. It encodes them deterministically, lists the kinds
-// of calls, puts them into envelopes, and builds error responses.
+// Package wire provides helpers for protocol messages. It encodes them deterministically, lists the
+// kinds of calls, wraps them in envelopes, and builds error responses.
 package wire
 
 import (
