@@ -15,18 +15,19 @@ var batchSplits = Family{
 
 // BatchSplit splits a region at several keys at once.
 type BatchSplit struct {
-	// Region is an ordinal among the regions. If no keys are found in that region, one of the next few is split.
+	// Region is an ordinal among the regions. If that region has too few keys, the next few are
+	// tried.
 	Region uint64
-	// Keys is how many keys it is cut at.
+	// Keys is the number of split keys.
 	Keys uint64
-	// Right has the old region keep its last part instead of its first.
+	// Right makes the last part keep the region's ID, instead of the first.
 	Right bool
 }
 
-// batchSplitMin is the fewest keys that make a batch.
+// batchSplitMin is the minimum number of keys in a batch split.
 const batchSplitMin = 2
 
-// Apply splits and waits a little for the version to rise.
+// Apply requests the split and waits briefly for the region's version to increase.
 func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
 	regions := regionsOf(t)
 	for i := range min(splitTries, len(regions)) {
@@ -41,7 +42,7 @@ func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
 	return skipped("no region from the %d. on has several keys to split at", f.Region)
 }
 
-// batchKeysMax bounds what is drawn.
+// batchKeysMax is the maximum number of keys in a generated batch split.
 const batchKeysMax = 5
 
 func drawBatchSplit(d *generator) Fault {

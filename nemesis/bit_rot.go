@@ -27,25 +27,27 @@ var bitRot = Family{
 	},
 }
 
-// BitRot damages a block on a store's disk, so that one copy of some data is lost. It strikes only when all stores are
-// up, no store has damage that is not repaired yet, and the regions in the block have enough healthy replicas.
+// BitRot corrupts a block on a store's disk, destroying one copy of some data. It is injected only
+// if all stores are up, no store has unrepaired corruption, and the regions in the block have
+// enough healthy replicas.
 type BitRot struct {
 	Nodes Selector
-	// Block is an ordinal among the blocks that may be damaged. Last takes the last one instead.
+	// Block is an ordinal among the eligible blocks. Last selects the last block instead.
 	Block uint64
 	Last  bool
-	// Sent makes the store lead a region with data in the block, and adds a learner on another store, which needs all
-	// the data.
+	// Sent makes the store the leader of a region with data in the block and adds a learner on
+	// another store, which needs a snapshot of that data.
 	Sent bool
-	// Merged has a region with data in the block merged into its neighbour, while the store finds the damage.
+	// Merged merges a region with data in the block into its neighbor while the store detects the
+	// corruption.
 	Merged bool
 }
 
-// rotVotersMin is how many voters a region has at least if one of them may be damaged: without it, most of them are
-// left.
+// rotVotersMin is the minimum number of voters that a region needs to keep a quorum when one is
+// corrupted.
 const rotVotersMin = 3
 
-// Apply takes the power from the first of the stores, damages its disk, and starts it again.
+// Apply cuts the power of the first selected store, corrupts its disk, and restarts it.
 func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {
@@ -91,11 +93,12 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 	return r, err
 }
 
-// sendWithin is how long a damaged store has to become the leader of the region that it is to send.
+// sendWithin is the time allowed for a corrupted store to become leader of the region that it
+// should send.
 const sendWithin = time.Second
 
-// send makes another store need the damaged data. The store may find the damage before that, or never become the
-// leader.
+// send adds a learner that needs the corrupted data. The store may detect the corruption first, or
+// may never become leader.
 func send(p world.Proc, t Target, on world.NodeID) Evidence {
 	damages := damagesOf(t)
 	regions := damages[len(damages)-1].Undetected
@@ -106,7 +109,8 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 			break
 		}
 		if r.Leader != on {
-			_ = capability[Transfers](t).TransferLeader(p, r.ID, on) // until it has caught up, others refuse
+			// fails until the store has caught up
+			_ = capability[Transfers](t).TransferLeader(p, r.ID, on)
 			continue
 		}
 		if err := capability[JointMembers](t).ChangePeers(p, r.ID, []PeerChange{{MakeLearner, free[0]}}, false); err == nil {
@@ -116,32 +120,33 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 	return Evidence{Text: "no other store needs that data"}
 }
 
-// How long a heal has replicas compared until the damage is noticed and repaired, with a pause between two rounds.
-// While other faults last it gives up soon. HealAll takes as long as regions may need to find their leaders.
+// Timeouts for the consistency checks that make stores detect and repair corruption, and the pause
+// between rounds. A single heal gives up early, because other faults may be active. HealAll waits
+// long enough for regions to elect leaders.
 const (
 	repairWithin    = time.Second
 	repairAllWithin = 20 * time.Second
 	repairPause     = 200 * time.Millisecond
 )
 
-// healRot compares replicas on stores that have not noticed their damage, and waits a little until they are repaired. It
-// tells PD of lost stores.
+// healRot runs consistency checks on stores with undetected corruption and waits briefly for the
+// repair. It also reports lost stores to PD.
 func healRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
 	told, err := giveUpLost(p, t, giveUpWithin)
 	return repair(p, t, repairWithin).and(told), err
 }
 
-// unrepaired returns the damage that is not repaired yet.
+// unrepaired returns the corruptions that have not been repaired.
 func unrepaired(t Target) []Damage {
 	return slices.DeleteFunc(damagesOf(t), func(d Damage) bool { return d.Repaired })
 }
 
-// repair makes stores notice their damage, and says what became of the last one. Repairing it is the work of the store
-// and PD. A block may hold data of a hundred regions, and none of them may answer while faults last,
-// so no command begins after the time is up.
+// repair makes stores detect their corruption and describes the state of the latest one. The store
+// and PD do the actual repair. A block may hold data of a hundred regions, all of which may be
+// unresponsive during faults, so no command is started after the timeout.
 func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	for end := p.Now().Add(within); ; p.Sleep(repairPause) {
-		// Nobody can be made to read hidden damage, and lost stores need not be.
+		// Hidden corruption cannot be read, and lost stores need no check.
 		left := slices.DeleteFunc(unrepaired(t), func(d Damage) bool {
 			return d.Hidden || d.Lost && len(d.Undetected) == 0
 		})
@@ -151,7 +156,8 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 		for _, d := range left {
 			for _, region := range d.Undetected {
 				if p.Now() < end {
-					_ = capability[Health](t).Check(p, region) // who refuses is asked again
+					// failures are retried in the next round
+					_ = capability[Health](t).Check(p, region)
 				}
 			}
 		}
@@ -163,7 +169,7 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	return Evidence{Text: all[len(all)-1].fate()}
 }
 
-// fate says what became of the damage.
+// fate describes the current state of the corruption.
 func (d Damage) fate() string {
 	switch {
 	case d.Lost && d.Repaired:
@@ -186,14 +192,16 @@ func (d Damage) fate() string {
 	}
 }
 
-// Repair makes stores notice damage that has become readable since HealAll: the data that hid a block may be gone, or
-// new keys may lie beside it. Only a read of the block shows that it is damaged.
+// Repair makes stores detect corruption that has become readable since HealAll, because the data
+// that hid a block was removed or new keys were written next to it. Corruption is only detected by
+// reading the block. Repair returns an error if some remains undetected.
 func Repair(p world.Proc, t Target) error {
 	repair(p, t, repairAllWithin)
 	return unnoticed(t)
 }
 
-// unnoticed is the error for damage that no store has noticed although all replicas were compared.
+// unnoticed returns an error for each corruption that is still undetected after all replicas were
+// checked.
 func unnoticed(t Target) (err error) {
 	for _, d := range unrepaired(t) {
 		if len(d.Undetected) > 0 && !d.Behind {
@@ -204,10 +212,11 @@ func unnoticed(t Target) (err error) {
 	return err
 }
 
-// rotRecordEnd bounds ordinals of records; what is beyond their number decides which bit is flipped.
+// rotRecordEnd bounds generated record ordinals. The quotient by the number of records selects the
+// bit to flip.
 const rotRecordEnd = 1 << 20
 
-// ordinalOrLast is an ordinal as Corruption takes it.
+// ordinalOrLast encodes an ordinal for the methods of Corruption.
 func ordinalOrLast(n uint64, last bool) uint64 {
 	if last {
 		return n | world.LastOrdinal
@@ -215,8 +224,9 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 	return n
 }
 
-// drawBitRot aims a quarter of the damage at logs, and half of the rest at leaders, whose data are read most. Half of it
-// goes to the first or the last record or block, where code has its special cases.
+// drawBitRot targets logs a quarter of the time. Half of the remainder targets leaders, whose data
+// is read most. Half of all corruptions hit the first or last record or block, where code has edge
+// cases.
 func drawBitRot(d *generator) Fault {
 	end := d.aim()
 	if d.rng.IntN(4) == 0 {
@@ -236,17 +246,18 @@ func drawBitRot(d *generator) Fault {
 	return f
 }
 
-// RotLog damages the write-ahead log of a store that has lost power. The log holds acknowledged votes and entries of
-// all its regions, so the store must refuse to start, and is lost with its disk, as in Wipe.
+// RotLog cuts a store's power and corrupts its write-ahead log. The log holds acknowledged votes
+// and entries of all its regions, so the store must refuse to start and is permanently lost, as
+// with Wipe.
 type RotLog struct {
 	Nodes Selector
-	// Record is an ordinal among the records of the log; which bit of it is flipped follows from it. Last takes the
-	// last record instead.
+	// Record is an ordinal among the log's records, and also selects the bit to flip. Last selects
+	// the last record instead.
 	Record uint64
 	Last   bool
 }
 
-// Apply takes the power from the first of the stores, damages its log, and tries to start it.
+// Apply cuts the power of the first selected store, corrupts its log, and tries to restart it.
 func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	on, why := f.Nodes.staying(t)
 	if why != "" {
@@ -270,11 +281,12 @@ func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	return r.and(joined), err
 }
 
-// slowAbsorb is how much longer an fsync takes while a damaged region is frozen: its store has to come to the damage
-// before the region is part of another one.
+// slowAbsorb is the extra fsync latency while a corrupted region is frozen, so that its store reads
+// the corruption before the merge commits.
 const slowAbsorb = 200 * time.Millisecond
 
-// together says whether a region, one of regions, has its replicas where a neighbour has them, and returns that one.
+// together returns the region with the given ID and a neighbor whose replicas are on the same
+// stores, and reports whether there is such a neighbor.
 func together(regions []Region, id uint64) (source, target Region, ok bool) {
 	at := slices.IndexFunc(regions, func(r Region) bool { return r.ID == id })
 	for _, i := range []int{at - 1, at + 1} {
@@ -285,8 +297,8 @@ func together(regions []Region, id uint64) (source, target Region, ok bool) {
 	return Region{}, Region{}, false
 }
 
-// mergeDamaged merges the region whose data were damaged last, and has its replicas compared right before: they apply
-// that, are frozen, and read their data only then.
+// mergeDamaged merges the most recently corrupted region right after starting a consistency check,
+// so that the replicas apply the check, freeze, and only then read their data.
 func mergeDamaged(p world.Proc, t Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected
@@ -295,7 +307,8 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 	}
 	forget, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
-			_ = capability[Disks](t).InjectDiskFault(n, DiskFault{Slow: slowAbsorb}) // without it the region is frozen for less
+			// on failure the region is just frozen for a shorter time
+			_ = capability[Disks](t).InjectDiskFault(n, DiskFault{Slow: slowAbsorb})
 		}
 	})
 	if err != nil {
@@ -310,7 +323,7 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 		}
 		if source.Leader == 0 || capability[Health](t).Check(p, source.ID) != nil ||
 			capability[Merges](t).Merge(p, source.ID, target.ID) != nil {
-			continue // the store has just started, and others may not have heard of it yet
+			continue // the store has just restarted, and others may not know yet
 		}
 		p.Sleep(2 * slowAbsorb)
 		return withoutEffect("region %d was told to merge into region %d", source.ID, target.ID)

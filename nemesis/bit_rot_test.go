@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestBitRot: a block is damaged where the regions have replicas enough, whoever has not noticed is made to, and what
-// became of it is told.
+// TestBitRot checks that only well-replicated blocks are corrupted, that healing forces detection,
+// and that the outcome is recorded.
 func TestBitRot(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
@@ -26,7 +26,8 @@ func TestBitRot(t *testing.T) {
 	require.Equal(t, "s3 has no block that holds nothing but data of regions that are well", records[0].Text)
 }
 
-// TestDamageThatNobodyNotices: a heal goes on asking for comparisons, but not for ever, and that of everything fails.
+// TestDamageThatNobodyNotices checks that healing retries consistency checks for a bounded time,
+// and that HealAll fails if corruption stays undetected.
 func TestDamageThatNobodyNotices(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
@@ -48,14 +49,14 @@ func TestDamageThatNobodyNotices(t *testing.T) {
 	require.Equal(t, "s3 quarantined 0 replicas: the damaged data were deleted, and nothing has read the block yet", r.Text)
 	require.Equal(t, before.Add(leaveLook), f.p.now, "nothing can be done about it")
 
-	f.damages[0].Hidden, f.damages[0].Undetected = false, []uint64{1001} // it has come to light
+	f.damages[0].Hidden, f.damages[0].Undetected = false, []uint64{1001} // the block has become readable
 	require.EqualError(t, Repair(f.p, f), "s3 has not noticed the damage of regions [1001] (block 7)")
 	f.adminErr = nil
 	require.NoError(t, Repair(f.p, f))
 }
 
-// TestDamageOfManyRegions: a block with data of many regions, of which none answers, does not make a heal longer than
-// it may be by more than one command.
+// TestDamageOfManyRegions checks that a heal overruns its timeout by at most one command when a
+// block holds data of many unresponsive regions.
 func TestDamageOfManyRegions(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)

@@ -8,111 +8,124 @@ import (
 
 // These types are defined in package world, so that they reach disks and links unchanged.
 type (
-	// DiskFault describes how a disk misbehaves. A fault of a schedule sets one field.
+	// DiskFault describes how a disk misbehaves. A fault in a schedule sets exactly one field.
 	DiskFault = world.DiskFault
-	// LinkFault describes what happens on the links from and to a node.
+	// LinkFault describes how the links to and from a node misbehave.
 	LinkFault = world.LinkFault
 	// LinkEffects counts the messages that a LinkFault has affected.
 	LinkEffects = world.LinkEffects
 )
 
-// Links are the power to cut nodes off from each other.
+// Links is implemented by targets whose network can be partitioned.
 type Links interface {
-	// Cut drops messages in this direction from now on. It is idempotent.
+	// Cut drops all further messages in the given direction. It is idempotent.
 	Cut(from, to world.NodeID)
-	// Uncut ends that, whoever began it.
+	// Uncut restores the link in the given direction, regardless of which fault cut it.
 	Uncut(from, to world.NodeID)
 	// HealNetwork removes all cuts.
 	HealNetwork()
-	// MessagesCut counts the messages, or packets, dropped by cuts so far: the evidence that a cut mattered.
+	// MessagesCut returns the number of messages or packets dropped by cuts so far. It is the
+	// evidence that a cut had an effect.
 	MessagesCut() uint64
 }
 
-// LinkQuality is the power to make links lose, repeat, reorder and delay messages.
+// LinkQuality is implemented by targets whose links can lose, duplicate, reorder and delay
+// messages.
 type LinkQuality interface {
-	// DegradeLinks makes a node's links bad on behalf of a family of faults. Other families' links stay as they are;
-	// where several have one node, the newest counts.
+	// DegradeLinks applies w to a node's links on behalf of a fault family. It does not affect the
+	// links of other families; if several degrade the same node, the latest wins.
 	DegradeLinks(family string, n world.NodeID, w LinkFault) error
-	// RestoreLinks ends that for all nodes, and returns what was done by it.
+	// RestoreLinks restores all links degraded by the family and returns the counts of affected
+	// messages.
 	RestoreLinks(family string) LinkEffects
 }
 
-// HeldMessages are the power to hold back some of the messages between stores while all others arrive.
+// HeldMessages is implemented by targets that can hold selected messages between stores while
+// delivering all others.
 type HeldMessages interface {
-	// HoldMessages begins to hold messages back.
+	// HoldMessages starts holding the selected messages.
 	HoldMessages(what Held)
-	// HeldCount counts the messages that wait. To is where the last of them was going.
+	// HeldCount returns the number of held messages and the destination of the last one.
 	HeldCount() (n uint64, to world.NodeID)
-	// ReleaseMessages ends it: all that wait arrive soon, in the order in which they were sent.
+	// ReleaseMessages stops holding messages and delivers the held ones in the order in which they
+	// were sent.
 	ReleaseMessages()
 }
 
-// Held says which messages are held back: some of those about a region, on their way to one of its stores.
+// Held selects the messages to hold: those of one kind, for one region, on their way to one of its
+// stores.
 type Held struct {
 	Kind   HeldKind
 	Region uint64
 	Store  world.NodeID
 }
 
-// HeldKind is a kind of messages.
+// HeldKind is a kind of message that can be held.
 type HeldKind uint8
 
-// The kinds that can be held back.
+// The kinds of messages that can be held.
 const (
-	// HeldLog is the log: the store, or all if it is 0, go on hearing that there is a leader.
+	// HeldLog holds log replication to the store, or to all stores if Store is 0. Heartbeats are
+	// still delivered.
 	HeldLog HeldKind = iota + 1
-	// HeldSnapshot is the next snapshot of the region, to any store. All others to that one, also of other regions, get
-	// lost.
+	// HeldSnapshot holds the region's next snapshot, to any store. All other snapshots to that
+	// store are dropped, including those of other regions.
 	HeldSnapshot
-	// HeldVotes are the store's own requests for votes. Nothing about the region reaches it.
+	// HeldVotes holds the store's own vote requests, and drops all of the region's messages to it.
 	HeldVotes
 )
 
-// Pauses are the power to let nodes stand still: no turn, no message, while their clock goes on.
+// Pauses is implemented by targets whose nodes can be paused. A paused node processes nothing, but
+// its clock keeps running.
 type Pauses interface {
-	// Pause lets a node stand still.
+	// Pause pauses a node.
 	Pause(n world.NodeID) error
-	// Resume lets all nodes go on, and returns how many events waited for them: the evidence that the pause was
-	// noticed.
+	// Resume resumes all nodes. It returns the number of events that were queued for them, as
+	// evidence that the pause had an effect.
 	Resume() (waiting uint64)
 }
 
-// Disks are the power to make fsyncs slow, stall or fail.
+// Disks is implemented by targets whose fsyncs can be made to slow down, stall or fail.
 type Disks interface {
 	InjectDiskFault(n world.NodeID, d DiskFault) error
-	// HealDisks ends all trouble, and returns how many operations of disks were touched by it.
+	// HealDisks clears all disk faults and returns the number of disk operations that they
+	// affected.
 	HealDisks() (touched uint64)
 }
 
-// Storage marks Disks that also support faults of space and reads: Full, Low and Unreadable.
+// Storage marks Disks that also support the faults Full, Low and Unreadable.
 type Storage interface{ SupportsStorageFaults() }
 
-// Clocks are the power to move the clocks of nodes.
+// Clocks is implemented by targets whose nodes' clocks can be manipulated.
 type Clocks interface {
 	// JumpClock moves a node's clock forward.
 	JumpClock(n world.NodeID, by time.Duration) error
-	// SpeedClock changes its speed, in percent of the largest drift that the system must bear.
+	// SpeedClock sets a node's clock rate, as a percentage of the maximum drift that the system
+	// must tolerate.
 	SpeedClock(n world.NodeID, percent uint64) error
 }
 
-// AnyNode stands for whichever node comes to a failpoint first.
+// AnyNode selects whichever node reaches a failpoint first.
 const AnyNode world.NodeID = 0
 
-// FailpointControl is the power to hurt nodes at places in their code.
+// FailpointControl is implemented by targets that can inject faults at named points in their code.
 type FailpointControl interface {
 	// Failpoints returns the failpoints that are compiled in.
 	Failpoints() []string
-	// Arm makes something happen to a node when it comes to a failpoint; with AnyNode, to the first node that does.
+	// Arm makes a node perform an action when it reaches a failpoint. With AnyNode, it affects the
+	// first node to reach it.
 	Arm(point string, n world.NodeID, what Act) error
-	// Disarm disarms all failpoints and returns the names of those that were hit since the last call.
+	// Disarm disarms all failpoints and returns the names of those that were hit since the last
+	// call.
 	Disarm() (hit []string)
 }
 
-// StateWatch is the power to tell at once when a node comes to a state, or to a failpoint.
+// StateWatch is implemented by targets that can report immediately when a node reaches a state or a
+// failpoint.
 type StateWatch interface {
-	// States returns the names of the states that Await knows.
+	// States returns the state names that Await accepts.
 	States() []string
-	// Await has then called once, in a proc of its own, at the very moment at which the condition comes true; for a
-	// condition of one region, with the region of that id. After forget it is not called any more.
+	// Await calls then once, in its own proc, at the moment the condition becomes true. If the
+	// condition is restricted to one region, region is its ID. Calling forget cancels the wait.
 	Await(c Condition, region uint64, then func(world.Proc, Match)) (forget func(), err error)
 }

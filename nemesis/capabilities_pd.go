@@ -2,53 +2,56 @@ package nemesis
 
 import "ordeal/world"
 
-// PDMembers are the power to know which member of PD leads, and to change that.
+// PDMembers is implemented by targets that can identify and transfer PD's leader.
 type PDMembers interface {
-	// PDLeader returns the node of the member that leads, 0 if none is known to.
+	// PDLeader returns the node of PD's leader, or 0 if it is unknown.
 	PDLeader() world.NodeID
-	// TransferPD asks the leader to hand over to another member.
+	// TransferPD requests a transfer of PD's leadership to another member.
 	TransferPD(p world.Proc, to world.NodeID) error
 }
 
-// PDWipes are the power to take disks from PD members.
+// PDWipes is implemented by targets that can wipe the disks of PD members.
 type PDWipes interface {
-	// WipePD takes the power and the disk from a member, and boots it with an empty one: it may take no part any more.
-	// Where too few members would be left it does nothing, and says why.
+	// WipePD cuts a member's power and restarts it with an empty disk, after which it must not
+	// participate. If too few members would remain, it does nothing and returns the reason.
 	WipePD(n world.NodeID) (why string, err error)
 }
 
-// PDRenewals are the power to replace PD members.
+// PDRenewals is implemented by targets that can replace PD members.
 type PDRenewals interface {
-	// ReplacePDMember has a new member join, and then removes the old one for good, unless there were too few. came is
-	// 0 if it can't begin; why says what keeps it from that, or from its end.
+	// ReplacePDMember adds a new member and then permanently removes the old one, unless PD had too
+	// few members. It returns the new member, or 0 if the replacement could not start, and the
+	// reason if it did not start or finish.
 	ReplacePDMember(p world.Proc, old world.NodeID) (came world.NodeID, why string, err error)
 }
 
-// PDRemovals are the power to have PD members leave, with no others in their places.
+// PDRemovals is implemented by targets that can remove PD members without replacing them.
 type PDRemovals interface {
-	// RemovePDMembers orders that, of all of them at once, and says how many have left; why is what keeps the others.
+	// RemovePDMembers requests the removal of all members concurrently. It returns the number
+	// removed and the reason why the others were not.
 	RemovePDMembers(p world.Proc, members []world.NodeID) (left int, why string)
 }
 
-// PDMessages are the power to tamper with messages between stores and PD.
+// PDMessages is implemented by targets that can tamper with the messages between stores and PD.
 type PDMessages interface {
-	// Tamper begins or changes the fault. Reordered, duplicated and replayed messages are late by up
-	// to f.Delay; the others are on time, and none is lost.
+	// Tamper starts or changes the fault. Reordered, duplicated and replayed messages are delayed
+	// by up to f.Delay; all others arrive on time, and none is lost.
 	Tamper(f LinkFault)
-	// EndTamper ends it and returns what was done since the last time.
+	// EndTamper clears the fault and returns the counts of messages affected since the last call.
 	EndTamper() LinkEffects
 }
 
-// PDOrders are the power to order operators of PD.
+// PDOrders is implemented by targets whose PD accepts requests for operators.
 type PDOrders interface {
-	// Order asks it to do something with a region, and returns what it has begun, "" if nothing.
+	// Order requests an operator for a region. It returns a description of the operator that PD
+	// started, or "".
 	Order(p world.Proc, o Order) (begun string, err error)
 }
 
-// Evictions are the power to say who may lead.
+// Evictions is implemented by targets that can keep leaders off a store.
 type Evictions interface {
-	// EvictLeaders tells PD to take all leaders from a store, and to give it none.
+	// EvictLeaders instructs PD to move all leaders off a store and to assign it no new ones.
 	EvictLeaders(p world.Proc, store world.NodeID) error
-	// AllowLeaders ends that for all stores that were ever told, and returns them.
+	// AllowLeaders ends all evictions and returns the affected stores.
 	AllowLeaders(p world.Proc) ([]world.NodeID, error)
 }

@@ -14,22 +14,23 @@ var clockStrobes = Family{
 		about: "their wall clocks jump forward by TIME and back again, several times in short order"}},
 }
 
-// ClockStrobe has wall clocks jump forward and back, as Jepsen's strobe does. A lease or a timeout that is measured with
-// such a clock ends at once, or never, and times that should rise do not. Clocks are as before when it is over.
+// ClockStrobe moves wall clocks forward and back repeatedly, like Jepsen's strobe nemesis. A lease
+// or timeout measured with such a clock expires immediately or never, and timestamps are not
+// monotonic. The clocks end up with their original offsets.
 type ClockStrobe struct {
 	Nodes NodeSelector
 	By    time.Duration
 	Times uint64
 }
 
-// A clock stays at each of the two times for strobeEvery. The product with strobesMax bounds how late the next fault may
-// come.
+// strobeEvery is the time that a clock stays at each of the two offsets. Together with strobesMax,
+// it bounds the delay of the next fault.
 const (
 	strobeEvery = 10 * time.Millisecond
 	strobesMax  = 50
 )
 
-// Apply does it to those that are up.
+// Apply strobes the clocks of the selected nodes that are up.
 func (f ClockStrobe) Apply(p world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {

@@ -19,7 +19,7 @@ func TestClockStrobe(t *testing.T) {
 	require.Equal(t, []string{"clock 3 by 2s", "clock 3 by -2s", "clock 3 by 2s", "clock 3 by -2s"}, s.f.calls)
 }
 
-// stuckClocks lets clocks move once.
+// stuckClocks allows only one clock jump.
 type stuckClocks struct {
 	*processes
 	moved time.Duration

@@ -12,7 +12,7 @@ func anyPoint(t *rapid.T) string {
 	return rapid.StringMatching(`[a-zA-Z][A-Za-z0-9_]{2,9}`).Draw(t, "point")
 }
 
-// anyEntryFault is any fault, or one that waits for a condition.
+// anyEntryFault generates an arbitrary fault, which may wait for a condition.
 func anyEntryFault(t *rapid.T) Fault {
 	f := anyFault(t)
 	if rapid.Bool().Draw(t, "at once") {

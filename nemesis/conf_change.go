@@ -22,11 +22,11 @@ var confChanges = Family{
 	},
 }
 
-// ConfChangeKind is what is done to the replicas of a region.
+// ConfChangeKind is a kind of membership change.
 type ConfChangeKind uint8
 
-// The kinds of conf changes; a replacement is an addition followed by a removal, and a region that is shrunk has one
-// replica left.
+// The kinds of membership change. ReplaceReplica is an addition followed by a removal, and
+// ShrinkRegion leaves a single replica.
 const (
 	AddReplica ConfChangeKind = iota + 1
 	RemoveReplica
@@ -34,8 +34,8 @@ const (
 	ShrinkRegion
 )
 
-// replicasMin is the number of replicas that every removal leaves, except when a region is shrunk: a single replica
-// survives nothing.
+// replicasMin is the minimum number of replicas left by any removal except ShrinkRegion, because a
+// single replica tolerates no failure.
 const replicasMin = 2
 
 // ConfChange changes the replicas of a region.
@@ -45,11 +45,12 @@ type ConfChange struct {
 	Region uint64
 	// From is an ordinal among the stores that hold the region, for a removal or a replacement.
 	From uint64
-	// To is an ordinal among the stores that are up and do not hold it, for an addition or a replacement.
+	// To is an ordinal among the stores that are up and do not hold it, for an addition or a
+	// replacement.
 	To uint64
 }
 
-// Apply asks for the change and waits a little for the epoch to rise.
+// Apply requests the change and waits briefly for the epoch to increase.
 func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	before, ok := regionAt(t, f.Region)
 	if !ok || len(before.Peers) == 0 {
@@ -74,7 +75,7 @@ func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	return changedMembers(p, t, before, steps, err == nil), err
 }
 
-// change gives the commands.
+// change issues the admin commands.
 func (f ConfChange) change(p world.Proc, t Target, region uint64, holders, free []world.NodeID) error {
 	if f.Kind != RemoveReplica {
 		on := pick(free, f.To)
@@ -95,9 +96,9 @@ func (f ConfChange) change(p world.Proc, t Target, region uint64, holders, free 
 	return nil
 }
 
-// shrink removes all replicas but the leader's, one after the other. Where two voters become one, the second is needed
-// until the first has durably learned that it is alone. No disk may be damaged: the damaged replica may be the one that
-// stays.
+// shrink removes all replicas except the leader's, one at a time. When two voters become one, the
+// second is needed until the first has durably applied the change. No disk may be corrupted,
+// because the corrupted replica could be the one that remains.
 func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	if before.Leader == 0 {
 		return skipped("region %d has no known leader", before.ID)
@@ -122,7 +123,7 @@ func shrink(p world.Proc, t Target, before Region) (Evidence, error) {
 	return changedMembers(p, t, before, uint64(len(away)), err == nil), err
 }
 
-// unsafe says why a replica must stay.
+// unsafe returns the reason why the replica must not be removed, or "".
 func (f ConfChange) unsafe(t Target, before Region, holders, free []world.NodeID) string {
 	if f.Kind == AddReplica {
 		return ""
@@ -132,7 +133,7 @@ func (f ConfChange) unsafe(t Target, before Region, holders, free []world.NodeID
 		left = append(left, pick(free, f.To))
 	}
 	if len(left) == len(before.voters()) && f.Kind == RemoveReplica {
-		return "" // a learner goes
+		return "" // removing a learner is safe
 	}
 	return endangers(t, before, left)
 }

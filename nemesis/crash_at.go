@@ -24,37 +24,39 @@ var failpointFaults = Family{
 	lacks: "crash points",
 }
 
-// Act is what happens to a store at a failpoint.
+// Act is the action of an armed failpoint.
 type Act struct {
 	Kind ActKind
-	// By is how long it stands still.
+	// By is the duration of an ActDelay.
 	By time.Duration
 }
 
 // ActKind is a kind of Act.
 type ActKind uint8
 
-// The kinds. A store loses power, or stands still, once. Operations fail as long as the failpoint is armed.
+// The kinds of Act. A crash or delay happens once; operations keep failing while the failpoint is
+// armed.
 const (
 	ActCrash ActKind = iota
 	ActDelay
 	ActError
 )
 
-// errorPrefix begins the names of failpoints at which an operation can fail; crashPrefix those of others.
+// Failpoints at which an operation can fail have names that start with errorPrefix. All others
+// start with crashPrefix.
 const (
 	errorPrefix = "error"
 	crashPrefix = "crash"
 )
 
-// delayMax is the longest that a store stands still.
+// delayMax is the maximum stall at a failpoint.
 const delayMax = 10 * time.Second
 
-// CrashAt arms a failpoint on a store: when the store comes to it, in the middle of its work, it loses power, or stands
-// still, or its operation fails. Of several stores the first that is up is armed. Armed on all, it hits the first store
-// that comes to it, or, for errors, every one.
+// CrashAt arms a failpoint on a store. When the store reaches it, the store loses power or stalls,
+// or the operation fails. If several stores are selected, the first one that is up is armed. If all
+// are selected, the failpoint affects the first store to reach it or, for errors, every store.
 type CrashAt struct {
-	// Point is a name of FailpointControl.Failpoints.
+	// Point is one of the names returned by FailpointControl.Failpoints.
 	Point string
 	Nodes Selector
 	Act   Act
@@ -62,7 +64,7 @@ type CrashAt struct {
 
 func (f CrashAt) holdUp() (still, slow time.Duration) { return f.Act.By, 0 }
 
-// Apply arms the point. Whether a store came to it is known only when it is disarmed.
+// Apply arms the failpoint. Whether it was hit is only known when it is disarmed.
 func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	why := cannotArm(t, f.Point)
 	if why == "" && f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
@@ -86,7 +88,7 @@ func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: "armed on " + where}, nil
 }
 
-// cannotArm says why a failpoint can't be armed, empty if it can.
+// cannotArm returns the reason why a failpoint cannot be armed, or "".
 func cannotArm(t Target, point string) string {
 	points := failpointsOf(t)
 	if len(points) == 0 {
@@ -98,17 +100,18 @@ func cannotArm(t Target, point string) string {
 	return ""
 }
 
-// SplitPoints separates the failpoints at which a node can crash from those at which operations can fail.
+// SplitPoints separates the failpoints at which a node can crash from those at which operations can
+// fail.
 func SplitPoints(all []string) (crashes, errors []string) {
 	return withPrefix(all, crashPrefix), withPrefix(all, errorPrefix)
 }
 
-// withPrefix returns the names that begin in such a way.
+// withPrefix returns the names that start with prefix.
 func withPrefix(names []string, prefix string) []string {
 	return slices.DeleteFunc(slices.Clone(names), func(n string) bool { return !strings.HasPrefix(n, prefix) })
 }
 
-// disarm disarms all failpoints and starts every store that is down. Only now is it known which points were hit.
+// disarm disarms all failpoints, records which were hit, and restarts every store that is down.
 func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 	hits := capability[FailpointControl](t).Disarm()
 	r, err := restartStores(t)
@@ -116,7 +119,7 @@ func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 	return f.(CrashAt).judge(r), err
 }
 
-// judge turns the heal of all failpoints into the evidence of this one.
+// judge derives this fault's evidence from the result of disarming all failpoints.
 func (f CrashAt) judge(healed Evidence) Evidence {
 	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "not reached"}
 	if verdict.TookEffect {
@@ -126,7 +129,8 @@ func (f CrashAt) judge(healed Evidence) Evidence {
 	return verdict.and(healed)
 }
 
-// leadsTo returns the family of faults that brings stores to a failpoint, "" if they come by it all the time.
+// leadsTo returns the fault family that drives stores to a failpoint, or "" if they reach it in
+// normal operation.
 func leadsTo(point string) string {
 	for _, way := range []struct{ what, family string }{
 		{"Merge", "merge"}, {"Split", "batch-split"}, {"Snapshot", "replace"}, {"Destroy", "replace"},
@@ -139,14 +143,15 @@ func leadsTo(point string) string {
 	return ""
 }
 
-// Stalls are drawn between stallMin and stallMax: from what a busy machine does all the time to beyond what many
-// election timeouts allow.
+// stallMin and stallMax bound generated stalls, from a hiccup on a busy machine to longer than many
+// election timeouts.
 const (
 	stallMin = 5 * time.Millisecond
 	stallMax = 500 * time.Millisecond
 )
 
-// drawAct draws what a failpoint does. Power loss comes more often than the others: it finds most.
+// drawAct chooses a failpoint's action. Power loss is the most frequent, because it finds the most
+// bugs.
 func (d *generator) drawAct(f *CrashAt) {
 	switch d.weighted([]float64{4, 1, 1}) {
 	case 1:
@@ -165,7 +170,7 @@ func drawCrashAt(d *generator) Fault {
 	case 0:
 		f.Nodes = d.leader()
 	case 1, 2:
-		// Many points are rare: some store comes to it sooner than a chosen one.
+		// Many failpoints are rarely reached, so arming all stores is more likely to hit.
 		f.Nodes = Selector{Kind: SelectAll}
 	}
 	return f

@@ -14,18 +14,18 @@ var aimedCrashes = Family{
 		about: "each of STORES loses power at such a moment, starts at once, and so on; with `process` it is only killed"}},
 }
 
-// CrashEvent is a moment at which a crash is aimed.
+// CrashEvent is an event that triggers a crash.
 type CrashEvent uint8
 
-// The events.
+// The events that can trigger a crash.
 const (
-	// OnSync is the beginning of a sync: its data are written, and not durable.
+	// OnSync triggers at the start of a sync, when the data is written but not yet durable.
 	OnSync CrashEvent = iota + 1
-	// OnRename is the end of a rename, which is durable.
+	// OnRename triggers after a rename, which is durable.
 	OnRename
-	// OnSnapshot is a sync or a rename of a file that is named like a snapshot.
+	// OnSnapshot triggers at a sync or rename of a file whose name suggests a snapshot.
 	OnSnapshot
-	// OnNewLeader is when a store says that it leads.
+	// OnNewLeader triggers when a store reports that it is the leader.
 	OnNewLeader
 )
 
@@ -36,24 +36,27 @@ func (e CrashEvent) needs() []Capability {
 	return nil
 }
 
-// AimedCrashes is the power to crash an unmodified process at a chosen moment.
+// AimedCrashes is implemented by targets that can crash an unmodified process at a chosen event.
 type AimedCrashes interface {
-	// AimCrashes crashes a node at an event and starts it at once, again and again. Crashes hit its recovery as well as its
-	// work. Meanwhile the node may be throttled, or get admin commands that bring the event about.
+	// AimCrashes repeatedly crashes a node at an event and restarts it immediately, so crashes hit
+	// recovery as well as normal operation. In the meantime the node may be throttled, or sent
+	// admin commands that provoke the event.
 	AimCrashes(n world.NodeID, on CrashEvent, powerLoss bool)
-	// EndAimedCrashes ends that for all nodes. It returns how many crashes there were, and where the last one was.
+	// EndAimedCrashes stops crashing all nodes. It returns the number of crashes and the location
+	// of the last one.
 	EndAimedCrashes() (crashes uint64, last string)
 }
 
-// CrashOn aims crashes at the moments at which a real server has done half of something. Drawn times seldom hit these.
+// CrashOn crashes a real server in the middle of an update to its disk. Crashes at random times
+// rarely hit these windows.
 type CrashOn struct {
 	Event CrashEvent
 	Nodes Selector
-	// Process kills only the process: what it has written is kept.
+	// Process kills only the process, so that unsynced writes survive.
 	Process bool
 }
 
-// Apply aims. The evidence is known at the heal.
+// Apply starts the crash loop. The evidence is collected when the fault is healed.
 func (f CrashOn) Apply(_ world.Proc, t Target) (Evidence, error) {
 	up, why := f.Nodes.up(t)
 	if why != "" {
@@ -73,7 +76,7 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return withEffect("crashed %s, last %s", Plural(crashes, "time"), last), nil
 }
 
-// drawCrashOn prefers syncs, which every server does all the time.
+// drawCrashOn favors syncs, which every server performs constantly.
 func drawCrashOn(d *generator) Fault {
 	f := CrashOn{Event: OnSync + CrashEvent(d.weighted([]float64{6, 1, 1, 1})), Process: d.rng.IntN(2) == 0}
 	if f.Nodes = d.store(); f.Event == OnNewLeader {
@@ -82,11 +85,13 @@ func drawCrashOn(d *generator) Fault {
 	return f
 }
 
-// Where crash-on is the only family, crashes are aimed at syncs for crashOnSyncs and at other events, which may never come,
-// for crashOnOthers. crashOnRest lies between two such faults.
+// When crash-on is the only family, each fault lasts crashOnSyncs if it targets syncs, and
+// crashOnOthers if it targets other events, which may never occur. crashOnRest is the gap between
+// faults.
 const crashOnSyncs, crashOnOthers, crashOnRest = 15 * time.Second, 3 * time.Second, 100 * time.Millisecond
 
-// crashesOnly fills a run with aimed crashes, since few of them hit a mistake. It begins with syncs.
+// crashesOnly fills a run with targeted crashes, because few of them hit a bug. It starts with
+// syncs.
 func (d *generator) crashesOnly() (s Schedule) {
 	for at := min(crashOnRest, d.end/2); at < d.end && len(s) < drawnMax; at = s[len(s)-1].end() + crashOnRest {
 		f, ok := d.fault(aimedCrashes).(CrashOn)

@@ -27,12 +27,13 @@ func TestDecommission(t *testing.T) {
 	require.Equal(t, Evidence{Text: "s2 has 2 replicas"}, r, "it has a successor")
 	require.Equal(t, []string{"leave 2", "join 6"}, f.calls)
 
-	// Nobody else gives it anything.
+	// Other faults do not place replicas on the departing store.
 	require.NotContains(t, roomFor(f, f.regions[2]), world.NodeID(2))
 	require.Contains(t, roomFor(f, f.regions[2]), world.NodeID(6))
 }
 
-// Where regions would have no room another store joins first, and does not join again when the fault ends.
+// TestDecommissionKeepsRoom checks that a replacement joins first if too few stores would remain,
+// and that no second one joins when the fault ends.
 func TestDecommissionKeepsRoom(t *testing.T) {
 	t.Parallel()
 	f := newFake(4)
@@ -60,7 +61,7 @@ func TestDecommissionIsRefused(t *testing.T) {
 	require.Equal(t, "there is no store 9", r.Skipped)
 }
 
-// HealAll has a store join for one that leaves.
+// TestHealAllReplenishes checks that HealAll adds a replacement for a departing store.
 func TestHealAllReplenishes(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
@@ -70,7 +71,7 @@ func TestHealAllReplenishes(t *testing.T) {
 	require.Equal(t, Evidence{Text: "s4 joined"}, r)
 }
 
-// TestDecommissionWithoutRoom: where no other store may come none is told to leave.
+// TestDecommissionWithoutRoom checks that no store is decommissioned if no replacement can join.
 func TestDecommissionWithoutRoom(t *testing.T) {
 	t.Parallel()
 	f := newFake(fakeStoresMax)
@@ -79,14 +80,14 @@ func TestDecommissionWithoutRoom(t *testing.T) {
 	require.Equal(t, "there are 9 stores, and no room for one in the place of s1", r.Skipped)
 
 	f = newFake(fakeStoresMax - 1)
-	f.leaving = []world.NodeID{2} // which has no successor yet
+	f.leaving = []world.NodeID{2} // s2 has no replacement yet
 	r, err = Decommission{Store(1)}.Apply(f.p, f)
 	require.NoError(t, err)
 	require.NotEmpty(t, r.Skipped, "there is room for that of s2")
 	require.Empty(t, f.calls)
 }
 
-// TestHeirs: who strikes a store that is gone strikes the one that has taken its place.
+// TestMergeTargets checks that selecting a discarded store resolves to its replacement.
 func TestMergeTargets(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)

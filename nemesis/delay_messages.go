@@ -21,26 +21,28 @@ var delayedMessages = Family{
 	},
 }
 
-// DelayMessages keeps messages about a region from one of its replicas, while others arrive and the region changes.
-// They come when the fault ends, and speak of a region that is no more.
+// DelayMessages holds some of a region's messages to one replica while others are delivered and the
+// region changes. The held messages are delivered when the fault ends, and by then refer to an
+// obsolete state of the region.
 type DelayMessages struct {
 	What HeldKind
-	// Region is an ordinal among the regions, On one among the stores that follow in it. For a snapshot that one's
-	// replica moves.
+	// Region is an ordinal among the regions, and On is an ordinal among its followers' stores. For
+	// HeldSnapshot, that follower's replica is moved.
 	Region, On uint64
-	// Renew has the store get later replicas of all regions that come about meanwhile.
+	// Renew replaces the store's replicas of all regions created during the fault.
 	Renew bool
-	// Fault changes the region meanwhile. It is done in an instant. HeldVotes has none: the replica is removed.
+	// Fault is an instantaneous fault that changes the region. It is unused for HeldVotes, which
+	// removes the replica instead.
 	Fault Fault
 }
 
-// heldMax is how long a message is waited for that is to be held back, with a look every heldLook.
+// heldMax is the time to wait for a message to be held, and heldLook is the polling interval.
 const (
 	heldMax  = 2500 * time.Millisecond
 	heldLook = 5 * time.Millisecond
 )
 
-// Apply changes the region and leaves the messages held back.
+// Apply changes the region and returns with the messages still held.
 func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 	r, ok := ledRegion(t, f.Region)
 	if !ok {
@@ -70,7 +72,8 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("region %d on s%d: %s%s", r.ID, on, done.Text, done.Skipped), err
 }
 
-// move takes a replica away, and holds back the snapshot for the one that PD then has made, there or on another store.
+// move removes a replica and holds the snapshot for the replacement that PD creates, on the same
+// store or another.
 func (f DelayMessages) move(p world.Proc, t Target, r Region, from world.NodeID) (to world.NodeID, err error) {
 	capability[HeldMessages](t).HoldMessages(Held{Kind: f.What, Region: r.ID})
 	if err := changePeer(p, t, r.ID, Drop, from); err != nil {
@@ -81,7 +84,8 @@ func (f DelayMessages) move(p world.Proc, t Target, r Region, from world.NodeID)
 	return to, nil
 }
 
-// renewed takes the replicas away that a store has of regions that were not there before. PD has others made.
+// renewed removes the store's replicas of the regions that are not in before, so that PD recreates
+// them.
 func renewed(p world.Proc, t Target, before []Region, on world.NodeID) (err error) {
 	for _, r := range regionsOf(t) {
 		old := slices.ContainsFunc(before, func(o Region) bool { return o.ID == r.ID })
@@ -94,11 +98,11 @@ func renewed(p world.Proc, t Target, before []Region, on world.NodeID) (err erro
 	return err
 }
 
-// removalApplied is the state that ends the wait of a removed replica's requests.
+// removalApplied is the state that releases a removed replica's vote requests.
 const removalApplied = "removal-applied"
 
-// remove removes a replica that hears nothing of it and asks for votes. Its requests arrive right after another replica
-// has applied the removal, which may not be on the disk yet.
+// remove removes an isolated replica that is campaigning. Its vote requests are delivered right
+// after another replica has applied the removal, which may not be durable yet.
 func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
 	held := capability[HeldMessages](t)
 	held.HoldMessages(Held{f.What, r.ID, on})
@@ -119,7 +123,7 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 		Text: fmt.Sprintf("region %d leaves s%d, whose %s late", r.ID, on, Plural(caught, "vote request")+" came")}, err
 }
 
-// awaitCaught waits a while until there is a message that is held back.
+// awaitCaught waits up to heldMax for a message to be held.
 func awaitCaught(p world.Proc, t Target) {
 	waitUntil(p, heldMax, heldLook, func() bool {
 		n, _ := capability[HeldMessages](t).HeldCount()
@@ -127,7 +131,7 @@ func awaitCaught(p world.Proc, t Target) {
 	})
 }
 
-// releaseMessages lets all messages go.
+// releaseMessages delivers all held messages.
 func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	held := capability[HeldMessages](t)
 	caught, _ := held.HeldCount()
@@ -135,7 +139,7 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " held back"}, nil
 }
 
-// drawDelayMessages leaves out what only makes sense together with other faults.
+// drawDelayMessages omits the variants that are only useful in combination with other faults.
 func drawDelayMessages(d *generator) Fault {
 	f := DelayMessages{What: HeldKind(1 + d.weighted([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
 	switch f.What {
@@ -152,5 +156,5 @@ func drawDelayMessages(d *generator) Fault {
 	return f
 }
 
-// change draws one of some faults.
+// change returns one of the given faults at random.
 func (d *generator) change(of ...Fault) Fault { return of[d.rng.IntN(len(of))] }

@@ -7,7 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHold: the messages are held back before the region changes, and go when the fault ends.
+// TestHold checks that messages are held before the region changes, and released when the fault
+// ends.
 func TestHold(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
@@ -25,7 +26,7 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// TestHoldCatchesNothing: where nobody talks, nobody is removed in vain.
+// TestHoldCatchesNothing checks that no replica is removed if no vote request was held.
 func TestHoldCatchesNothing(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)

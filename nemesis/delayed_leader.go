@@ -16,44 +16,49 @@ var delayedLeaders = Family{
 		about: "messages of one follower reach the leader late, those of the others later, and its own so late that they elect another one, several times. The leader gets old responses and may believe that it still leads. Its clients are silent until others have written, and then read that"}},
 }
 
-// DelayedLeader lets a leader be deposed while it goes on getting answers to old questions. Its followers hear it so
-// late that they elect another leader. What they had said before arrives late as well, one by one, and a leader that
-// takes that for confirmations of a later read answers with what was true long ago.
+// DelayedLeader deposes a leader while it keeps receiving responses to old requests. Its messages
+// are delayed so much that its followers elect a new leader. Their earlier responses arrive late
+// too, one at a time, and a leader that mistakes them for confirmations of a later read returns
+// stale data.
 //
-// Clients of the old leader have to be silent until another one has taken a write, and must ask for that then. A trial
-// whose clients can be told so has the power Holds.
+// To expose this, the old leader's clients must stay idle until the new leader has accepted a
+// write, and then read that key. A harness that can control its clients in this way implements
+// [Holds].
 type DelayedLeader struct {
-	// First is by how much later the leader hears one follower, Others by how much later the others.
+	// First is the delay from one follower to the leader, and Others is the delay from the
+	// remaining followers.
 	First, Others time.Duration
-	// Heard is by how much later they hear the leader.
+	// Heard is the delay from the leader to its followers.
 	Heard time.Duration
-	// Times is how often it is done. Each time the system is whole again before, and another follower is the first. The
-	// last time lasts until the fault ends, the others for lateRound.
+	// Times is the number of rounds. Each round waits for the system to be healthy and picks a
+	// different follower for First. The last round lasts until the fault ends, and the others last
+	// lateRound.
 	Times uint64
 }
 
 const (
-	// lateTimesMax bounds how often a leader becomes late in one fault, and so how late the next fault may come.
+	// lateTimesMax bounds the number of rounds, and thus the delay of the next fault.
 	lateTimesMax = 20
-	// lateRound is long enough for the last old answer, and for those of clients.
+	// lateRound is long enough for the last stale response, and for the responses to clients.
 	lateRound = 3 * time.Second
-	// lateSilence is how long the leader's clients are silent before: requests that are under way end.
+	// lateSilence is how long the leader's clients are suspended before a round, so that pending
+	// requests finish.
 	lateSilence = 200 * time.Millisecond
-	// lateGap is how much earlier the leader hears late than it is heard late. Questions of that time reach followers,
-	// and their answers are old ones.
+	// lateGap is the time between delaying messages to the leader and delaying messages from it.
+	// Requests sent in that window reach the followers, and their responses become the stale ones.
 	lateGap = 10 * time.Millisecond
-	// lateLeast is by how much messages are late between two times. Networks break connections when these begin to be
-	// late, and again at the end; with them the answers would be lost that are to come late.
+	// lateLeast is the delay between rounds. Starting or ending a delay breaks connections, which
+	// would lose the responses that should arrive late, so the delay never drops to zero.
 	lateLeast = time.Millisecond
-	// lateSettle is how long broken connections take to be made again.
+	// lateSettle is the time that broken connections need to reconnect.
 	lateSettle = time.Second
-	// lateUsual is how long the system usually takes until it is whole again.
+	// lateUsual is the time that the system usually needs to recover.
 	lateUsual = 1500 * time.Millisecond
-	// lateWhole is how long is waited at most until the system is whole before the next time.
+	// lateWhole is the maximum time to wait for recovery before the next round.
 	lateWhole = 5 * time.Second
 )
 
-// Apply does it, and leaves the last leader late.
+// Apply runs all rounds and returns with the last leader still delayed.
 func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if _, why := awaitHealthy(p, t); why != "" {
 		return skipped("%s", why)
@@ -77,7 +82,8 @@ func (f DelayedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	return all, nil
 }
 
-// flushDelayed lets everything pass at once that is late on its way from and to a leader, and leaves the connections.
+// flushDelayed immediately delivers all delayed messages to and from the leader, without breaking
+// connections.
 func flushDelayed(p world.Proc, t Target, r Region) {
 	links := capability[Latencies](t)
 	leader, followers := []world.NodeID{r.Leader}, without(r.stores(), []world.NodeID{r.Leader})
@@ -88,8 +94,8 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 	}
 }
 
-// awaitHealthy returns the region once it has a leader and all stores serve, or after lateWhole if all are up. Else why
-// says what is missing.
+// awaitHealthy returns the region once it has a leader and all stores are serving, or after
+// lateWhole if all are at least up. Otherwise it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 	for end := p.Now().Add(lateWhole); ; p.Sleep(servesLook) {
 		r, led := ledRegion(t, 0)
@@ -103,14 +109,14 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 		case down != 0 && !t.Up(down):
 			return r, nameOf(t, down) + " is down"
 		case len(r.Peers) > 2:
-			return r, "" // somebody serves slowly, and so be it
+			return r, "" // a store is responding slowly; proceed anyway
 		default:
 			return r, "the leader has fewer than two followers"
 		}
 	}
 }
 
-// delay makes the leader late. The k-th follower is the first.
+// delay delays the leader's messages, applying First to the k-th follower.
 func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	followers := without(r.stores(), []world.NodeID{r.Leader})
 	holds, held := As[Holds](t)
@@ -135,7 +141,8 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 	}
 }
 
-// endLate makes all links good again, and lets all clients go on. What was late is the evidence.
+// endLate removes all delays and resumes all clients. The evidence is the number of delayed
+// messages.
 func endLate(t Target) Evidence {
 	var r Evidence
 	if late := ask(t, Latencies.EndDelays); late > 0 {
@@ -144,7 +151,7 @@ func endLate(t Target) Evidence {
 	return r.and(release(t))
 }
 
-// release lets all clients go on.
+// release resumes all clients.
 func release(t Target) Evidence {
 	if reads := ask(t, Holds.Release); reads > 0 {
 		return withoutEffect("%s of what others had written", Plural(reads, "read"))
@@ -152,7 +159,7 @@ func release(t Target) Evidence {
 	return Evidence{}
 }
 
-// wait is how long the fault takes before its last time begins.
+// wait returns the time until the last round starts.
 func (f DelayedLeader) wait() time.Duration {
 	return lateSettle + time.Duration(max(f.Times, 1)-1)*(lateRound+lateUsual+lateSilence+lateGap)
 }
@@ -165,9 +172,9 @@ func (f DelayedLeader) fit(_ *generator, room time.Duration) (Fault, bool) {
 	return f, true
 }
 
-// What is drawn suits elections of one to two seconds. The old answers of the first follower must arrive before the
-// leader misses them, which is after a second, and those of the others after the first one has asked once more, which
-// is half a second later.
+// The generated delays suit election timeouts of one to two seconds. The first follower's stale
+// responses must arrive before the leader times out, after one second. Those of the others must
+// arrive after the leader's retry, half a second later.
 const (
 	lateFirstMin, lateFirstMax = 850 * time.Millisecond, 980 * time.Millisecond
 	lateMoreMin, lateMoreMax   = 540 * time.Millisecond, 700 * time.Millisecond
@@ -180,7 +187,8 @@ func drawDelayedLeader(d *generator) Fault {
 	first := d.logUniform(lateFirstMin, lateFirstMax)
 	times := 1 + d.rng.Uint64N(lateTimesDrawn)
 	if d.alone {
-		times = lateTimesAlone // no other fault waits for its turn, and no time passes between two of these
+		// no other fault is waiting, so avoid the gaps between separate faults
+		times = lateTimesAlone
 	}
 	return DelayedLeader{First: first, Others: first + d.logUniform(lateMoreMin, lateMoreMax),
 		Heard: d.logUniform(lateHeardMin, lateHeardMax), Times: times}

@@ -40,41 +40,44 @@ var deposedLeaders = Family{
 	},
 }
 
-// mergeByTransfer is what a merge needs whose leaders must be on two stores.
+// mergeByTransfer lists the capabilities needed to merge regions whose leaders must be on different
+// stores.
 var mergeByTransfer = slices.Concat([]Capability{needTransfers}, merges.needs)
 
-// DeposedLeader lets a region get another leader while the old one does not hear of it. A leader that serves reads by a
-// lease relies on others not having voted; each variant is a way in which they may have.
+// DeposedLeader makes a region elect a new leader without the old one noticing. A leader that
+// serves lease reads relies on the others not having voted; each variant is a way in which they
+// might have.
 type DeposedLeader struct {
 	// Region is an ordinal among the regions.
 	Region uint64
-	// Transfer asks the leader to hand over, and cuts it off as soon as it has agreed.
+	// Transfer requests a leadership transfer and cuts the leader off as soon as it has accepted.
 	Transfer bool
-	// Merge merges the region into a neighbour that another store leads, the one behind it if Right. As soon as the
-	// region is frozen, its leader hears nothing from other stores, but is heard, so it does not learn of the merge.
-	// With After, a follower in both regions does not learn of it instead: it was cut off for that long before, and
-	// lacks the end of both logs.
+	// Merge merges the region into a neighbor led by another store: the right neighbor if Right is
+	// set. Once the region is frozen, its leader can send but not receive, so it does not learn of
+	// the merge. With After, a follower of both regions misses the merge instead: it is isolated
+	// for that long beforehand, and lacks the end of both logs.
 	Merge, Right bool
-	// Long lets the target's log grow after such a merge, so that the store that was cut off needs a snapshot.
+	// Long grows the target's log after such a merge, so that the isolated store needs a snapshot.
 	Long bool
-	// Late, if above 0, is the delay that everything the leader sends and gets reaches within the time After. Then
-	// other stores do not hear it any more, while their old answers still arrive.
+	// Late, if positive, is a delay on all of the leader's messages, ramped up over the time After.
+	// The leader's outgoing messages are then dropped, while stale responses still arrive.
 	Late time.Duration
-	// After, without Transfer, Merge and Late, is how long one replica is cut off from the leader, so that it asks for
-	// votes but gets none. Then the leader is cut off from all others as well, and these restart: they forget that they
-	// have just heard from it.
+	// After, if Transfer, Merge and Late are unset, is how long one replica is cut off from the
+	// leader, so that it campaigns but gets no votes. The leader is then cut off from the other
+	// replicas too, and they restart, which makes them forget their recent contact with it.
 	After time.Duration
-	// Clients is a mask of the clients that go on talking to the leader. If they only read, the replica misses no
-	// write, and the others refuse it their votes only because they remember the leader.
+	// Clients is a bit mask of the clients that can still reach the leader. If they only read, the
+	// isolated replica misses no writes, so the others withhold their votes only because of the
+	// leader's lease.
 	Clients uint64
 }
 
-// deposedQuiet is how long the last writes of clients may take until every replica has them.
+// deposedQuiet is the time allowed for the clients' last writes to reach every replica.
 const deposedQuiet = 50 * time.Millisecond
 
 func (f DeposedLeader) holdUp() (still, slow time.Duration) { return 0, f.Late }
 
-// Apply does it and leaves the old leader cut off. PD reaches everybody.
+// Apply deposes the leader and returns with it still cut off. PD stays connected to all stores.
 func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if f.Merge {
 		return f.merge(p, t)
@@ -113,7 +116,8 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		joinErrors(err, e)
 }
 
-// merge merges a region whose leader stops hearing others once it has answered that the region is frozen.
+// merge merges a region, and drops messages to its leader once the leader has confirmed that the
+// region is frozen.
 func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	m := Merge{Region: f.Region, Right: f.Right}
 	if r, err := m.prepare(p, t); !r.TookEffect {
@@ -145,8 +149,8 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("region %d merges into region %d, and s%d hears nothing", source.ID, target.ID, source.Leader), nil
 }
 
-// mergeWithout merges a region while one of its stores, which leads neither it nor the target, has heard of nothing for
-// a while.
+// mergeWithout merges a region while a store that leads neither the source nor the target has been
+// isolated for a while.
 func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Region) (Evidence, error) {
 	away := without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader})
 	if len(away) == 0 {
@@ -165,10 +169,11 @@ func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Regio
 	return Evidence{Text: text}, nil
 }
 
-// lengthenBy is how many entries are added to a log at most, and lengthenWithin how long that may take.
+// lengthenBy is the maximum number of entries that lengthen adds, and lengthenWithin is its
+// timeout.
 const lengthenBy, lengthenWithin = 64, 500 * time.Millisecond
 
-// lengthen puts entries into a region's log that change nothing.
+// lengthen appends entries without side effects to a region's log.
 func lengthen(p world.Proc, t Target, region uint64) {
 	end := p.Now().Add(lengthenWithin)
 	for i := 0; i < lengthenBy && p.Now() < end; i++ {
@@ -178,12 +183,13 @@ func lengthen(p world.Proc, t Target, region uint64) {
 	}
 }
 
-// deposedLateSteps is in how many steps a leader becomes late.
+// deposedLateSteps is the number of steps in which the delay is ramped up.
 const deposedLateSteps = 10
 
-// late delays everything that the leader hears. Clients that are cut off from it write elsewhere.
+// late delays all of the leader's messages. Clients that are cut off from it write to the new
+// leader.
 func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) {
-	// With the whole delay at once, nobody would hear anything for so long that the region would elect another leader.
+	// Applying the whole delay at once would cause a silence long enough to trigger an election.
 	for i := time.Duration(1); i <= deposedLateSteps; i++ {
 		if err := capability[LinkQuality](t).DegradeLinks(FamilyOf(f), r.Leader,
 			LinkFault{Delay: f.Late * i / deposedLateSteps}); err != nil {
@@ -194,7 +200,7 @@ func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) 
 	done := capability[LinkQuality](t).RestoreLinks(FamilyOf(f))
 	between([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
-	p.Sleep(f.Late) // that long answers may go on coming in
+	p.Sleep(f.Late) // responses can keep arriving for this long
 	return withoutEffect("s%d, which leads region %d, heard and was heard late, and now is not heard; %d slow", r.Leader,
 		r.ID, done.Delayed), nil
 }
@@ -205,13 +211,16 @@ func cutClients(t Target, mask uint64, from world.NodeID) {
 	cutAll(t, others, []world.NodeID{from})
 }
 
-// How long a replica is cut off before the others restart, and how late a leader hears before it is not heard any more.
+// Bounds on how long a replica is cut off before the others restart, and on the leader's delay
+// before its messages are dropped.
 const (
 	deposedAfterMin, deposedAfterMax = 200 * time.Millisecond, 2500 * time.Millisecond
 	deposedLateMin, deposedLateMax   = 500 * time.Millisecond, 2500 * time.Millisecond
-	// For how long a follower hears nothing before a merge. With more it lacks so much that regions do not merge.
+	// Bounds on how long a follower is isolated before a merge. Any longer, and it lags too far for
+	// the merge to proceed.
 	deposedAwayMin, deposedAwayMax = 10 * time.Millisecond, 800 * time.Millisecond
-	// For how long a deposed leader hears its successor before it loses power: a few messages, and a few fsyncs.
+	// Bounds on the time between a deposed leader reconnecting and losing power: a few messages and
+	// fsyncs.
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
@@ -238,21 +247,22 @@ func drawDeposedLeader(d *generator) Fault {
 	f := DeposedLeader{Region: d.region(), After: d.logUniform(d.spread(deposedAfterMin, deposedAfterMax)),
 		Clients: d.mask(d.opts.Clients)}
 	if d.rng.IntN(4) != 0 {
-		// Workloads that have readers have them first.
+		// In workloads with read-only clients, those are the first clients.
 		f.Clients = 1 + d.rng.Uint64N(3)
 	}
 	return f
 }
 
-// IsolatedNewVoter leaves a region to a voter that half of the others have never heard of: they are cut off while it
-// joins, and then left alone with it. Only the newcomer has all entries, so only it can be elected, and they must vote
-// for a peer that is no member as far as they know.
+// IsolatedNewVoter makes a region depend on a voter that half of the others do not know: they are
+// cut off while it joins, and then partitioned together with it. Only the new voter has all
+// entries, so only it can be elected, and the others must vote for a peer that is not in their
+// configuration.
 type IsolatedNewVoter struct {
 	// Region is an ordinal among the regions.
 	Region uint64
 }
 
-// Apply leaves the former leader's side cut off.
+// Apply returns with the former leader's side still cut off.
 func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	r, ok := ledRegion(t, f.Region)
 	if !ok {
@@ -277,7 +287,7 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	if !changed {
 		return Evidence{Text: names(t, behind) + fmt.Sprintf(" cut off, and region %d is not out of its joint configuration", r.ID)}, nil
 	}
-	p.Sleep(deposedQuiet) // until the newcomer knows that it is a voter
+	p.Sleep(deposedQuiet) // until the new peer learns that it is a voter
 	left := append(behind, comes)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))

@@ -8,33 +8,36 @@ import (
 	"ordeal/world"
 )
 
-// Tail cuts a leader off with some clients, whose writes it appends to its log until another leader is elected. Then it
-// hears the new leader, has to give up more entries than it gets in their place, and loses power right after that.
+// Tail isolates a leader together with some clients, whose writes it appends to its log until a new
+// leader is elected. It is then reconnected, must truncate more entries than it receives in their
+// place, and loses power immediately afterward.
 type Tail struct {
 	// Region is an ordinal among the regions.
 	Region uint64
-	// Clients is a mask of the clients that reach only the old leader. The others reach no store, so the new leader has
-	// little to write.
+	// Clients is a bit mask of the clients that can reach only the old leader. The others reach no
+	// store, so the new leader has little to write.
 	Clients uint64
-	// After is the time between giving up its entries and losing power.
+	// After is the time between the truncation and the power loss.
 	After time.Duration
-	// Asks lets the old leader hear all but the new one instead. It asks for votes then, with the longest log, whose end
-	// is of the earliest term. Once it has, the new leader is cut off, and the others need one.
+	// Asks instead reconnects the old leader to all but the new one. It then campaigns with the
+	// longest log but the oldest last term. Once it has done so, the new leader is cut off, and the
+	// others must hold an election.
 	Asks bool
 }
 
-// tailMax is how long another leader is waited for, with a look every tailLook.
+// tailMax is the time to wait for a new leader, and tailLook is the polling interval.
 const (
 	tailMax  = 4 * time.Second
 	tailLook = 5 * time.Millisecond
-	// conflictMax is how long the old leader may take to hear of it, with a look every conflictLook.
+	// conflictMax is the time to wait for the old leader's log conflict, and conflictLook is the
+	// polling interval.
 	conflictMax  = time.Second
 	conflictLook = 500 * time.Microsecond
-	// asksMax is how long it may take to ask for votes.
+	// asksMax is the time to wait for the old leader to campaign.
 	asksMax = 2 * time.Second
 )
 
-// Apply does all of it.
+// Apply isolates, reconnects and restarts the leader.
 func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 	r, ok := ledRegion(t, f.Region)
 	if !ok {
@@ -79,24 +82,25 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("region %d passed to s%d; s%d restarted%s", r.ID, next, old, lost.evidence()), err
 }
 
-// tailEntries is how many entries a leader gets that does not know that nobody else has them. Clients' writes wait for
-// each other.
+// tailEntries is the number of unreplicated entries added to the leader's log. Client writes would
+// not suffice, because they wait for each other.
 const tailEntries = 2
 
-// lengthen gives a region's leader entries while no follower gets any, and all hear it.
+// lengthen appends entries to the leader's log while replication, but not heartbeats, is held.
 func (f Tail) lengthen(p world.Proc, t Target, region uint64) {
 	capability[HeldMessages](t).HoldMessages(Held{Kind: HeldLog, Region: region})
 	for range tailEntries {
-		_ = capability[Health](t).Check(p, region) // it is never answered
+		_ = capability[Health](t).Check(p, region) // always times out
 	}
-	capability[HeldMessages](t).ReleaseMessages() // into links that are cut before anything arrives
+	capability[HeldMessages](t).ReleaseMessages() // the links are cut before anything is delivered
 }
 
-// ask leaves the region to the old leader and its other followers.
+// ask leaves the region to the old leader and the remaining followers.
 func (f Tail) ask(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
-	awaitState(p, t, "long-old-log", region, asksMax, func() { // clients still write to the old one only
+	awaitState(p, t, "long-old-log", region, asksMax, func() {
+		// clients still write only to the old leader
 		uncutAll(t, []world.NodeID{old}, others)
 	})
 	healNetwork(t)
@@ -104,7 +108,7 @@ func (f Tail) ask(p world.Proc, t Target, region uint64, old, next world.NodeID)
 	return withoutEffect("region %d passed to s%d, which is cut off, and s%d wants it back", region, next, old), nil
 }
 
-// awaitState does something and waits a while until a region comes to a state.
+// awaitState calls do and then waits up to within for a region to reach a state.
 func awaitState(p world.Proc, t Target, state string, region uint64, within time.Duration, do func()) {
 	states, ok := As[StateWatch](t)
 	if !ok {
@@ -115,7 +119,7 @@ func awaitState(p world.Proc, t Target, state string, region uint64, within time
 	forget, err := states.Await(Condition{State: state}, region, func(world.Proc, Match) { seen = true })
 	do()
 	if err != nil {
-		return // this target does not show that state
+		return // the target does not report this state
 	}
 	if !waitUntil(p, within, conflictLook, func() bool { return seen }) {
 		forget()

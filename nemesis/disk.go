@@ -23,13 +23,13 @@ var diskFaults = Family{
 	},
 }
 
-// Disk gives the disks of some nodes trouble.
+// Disk injects a fault into the disks of some nodes.
 type Disk struct {
 	Nodes NodeSelector
 	DiskFault
 }
 
-// Apply begins.
+// Apply injects the fault, which lasts until it is healed.
 func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {
@@ -51,7 +51,8 @@ func (f Disk) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: "disk of " + f.Nodes.names(t, nodes)}, nil
 }
 
-// healDisks ends all trouble and starts every node that is down. The disk operations that were touched are the evidence.
+// healDisks clears all disk faults and restarts every node that is down. The evidence is the number
+// of affected disk operations.
 func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	touched := capability[Disks](t).HealDisks()
 	r := Evidence{TookEffect: touched > 0, Text: Plural(touched, "disk operation") + " slow, held or refused"}
@@ -60,14 +61,14 @@ func healDisks(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return r.and(up).and(pds), joinErrors(err, e)
 }
 
-// fsyncMin and fsyncMax bound by how much an fsync takes longer.
+// fsyncMin and fsyncMax bound the extra latency of a slow fsync.
 const fsyncMin, fsyncMax = time.Millisecond, 500 * time.Millisecond
 
 func drawDisk(d *generator) Fault {
 	f := Disk{Nodes: d.victims(4)}
 	kinds := []float64{3, 2, 2, 2, 1, 1}
 	if d.downMax() == 0 {
-		kinds = kinds[:3] // none that takes the node down
+		kinds = kinds[:3] // exclude the kinds that take the node down
 	}
 	switch d.weighted(kinds) {
 	case 0:

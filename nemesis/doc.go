@@ -1,22 +1,24 @@
-// Package nemesis hurts a system on purpose: it draws a schedule of faults from a seed, carries it out, and collects
-// evidence that each fault took effect.
+// Package nemesis injects faults into a system. It generates a schedule of faults from a seed,
+// executes it, and collects evidence that each fault took effect.
 //
-// # Any system
+// # Targets
 //
-// A system becomes a [Target] with four methods: it names its nodes, crashes them and starts them again. With further
-// powers, such as [Links] that can be cut, come further faults. A fault that needs a power which the target lacks is
-// left out, with the reason.
+// A system becomes a [Target] by implementing four methods, which list its nodes, report whether
+// one is up, and crash and restart them. Optional capabilities, such as [Links], enable further
+// faults. A fault that needs a capability which the target lacks is skipped, and the reason is
+// recorded.
 //
-//	schedule := nemesis.DrawFor(rng, nemesis.Families(), 30*time.Second, target)
+//	schedule := nemesis.GenerateFor(rng, nemesis.Families(), 30*time.Second, target)
 //	records := nemesis.Run(p, target, schedule, 30*time.Second, nil)
 //	_, err := nemesis.HealAll(p, target)
 //
-// # A fault is a value
+// # Faults are values
 //
-// A [Fault] prints as its source text, and the text parses back to the same value, so a schedule can be stored, edited,
-// shrunk and run again. What is done and to whom are separate: a [Selector] such as leader(3) is looked up when the
-// fault strikes. Everything random is drawn together with the schedule and stands in its text as a literal number.
-// Carrying out a schedule draws nothing.
+// A [Fault] has a text form that parses back to the same value, so a schedule can be stored,
+// edited, shrunk and replayed. The action is separate from the nodes it affects: a [Selector] such
+// as leader(3) is resolved when the fault is injected. All random choices are made when the
+// schedule is generated, and appear in its text as literal numbers. Executing a schedule uses no
+// randomness.
 //
-// docs/faults.md has the text of schedules, and all faults.
+// docs/faults.md describes the schedule syntax and all faults.
 package nemesis

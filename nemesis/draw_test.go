@@ -71,7 +71,8 @@ func TestDrawIsVariedAndBounded(t *testing.T) {
 	require.InDelta(t, 0.25, float64(clientsCut)/float64(isolated), 0.1)
 }
 
-// TestDrawKeepsAMajorityUp adds up, at the start of each fault, what the schedule could have taken down.
+// TestDrawKeepsAMajorityUp checks, at the start of each fault, that the active faults cannot take
+// down a majority.
 func TestDrawKeepsAMajorityUp(t *testing.T) {
 	t.Parallel()
 	for _, stores := range []int{3, 4, 5, 9} {
@@ -135,7 +136,8 @@ func TestDrawForShortRuns(t *testing.T) {
 	}
 }
 
-// TestDrawForAPDOfOne: whatever is done to it is done to all of it, and it can't be cut off from itself.
+// TestDrawForAPDOfOne checks that faults on a single-member PD target all of it, and never
+// partition it internally.
 func TestDrawForAPDOfOne(t *testing.T) {
 	t.Parallel()
 	families, err := ParseFamilies("pd-kill,pd-partition,pd-leader-transfer")
@@ -162,7 +164,8 @@ func TestDrawForAPDOfOne(t *testing.T) {
 	}
 }
 
-// TestDrawAimsAtBusyRegions: of thousands of regions, those in which clients work are hit, and others too.
+// TestDrawAimsAtBusyRegions checks that, among thousands of regions, faults hit both those that
+// clients use and others.
 func TestDrawAimsAtBusyRegions(t *testing.T) {
 	t.Parallel()
 	busy, others, far := 0, 0, 0
@@ -188,7 +191,8 @@ func TestDrawAimsAtBusyRegions(t *testing.T) {
 	require.InDelta(t, others-far, far, float64(others)/2)
 }
 
-// TestDrawWhereThereIsNoRoom: where every store holds every region, a schedule has a fault that needs no further store.
+// TestDrawWhereThereIsNoRoom checks that, if every store holds every region, a schedule includes a
+// fault that needs no spare store.
 func TestDrawWhereThereIsNoRoom(t *testing.T) {
 	t.Parallel()
 	changed := 0
@@ -214,7 +218,8 @@ func TestDrawWhereThereIsNoRoom(t *testing.T) {
 	require.Positive(t, changed)
 }
 
-// TestFewFaultsDoSomething: where there are few faults, one of them does something whatever the cluster is at.
+// TestFewFaultsDoSomething checks that a short schedule includes a fault that takes effect in any
+// cluster state.
 func TestFewFaultsDoSomething(t *testing.T) {
 	t.Parallel()
 	few := 0
@@ -241,7 +246,8 @@ func TestFewFaultsDoSomething(t *testing.T) {
 	}
 }
 
-// TestDrawForLongRuns: faults come until the end of a run, however long, and not more of them than a schedule may have.
+// TestDrawForLongRuns checks that faults continue to the end of a long run without exceeding the
+// schedule's size limit.
 func TestDrawForLongRuns(t *testing.T) {
 	t.Parallel()
 	for _, d := range []time.Duration{time.Hour, 24 * time.Hour} {

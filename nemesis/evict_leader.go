@@ -14,14 +14,14 @@ var evictions = Family{
 	forms: []form{{text: "evict-leader {Nodes}", is: EvictLeader{}, about: "PD takes all leaders from that store, and gives it none"}},
 }
 
-// EvictLeader tells PD to take all leaders from a store, as operators do before an upgrade. Until
-// that ends, the balancing of leaders must give it none.
+// EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
+// Until the fault ends, leader balancing must not assign it any.
 type EvictLeader struct {
-	// Nodes names the store. Of several, it is the first that was not told to leave.
+	// Nodes selects the store: the first selected one that is not being decommissioned.
 	Nodes Selector
 }
 
-// Apply tells PD. Its consent is the evidence.
+// Apply sends the request to PD. PD's acceptance counts as the effect.
 func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	store, why := f.Nodes.staying(t)
 	if why != "" {
@@ -34,15 +34,15 @@ func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("s%d must lead nothing from now on; it led %s", store, Plural(led, "region")), nil
 }
 
-// How long a heal goes on asking PD, which may have no leader, with a pause between two attempts; and
-// that of everything.
+// Timeouts for ending evictions, in a single heal and in HealAll, and the pause between attempts.
+// PD may have no leader at first.
 const (
 	allowLeadersWithin    = time.Second
 	allowLeadersAllWithin = 10 * time.Second
 	allowLeadersPause     = 200 * time.Millisecond
 )
 
-// allowLeaders is part of the heal of everything as well, where the target may lack the power.
+// allowLeaders ends all evictions. HealAll also calls it, so the target may lack the capability.
 func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error) {
 	evictions, ok := As[Evictions](t)
 	if !ok {
@@ -63,7 +63,7 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 	}
 }
 
-// drawEvictLeader mostly chooses a store that leads something.
+// drawEvictLeader usually selects a store that leads a region.
 func drawEvictLeader(d *generator) Fault {
 	if d.rng.IntN(3) == 0 {
 		return EvictLeader{d.store()}

@@ -6,7 +6,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// A schedule is text that can be stored, edited and run again.
+// A schedule is text that can be stored, edited and replayed.
 func ExampleParseSchedule() {
 	schedule, err := nemesis.ParseSchedule(`
 +1.0s for 0.8s partition isolate(leader(0))  # cut the leader off

@@ -14,7 +14,7 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the list of faults in docs/faults.md anew")
 
-// TestFaultsPage: docs/faults.md has what the families say.
+// TestFaultsPage checks that docs/faults.md matches the families' descriptions.
 func TestFaultsPage(t *testing.T) {
 	t.Parallel()
 	const page, first, next = "../docs/faults.md", "- **`partition`**", "\n## Workloads"
@@ -47,7 +47,7 @@ func faultsList() string {
 	return b.String()
 }
 
-// usage prints the text of a form for people.
+// usage formats a form's syntax for the documentation.
 func usage(of reflect.Type, parts []part) (text string) {
 	names := map[reflect.Type]string{
 		reflect.TypeFor[Selector](): "STORES", reflect.TypeFor[PDSelector](): "MEMBERS", reflect.TypeFor[NodeSelector](): "NODES",

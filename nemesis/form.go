@@ -10,38 +10,40 @@ import (
 	"time"
 )
 
-// form is one way to write a fault. Its text prints, reads and documents the fault:
+// form is one syntactic form of a fault. Its text is a template that is used to print, parse and
+// document the fault:
 //
 //	joint region({Region}) {From}->{To} swaps({Swaps}) [explicit]
 //
-// {Field} is a field of the fault. Behind a colon stands what it may be: 1..8, 0x0.. (any mask), 1ns..1h, or one of some
-// words, left|right. What stands in brackets is left out if its fields are as in the example; a word alone there is the
-// name of a field that is true.
+// {Field} refers to a field of the fault. A colon introduces its valid values: 1..8, 0x0.. (any
+// mask), 1ns..1h, or a list of words such as left|right. A group in brackets is omitted if its
+// fields equal those of the prototype. A lone word in brackets names a boolean field.
 type form struct {
 	text string
-	// is has the fields that the text does not name.
+	// is holds the prototype, which supplies the fields that text does not mention.
 	is Fault
-	// needs are the capabilities that a target must have; nodes and faults in the fault may need more.
+	// needs lists the capabilities that the form requires. Selectors and nested faults may require
+	// more.
 	needs []Capability
 	takes takes
-	// about says what the fault does, for docs/faults.md.
+	// about describes the form for docs/faults.md.
 	about string
 
 	family *Family
 	parts  []part
 }
 
-// part is a piece of a form's text.
+// part is a token of a form's text.
 type part struct {
 	text  string
-	field []int  // the field that stands here, or that says whether the group does
-	may   string // what it may be
-	group []part // what may be left out
+	field []int  // index of the field to print, or of the boolean that enables the group
+	may   string // valid values of the field
+	group []part // contents of an optional group
 }
 
 var partPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-\w+)*|->| |[^\w\s]`)
 
-// partsOf takes the text of a form to pieces, for faults of a type.
+// partsOf tokenizes a form's text for faults of the given type.
 func partsOf(text string, of reflect.Type) (parts []part) {
 	for _, m := range partPattern.FindAllStringSubmatch(text, -1) {
 		p := part{text: m[0], may: m[2]}
@@ -70,8 +72,9 @@ func fieldOf(of reflect.Type, path string) (index []int) {
 	return index
 }
 
-// formOf returns the form of a fault: the first whose example is like it in all that the text does not name. A fault
-// that is not complete, such as one that will get its time later, may have fields that are not what they may be.
+// formOf returns the first form whose prototype equals f in all fields that its text does not
+// mention. An incomplete fault, such as one whose duration is chosen later, may have fields outside
+// their valid range.
 func formOf(f Fault) *form {
 	v := reflect.ValueOf(f)
 	var unfinished *form
@@ -93,7 +96,7 @@ func formOf(f Fault) *form {
 	return unfinished
 }
 
-// needsOf returns the powers that a target must have for a fault, for its nodes, and for the fault in it.
+// needsOf returns the capabilities required by a fault, its selectors and any nested fault.
 func needsOf(f Fault) (needs []Capability) {
 	m := formOf(f)
 	needs = slices.Concat(m.family.needs, m.needs)
@@ -108,7 +111,7 @@ func needsOf(f Fault) (needs []Capability) {
 	return needs
 }
 
-// setFields copies the fields that parts name, and says whether each is what it may be.
+// setFields copies the fields named in parts and reports whether all are within their valid ranges.
 func setFields(to, from reflect.Value, parts []part) bool {
 	complete := true
 	for _, p := range parts {
@@ -124,13 +127,13 @@ func setFields(to, from reflect.Value, parts []part) bool {
 	return complete
 }
 
-// Text is the source text of a fault; ParseFault reads it back.
+// Text returns the text form of a fault. It is the inverse of [ParseFault].
 func Text(f Fault) string {
 	m := formOf(f)
 	return textOf(reflect.ValueOf(f), reflect.ValueOf(m.is), m.parts)
 }
 
-// textOf prints parts of a fault. What is like the example is left out where it may be.
+// textOf formats the given parts of a fault, omitting optional groups that equal the prototype.
 func textOf(f, is reflect.Value, parts []part) (text string) {
 	for _, p := range parts {
 		switch {
@@ -174,7 +177,7 @@ func fieldText(v reflect.Value, may string) string {
 	return fmt.Sprint(v.Interface())
 }
 
-// ParseFault reads what Text prints. An error names the column and what is allowed there.
+// ParseFault parses the output of [Text]. An error gives the column and the expected input.
 func ParseFault(text string) (Fault, error) {
 	s := &scanner{text: currentParts(text)}
 	f, ok := s.fault()
@@ -184,7 +187,7 @@ func ParseFault(text string) (Fault, error) {
 	return f, nil
 }
 
-// fault reads a fault up to the end of the text.
+// fault parses a fault that extends to the end of the text.
 func (s *scanner) fault() (Fault, bool) {
 	s.space()
 	start := s.pos
@@ -206,7 +209,7 @@ func (s *scanner) fault() (Fault, bool) {
 	return nil, false
 }
 
-// read fills in a fault.
+// read parses parts into the fields of f.
 func (s *scanner) read(f reflect.Value, parts []part) bool {
 	for _, p := range parts {
 		start := s.pos
@@ -234,7 +237,7 @@ func (s *scanner) read(f reflect.Value, parts []part) bool {
 	return true
 }
 
-// field reads a field, which may be something.
+// field parses a field whose valid values are may.
 func (s *scanner) field(v reflect.Value, may string) bool {
 	switch to := v.Addr().Interface().(type) {
 	case *uint64:
@@ -261,7 +264,8 @@ func (s *scanner) field(v reflect.Value, may string) bool {
 	return true
 }
 
-// nestedFault reads a fault in another one, which must not wait in turn, and may have to be done in an instant.
+// nestedFault parses a fault within another. It must not be a When and, if may is set, must be
+// instantaneous.
 func (s *scanner) nestedFault(to *Fault, may string) (ok bool) {
 	start, was := s.pos, s.nested
 	s.nested = true

@@ -31,7 +31,8 @@ func TestFromBytes(t *testing.T) {
 	require.Equal(t, first[0], two[0], "what follows changes nothing")
 }
 
-// Whatever the bytes, the schedule is one that Draw could have drawn: its text is read back, and it ends in time.
+// TestFromBytesKeepsPromises checks that any input yields a schedule that round-trips through its
+// text and ends in time.
 func TestFromBytesKeepsPromises(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-// TestTroubles: what faults of single nodes do, and what they tell of it.
+// TestTroubles checks the commands and the evidence of single-node faults.
 func TestTroubles(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
@@ -43,8 +43,8 @@ func TestTroubles(t *testing.T) {
 	}
 }
 
-// A store that hears late for a while, while it restarts or is about to lose a region, does not end what another fault
-// does to links.
+// TestBadLinksAreOfAFamily checks that a fault which temporarily delays a store's messages does not
+// clear another family's link faults.
 func TestBadLinksAreOfAFamily(t *testing.T) {
 	t.Parallel()
 	for _, other := range []string{"+2s restart loop store(2) times(1) late(0.100s)", "+2s for 1s deposed-leader late(0.100s) region(0) clients=0x1 after 0.100s"} {
@@ -56,7 +56,8 @@ func TestBadLinksAreOfAFamily(t *testing.T) {
 	}
 }
 
-// What touched nothing took no effect.
+// TestTroublesThatNobodyNotices checks that a fault which affected nothing does not count as having
+// taken effect.
 func TestTroublesThatNobodyNotices(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
@@ -80,7 +81,8 @@ func TestTroublesFindTheirVictimsDown(t *testing.T) {
 	}
 }
 
-// A restart never leaves less than a majority of the stores.
+// TestRestartSparesTheMajority checks that a restart never leaves less than a majority of the
+// stores up.
 func TestRestartSparesTheMajority(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
@@ -89,7 +91,7 @@ func TestRestartSparesTheMajority(t *testing.T) {
 	require.Empty(t, f.calls)
 }
 
-// cutsOf returns whom each store can't reach, both ways.
+// cutsOf returns the stores that each store cannot reach, and checks that the cuts are symmetric.
 func cutsOf(t *testing.T, f *fakeTarget) map[world.NodeID][]world.NodeID {
 	cuts := map[world.NodeID][]world.NodeID{}
 	for _, a := range f.stores {
@@ -136,7 +138,7 @@ func TestShapesOfPartitions(t *testing.T) {
 	require.Equal(t, "a ring needs 4 stores, there are 3", r.Skipped)
 }
 
-// While links flap they are cut and whole in turn.
+// TestFlapsTakeTime checks that flapping links alternate between cut and restored over time.
 func TestFlapsTakeTime(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)

@@ -10,13 +10,16 @@ var otherClusters = Family{
 		about: "the region's stores hear of newer peers and of their removal, and PD of a newer epoch, all from another cluster"}},
 }
 
-// OtherClusters is the power to send what a node of another cluster would send if it had this cluster's addresses.
+// OtherClusters is implemented by targets that can send the messages of a foreign node which was
+// misconfigured with this cluster's addresses.
 type OtherClusters interface {
-	// SendAsOtherCluster sends messages about a region from the address of its leader, and returns their number.
+	// SendAsOtherCluster sends messages about a region from its leader's address, and returns the
+	// number sent.
 	SendAsOtherCluster(r Region) int
 }
 
-// OtherCluster has a node of another cluster talk to the stores of a region and to PD. They must ignore it.
+// OtherCluster sends messages from another cluster to a region's stores and to PD, which must
+// ignore them.
 type OtherCluster struct {
 	// Region is an ordinal among the regions.
 	Region uint64

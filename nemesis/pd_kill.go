@@ -13,10 +13,10 @@ var pdKills = Family{
 	},
 }
 
-// KillPD takes the power from PD members.
+// KillPD cuts the power of PD members.
 type KillPD struct{ Nodes PDSelector }
 
-// Apply crashes the members that are up.
+// Apply crashes the selected members that are up.
 func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
 	up, why := (NodeSelector{PD: true, Members: f.Nodes}).resolve(t)
 	if why != "" {
@@ -28,7 +28,7 @@ func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
 // restartPDs starts every member that is down.
 func restartPDs(t Target) (Evidence, error) { return restartAll(t, pdsOf(t), pdNames) }
 
-// drawKillPD takes the disk as well, one time in wipePDOdds, where others can go on.
+// drawKillPD also wipes the disk one time in wipePDOdds, if the other members can form a quorum.
 func drawKillPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.rng.IntN(wipePDOdds) == 0 {
 		return WipePD{d.member(3, 2, 0)}
@@ -38,14 +38,14 @@ func drawKillPD(d *generator) Fault {
 
 const wipePDOdds = 6
 
-// WipePD takes the disk from a PD member, which then starts with an empty one. It has forgotten
-// its votes, so it must take no part in the group any more. The others go on without it.
+// WipePD restarts a PD member with an empty disk. The member has lost its votes, so it must no
+// longer participate in the group. The others continue without it.
 type WipePD struct {
-	// Nodes names the member. Of several, it is the first.
+	// Nodes selects the member. If it selects several, the first is used.
 	Nodes PDSelector
 }
 
-// Apply takes the disk. That it is gone is the evidence.
+// Apply wipes the disk, which counts as the effect.
 func (f WipePD) Apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {

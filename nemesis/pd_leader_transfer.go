@@ -25,19 +25,19 @@ var pdTransfers = Family{
 	lacks: "2 members of the placement driver, there is 1",
 }
 
-// TransferPD makes the leader of PD hand over to another member.
+// TransferPD transfers PD's leadership to another member.
 type TransferPD struct {
-	// To is an ordinal among the members that are up and do not lead.
+	// To is an ordinal among the running followers.
 	To uint64
-	// Unheard cuts that member off from the leader for a while: it never learns that it should lead, and until the
-	// leader gives up, it can write nothing.
+	// Unheard temporarily drops the leader's messages to the transferee. The transferee never
+	// campaigns, and the leader cannot write until it aborts the transfer.
 	Unheard bool
 }
 
-// unheardFor is how long that lasts: about an election timeout.
+// unheardFor is the duration of that cut, about one election timeout.
 const unheardFor = 400 * time.Millisecond
 
-// Apply asks for the transfer and waits a little for the new leader to show.
+// Apply requests the transfer and waits briefly for the new leader.
 func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
 	before := pdLeader(t)
 	if before == 0 {
@@ -84,7 +84,8 @@ func transferUnheard(p world.Proc, t Target, from, to world.NodeID) (Evidence, e
 
 const renewPDOdds = 3
 
-// drawTransferPD replaces a member, one time in renewPDOdds, where others can go on and the target is able to.
+// drawTransferPD replaces a member instead, one time in renewPDOdds, if the target supports it and
+// the other members can form a quorum.
 func drawTransferPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.opts.missing(ReplacePDMember{}) == "" && d.rng.IntN(renewPDOdds) == 0 {
 		return ReplacePDMember{d.member(1, 2, 0)}
@@ -92,15 +93,14 @@ func drawTransferPD(d *generator) Fault {
 	return TransferPD{To: d.ordinal(), Unheard: d.rng.IntN(3) == 0}
 }
 
-// ReplacePDMember replaces a PD member by a new one: that one joins, and when it has a vote, the other one
-// is removed for good.
+// ReplacePDMember adds a new PD member and, once it is a voter, permanently removes an old one.
 type ReplacePDMember struct {
-	// Nodes names the member that leaves. Of several, it is the first.
+	// Nodes selects the member to remove. If it selects several, the first is used.
 	Nodes PDSelector
 }
 
-// Apply begins it, and waits a little for its end. Other faults may keep the members from agreeing; then it ends when
-// everything is healed.
+// Apply starts the replacement and waits briefly for it to finish. If other faults prevent
+// consensus, it finishes after all faults are healed.
 func (f ReplacePDMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {
@@ -121,16 +121,16 @@ func (f ReplacePDMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("%s left the placement driver for a new member", left), nil
 }
 
-// RemovePDMembers is the order of a careless administrator: a PD member is to leave for good, whoever else is
-// down, and no other one comes in its place. PD may refuse.
+// RemovePDMembers simulates a careless administrator, who requests the permanent removal of a PD
+// member even if others are down, and adds no replacement. PD may reject the request.
 type RemovePDMembers struct {
-	// Nodes names the member. Of several, it is the first.
+	// Nodes selects the member. If it selects several, the first is used.
 	Nodes PDSelector
-	// Twice orders the same of the next member, without waiting for an answer.
+	// Twice also requests the removal of the next member, without waiting for the first response.
 	Twice bool
 }
 
-// Apply gives the order. That a member has left is the evidence.
+// Apply requests the removal. The fault takes effect if a member is removed.
 func (f RemovePDMembers) Apply(p world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {
@@ -150,18 +150,18 @@ func (f RemovePDMembers) Apply(p world.Proc, t Target) (Evidence, error) {
 }
 
 const (
-	// carelessGap is the mean time between two orders of careless administrators, and one run in carelessOdds has some.
+	// carelessGap is the mean time between removal requests. One run in carelessOdds has them.
 	carelessGap  = 3 * time.Second
 	carelessOdds = 2
-	// carelessStream tells their chance from that of other faults.
+	// carelessStream separates their random stream from that of other faults.
 	carelessStream = 0xca4e1e55
-	// A member that is missing is so for that long, and the order comes at any time of it, before a leader may have
-	// noticed.
+	// Bounds on how long another member is unavailable. The request may come at any point in that
+	// time, even before the leader has noticed.
 	missingMin, missingMax = time.Second, 3 * time.Second
 )
 
-// pdRemovals has PD members told to leave, mostly while another one is missing. Such orders come on
-// top of all other faults; others is how many these are.
+// pdRemovals generates removals of PD members, mostly while another member is unavailable. They are
+// added on top of the other faults, of which there are others.
 func (d *generator) pdRemovals(asked []Family, others int) (s Schedule) {
 	for _, name := range []string{pdKills.Name, pdTransfers.Name} {
 		if !slices.ContainsFunc(asked, func(f Family) bool { return f.Name == name }) {
@@ -182,7 +182,8 @@ func (d *generator) pdRemovals(asked []Family, others int) (s Schedule) {
 	return s
 }
 
-// order draws an order, and what makes it dangerous: another member that is missing.
+// order generates a removal request and, usually, a fault that makes it dangerous by making another
+// member unavailable.
 func (d *generator) order(at time.Duration) (s Schedule) {
 	n := d.ordinal()
 	missing, order := Entry{}, RemovePDMembers{PDSelector{PDAny, n + 1 + d.rng.Uint64N(2)}, d.rng.IntN(4) == 0}

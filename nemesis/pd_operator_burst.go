@@ -13,10 +13,10 @@ var pdOperatorBursts = Family{
 		about: "PD gets so many operators at once; which, follows from PICK"}},
 }
 
-// OrderKind is what PD is asked to do with a region.
+// OrderKind is a kind of PD operator.
 type OrderKind uint8
 
-// The kinds of orders.
+// The kinds of operators.
 const (
 	OrderLead OrderKind = iota
 	OrderMove
@@ -27,27 +27,29 @@ const (
 	orderKinds
 )
 
-// Order is something that PD is asked to do with a region; which of the rest it needs depends on the kind.
+// Order is a request for a PD operator on a region. Which other fields are used depends on Kind.
 type Order struct {
 	Kind   OrderKind
 	Region uint64
-	// To is the store that is to lead it, or to have its peer on From.
+	// To is the store that should become leader, or receive the peer that is on From.
 	From, To world.NodeID
-	// Into is the region that it is to become part of.
+	// Into is the target region of a merge.
 	Into uint64
 }
 
-// PDOperatorBurst orders many operators of PD, all at once.
+// PDOperatorBurst requests many PD operators at once.
 type PDOperatorBurst struct {
-	// Orders is how many, and Pick which: everything that an order consists of follows from the two of them.
+	// Orders is the number of requests, and Pick seeds their content. Together they fully determine
+	// the burst.
 	Orders, Pick uint64
 }
 
-// stormMax is how many orders a storm may have, and stormSilent after how many that were not answered it is over.
+// burstMax is the maximum number of requests in a burst. A burst is aborted after burstSilent
+// timeouts.
 const burstMax, burstSilent = 64, 2
 
-// Apply gives the orders. PD refuses orders that are dangerous or conflict with others. That it began
-// some is the evidence.
+// Apply sends the requests. PD rejects those that are unsafe or conflict with others. The fault
+// takes effect if PD starts any operator.
 func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	if d := unrepaired(t); len(d) > 0 {
 		return skipped("the damage on s%d is not repaired yet", d[0].Store)
@@ -83,14 +85,14 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("%d of %s begun, the first: %s", begun, Plural(f.Orders, "order"), first), nil
 }
 
-// order is the i-th order of the storm.
+// order returns the i-th request of the burst.
 func (f PDOperatorBurst) order(t Target, i uint64) (o Order, ok bool) {
 	regions, stores := regionsOf(t), without(storesOf(t), leavingOf(t))
 	if len(regions) == 0 || len(stores) == 0 {
 		return o, false
 	}
 	n := f.Pick<<8 + i
-	dice := func(below int) int { // SplitMix64: the same numbers in the same way, and nothing is drawn
+	dice := func(below int) int { // SplitMix64, so that the choices depend only on Pick and i
 		n += 0x9e3779b97f4a7c15
 		z := n
 		z = (z ^ z>>30) * 0xbf58476d1ce4e5b9
@@ -118,7 +120,7 @@ func (f PDOperatorBurst) order(t Target, i uint64) (o Order, ok bool) {
 	return o, true
 }
 
-// stormOrders is the most orders that are drawn.
+// burstOrders is the maximum number of requests in a generated burst.
 const burstOrders = 32
 
 func drawPDOperatorBurst(d *generator) Fault {

@@ -16,19 +16,21 @@ var pdPartitions = Family{
 	},
 }
 
-// PDPartition cuts PD members off from other members, from stores, or from both. Clients reach
-// everybody, so they may go on asking a member that does not lead any more.
+// PDPartition separates PD members from other members, from stores, or from both. Clients stay
+// connected to all, so they may keep querying a deposed leader.
 type PDPartition struct {
 	Nodes PDSelector
-	// Members cuts them off from the other members, or, if they are all, every member from every other one.
+	// Members separates the selected members from the others or, if all are selected, from each
+	// other.
 	Members bool
-	// Stores is a mask of the stores that they are cut off from.
+	// Stores is a bit mask of the stores that they are separated from.
 	Stores uint64
-	// OneWay loses only what they say; what is said to them arrives.
+	// OneWay drops only the messages that the selected members send.
 	OneWay bool
 }
 
-// Apply cuts the links. Whether that mattered is known only when messages have been lost: the runner counts them.
+// Apply cuts the links. The fault takes effect only if messages are dropped, which the runner
+// counts.
 func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.resolve(t)
 	if why != "" {
@@ -55,8 +57,8 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: text}, nil
 }
 
-// drawPDPartition mostly cuts a leader off from the other members: it is deposed, and clients and some stores go on
-// asking it.
+// drawPDPartition usually separates the leader from the other members, so that it is deposed while
+// clients and some stores keep querying it.
 func drawPDPartition(d *generator) Fault {
 	f := PDPartition{Nodes: d.member(4, 2, 1)}
 	f.Members = d.opts.PDs > 1 && d.rng.IntN(4) > 0

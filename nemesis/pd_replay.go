@@ -14,17 +14,17 @@ var pdReplays = Family{
 		about: "of the messages between stores and PD, so many percent are late and overtaken, come twice, or bring a much older one along. Delays are up to TIME"}},
 }
 
-// PDReplay tampers with what stores and PD tell each other: reports that are late, doubled, in the
-// wrong order, or older than the last split, and orders that come twice and late.
+// PDReplay tampers with the messages between stores and PD. Heartbeats arrive late, twice, out of
+// order, or from before the last split, and PD's commands arrive late or twice.
 type PDReplay struct{ LinkFault }
 
-// Apply begins.
+// Apply starts tampering until the fault is healed.
 func (f PDReplay) Apply(_ world.Proc, t Target) (Evidence, error) {
 	capability[PDMessages](t).Tamper(f.LinkFault)
 	return Evidence{}, nil
 }
 
-// endTamper is the heal of everything as well, where the target may lack the power.
+// endTamper stops tampering. HealAll also calls it, so the target may lack the capability.
 func endTamper(t Target) Evidence {
 	done := ask(t, PDMessages.EndTamper)
 	if done == (LinkEffects{}) {
@@ -34,7 +34,7 @@ func endTamper(t Target) Evidence {
 		done.Replayed, done.Reordered, done.Duplicated)
 }
 
-// replayMin and replayMax bound by how much messages are late.
+// replayMin and replayMax bound the generated message delay.
 const replayMin, replayMax = 10 * time.Millisecond, 3 * time.Second
 
 func drawPDReplay(d *generator) Fault {
@@ -47,8 +47,8 @@ func drawPDReplay(d *generator) Fault {
 	return PDReplay{t}
 }
 
-// restartHalf has a store restart in half of the cases: one that has just started may take an old message for a
-// response.
+// restartHalf adds a restart half of the time, because a store that has just started may mistake an
+// old message for a response.
 func restartHalf(d *generator, _ Fault) string {
 	if d.rng.IntN(2) == 0 {
 		return "restart"

@@ -8,26 +8,27 @@ import (
 	"ordeal/world"
 )
 
-// PDKind is a way to name PD members.
+// PDKind is a way of selecting PD members.
 type PDKind uint8
 
-// The ways to name members.
+// The kinds of PDSelector.
 const (
-	// PDAll is every member.
+	// PDAll selects every member.
 	PDAll PDKind = iota
-	// PDLeader is the one that leads.
+	// PDLeader selects the leader.
 	PDLeader
-	// PDAny is the N-th, up or down.
+	// PDAny selects the N-th member, whether or not it is up.
 	PDAny
 )
 
-// PDSelector names the members that a fault strikes, to be looked up when it strikes. The zero value is all of them.
+// PDSelector selects the PD members that a fault affects. It is resolved when the fault is
+// injected. The zero value selects all members.
 type PDSelector struct {
 	Kind PDKind
 	N    uint64
 }
 
-// String is the source text.
+// String returns the selector in schedule syntax.
 func (w PDSelector) String() string {
 	switch w.Kind {
 	case PDLeader:
@@ -55,7 +56,7 @@ func (w *PDSelector) read(s *scanner) bool {
 	return s.miss(start, "all", "leader", "any(K)")
 }
 
-// resolve looks up the members, ascending. If there are none, why says so.
+// resolve returns the selected members in ascending order, or the reason why there are none.
 func (w PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
 	switch w.Kind {
 	case PDLeader:
@@ -69,7 +70,7 @@ func (w PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
 	return pdsOf(t), ""
 }
 
-// pdNames prints members by their places: pd1 pd2; pd if they are all that there are.
+// pdNames formats members by position, as in "pd1 pd2", or returns "pd" for all of them.
 func pdNames(t Target, nodes []world.NodeID) string {
 	all := pdsOf(t)
 	if len(nodes) == len(all) {
@@ -82,7 +83,8 @@ func pdNames(t Target, nodes []world.NodeID) string {
 	return strings.Join(words, " ")
 }
 
-// member draws which PD members a fault strikes. Where there is one member, it is always all.
+// member returns a random PD selector with the given weights. With a single member it always
+// selects all.
 func (d *generator) member(leader, one, all float64) PDSelector {
 	if d.opts.PDs < 2 {
 		return PDSelector{}

@@ -2,8 +2,9 @@ package nemesis
 
 import "math/rand/v2"
 
-// spread repeats a byte in all bytes of a number: some ways of drawing look at the high bits, others at the low ones. A
-// number that is all zeros is thrown away by most of them, hence one more bit that decides nothing.
+// spread repeats a byte across a uint64, because some of rand's methods use the high bits and
+// others the low bits. Most of them reject an all-zero value, so an otherwise insignificant bit is
+// always set.
 const (
 	spread = 0x0101010101010101
 	bit    = 1 << 40
@@ -15,12 +16,12 @@ type source struct {
 	rest *rand.PCG
 }
 
-// RandFromBytes returns a source of chance that data decides, as far as it goes, so that a fuzzer can choose what is
-// drawn. It keeps data and does not change it.
+// RandFromBytes returns a random generator whose values are determined by data, so that a fuzzer
+// can control random choices. It retains data but does not modify it.
 //
-// One byte is one draw, so that a mutation of one byte changes one decision, and the coverage that it brings tells the
-// fuzzer which decision to keep. Once the bytes are used up the rest is drawn from a source that depends on nothing,
-// since code that draws until it likes what it gets would never end otherwise.
+// Each value consumes one byte, so mutating a byte changes one decision, and coverage feedback
+// guides the fuzzer. When data is exhausted, values come from a fixed-seed generator, because
+// rejection sampling would otherwise never terminate.
 func RandFromBytes(data []byte) *rand.Rand {
 	return rand.New(&source{data: data, rest: rand.NewPCG(0, 0)})
 }

@@ -23,7 +23,7 @@ func TestBytesDecide(t *testing.T) {
 	require.Greater(t, high, 0.99)
 }
 
-// Code that draws until it likes what it gets must end, whatever the bytes are.
+// TestEnds checks that rejection sampling terminates for any input.
 func TestEnds(t *testing.T) {
 	t.Parallel()
 	r := RandFromBytes(make([]byte, 100))

@@ -12,18 +12,19 @@ var memberReplacements = Family{
 	forms: []form{{text: "replace-member {Nodes}", is: ReplaceMember{}, about: "the first of STORES that is up"}},
 }
 
-// ReplaceMember replaces a member by an empty one: it is removed, loses its disk, and returns as a new member. No
-// system has promised to survive that while another copy of its data is missing, so it strikes only when all others
-// serve.
+// ReplaceMember removes a member, wipes its disk, and adds it back as a new member. No system
+// guarantees to survive this while another copy of its data is missing, so the fault is injected
+// only when all other members are serving.
 type ReplaceMember struct {
-	// Nodes names it. Of several, it is the first that is up.
+	// Nodes selects the member: the first selected one that is up.
 	Nodes Selector
 }
 
-// replaceMemberMin is how many stores there must be: of fewer, those that are left have no majority without the new one.
+// replaceMemberMin is the minimum cluster size. With fewer stores, the remaining ones have no
+// majority without the new member.
 const replaceMemberMin = 3
 
-// Apply does it, and waits until the new member serves.
+// Apply replaces the member and waits until it is serving.
 func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	nodes, why := f.Nodes.up(t)
 	if why != "" {

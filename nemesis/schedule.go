@@ -6,23 +6,23 @@ import (
 	"time"
 )
 
-// entriesMax is the most entries that a schedule may have. One that is drawn has half as many at most, so that two can
-// be put together.
+// entriesMax is the maximum number of entries in a schedule. A generated schedule has at most half
+// as many, so that two can be combined.
 const (
 	entriesMax = 20_000
 	drawnMax   = entriesMax / 2
 )
 
-// Entry is a fault with its time.
+// Entry is a fault with its start time and duration.
 type Entry struct {
-	// At is virtual time from the start of the chaos phase.
+	// At is the offset from the start of the chaos phase.
 	At time.Duration
-	// For is how long the fault lasts, 0 for one that is done in an instant.
+	// For is the fault's duration, or 0 for an instantaneous fault.
 	For   time.Duration
 	Fault Fault
 }
 
-// String is the source text.
+// String returns the entry in schedule syntax.
 func (e Entry) String() string {
 	if e.For == 0 {
 		return fmt.Sprintf("+%s %s", seconds(e.At), Text(e.Fault))
@@ -30,13 +30,15 @@ func (e Entry) String() string {
 	return fmt.Sprintf("+%s for %s %s", seconds(e.At), seconds(e.For), Text(e.Fault))
 }
 
-// end is when it is over at the latest.
+// end returns the latest time at which the fault ends.
 func (e Entry) end() time.Duration { return e.At + waitOf(e.Fault) + e.For }
 
-// Schedule is what a nemesis does in one run. The order of entries matters only among those at the same time.
+// Schedule is the list of faults for one run. The order of entries matters only among those with
+// the same start time.
 type Schedule []Entry
 
-// String is the source text, one entry a line; ParseSchedule reads it back.
+// String returns the schedule's text, with one entry per line. It is the inverse of
+// [ParseSchedule].
 func (s Schedule) String() string {
 	var b strings.Builder
 	for _, e := range s {
@@ -46,7 +48,7 @@ func (s Schedule) String() string {
 	return b.String()
 }
 
-// seconds prints a duration in seconds, to the millisecond or as exactly as it takes.
+// seconds formats a duration in seconds, with at least millisecond precision and without rounding.
 func seconds(d time.Duration) string {
 	text := fmt.Sprintf("%d.%09d", d/time.Second, d%time.Second)
 	short := strings.TrimRight(text, "0")
@@ -56,8 +58,8 @@ func seconds(d time.Duration) string {
 	return short + "s"
 }
 
-// ParseSchedule reads what Schedule.String prints, with blank lines and # comments. An error names the line and the
-// column and says what is allowed there.
+// ParseSchedule parses the output of [Schedule.String], ignoring blank lines and # comments. An
+// error gives the line, the column and the expected input.
 func ParseSchedule(text string) (Schedule, error) {
 	var s Schedule
 	for i, line := range strings.Split(text, "\n") {
@@ -78,7 +80,7 @@ func ParseSchedule(text string) (Schedule, error) {
 	return s, nil
 }
 
-// entry reads a line.
+// entry parses one line.
 func (s *scanner) entry() (e Entry, err error) {
 	s.space()
 	if !strings.HasPrefix(s.text[s.pos:], "+") {
@@ -110,8 +112,8 @@ func (s *scanner) entry() (e Entry, err error) {
 	return e, nil
 }
 
-// HoldUpMax is the longest time by which the faults of the schedule delay a message from one store to another: the
-// network is slow, and then the receiver stands still.
+// HoldUpMax returns the longest delay that the schedule's faults can add to a message between
+// stores: the largest network delay plus the longest stall of the receiver.
 func (s Schedule) HoldUpMax() time.Duration {
 	still, slow := time.Duration(0), time.Duration(0)
 	for _, e := range s {

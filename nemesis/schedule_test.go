@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHoldUpMax: what is slow adds up with who stands still.
+// TestHoldUpMax checks that network delays and stalls add up.
 func TestHoldUpMax(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]time.Duration{

@@ -8,33 +8,36 @@ import (
 	"ordeal/world"
 )
 
-// SelectorKind is a way to name stores.
+// SelectorKind is a way of selecting stores.
 type SelectorKind uint8
 
-// The ways to name stores; N is what stands in the brackets of the text.
+// The kinds of Selector. N is the number in parentheses in the schedule syntax.
 const (
-	// SelectStore is the store whose node id is N, or, if that is gone, the one that has taken its place.
+	// SelectStore selects the store with node ID N or, if it was discarded, its replacement.
 	SelectStore SelectorKind = iota + 1
-	// SelectAny is the N-th of the stores that are up.
+	// SelectAny selects the N-th running store.
 	SelectAny
-	// SelectLeader is the store that leads the N-th region, or the next region whose leader is known and up.
+	// SelectLeader selects the leader of the N-th region, or of the next region whose leader is
+	// known and up.
 	SelectLeader
-	// SelectMajority is as many of the stores that hold the N-th region as make a majority, its leader left out.
+	// SelectMajority selects a majority of the N-th region's stores, excluding its leader.
 	SelectMajority
-	// SelectStores is the stores whose ordinals are set in the mask N.
+	// SelectStores selects the stores whose ordinals are set in the bit mask N.
 	SelectStores
-	// SelectAll is every store.
+	// SelectAll selects every store.
 	SelectAll
-	// SelectRest is every store that the other group of a one-way partition does not hold.
+	// SelectRest selects every store that is not in the other group of a partition.
 	SelectRest
-	// SelectMatchedStore is the store on which a fault's condition came true, SelectItsLeader the one that leads the
-	// region with which it did, and SelectOtherLeader the one that leads the other region that had to do with it.
+	// SelectMatchedStore selects the store on which a fault's condition became true.
+	// SelectItsLeader selects the leader of the matched region, and SelectOtherLeader selects the
+	// leader of the other region involved.
 	SelectMatchedStore
 	SelectItsLeader
 	SelectOtherLeader
 )
 
-// selectorWords gives each kind its word, and says what the number in its brackets may be, "" if it has none.
+// selectorWords maps each kind to its keyword and the valid range of its argument, which is "" if
+// it takes none.
 var selectorWords = []struct {
 	kind SelectorKind
 	word string
@@ -52,13 +55,13 @@ var selectorWords = []struct {
 	{SelectOtherLeader, "other-leader", ""},
 }
 
-// What an error offers, and what it offers besides in a fault that waits.
+// The selectors that parse errors suggest, and the additional ones in a conditional fault.
 var (
 	selectorAllowed = []string{"store(ID)", "any(K)", "leader(K)", "majority(K)", "stores(MASK)", "all"}
 	selectorSeen    = []string{"matched-store", "its-leader", "other-leader"}
 )
 
-// Selector names the stores that a fault strikes. It is looked up when the fault strikes.
+// Selector selects the stores that a fault affects. It is resolved when the fault is injected.
 type Selector struct {
 	Kind SelectorKind
 	N    uint64
@@ -66,19 +69,19 @@ type Selector struct {
 
 var (
 	everyStore = Selector{Kind: SelectAll}
-	rest       = Selector{Kind: SelectRest} // the stores that the other group of a partition does not have
+	rest       = Selector{Kind: SelectRest} // the stores outside the other group of a partition
 )
 
-// Store is the store with a node id.
+// Store returns a selector for the store with the given node ID.
 func Store(id world.NodeID) Selector { return Selector{Kind: SelectStore, N: uint64(id)} }
 
-// Leader is the store that leads the k-th region.
+// Leader returns a selector for the leader of the k-th region.
 func Leader(k uint64) Selector { return Selector{Kind: SelectLeader, N: k} }
 
-// Stores is the stores whose ordinals are set in the mask.
+// Stores returns a selector for the stores whose ordinals are set in mask.
 func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask} }
 
-// String is the source text.
+// String returns the selector in schedule syntax.
 func (w Selector) String() string {
 	for _, k := range selectorWords {
 		if k.kind == w.Kind && k.may == "" {
@@ -91,7 +94,7 @@ func (w Selector) String() string {
 	return fmt.Sprintf("selector(%d)", w.Kind)
 }
 
-// read reads a selector. SelectRest is none: the faults that have it name it themselves.
+// read parses a selector. It does not accept SelectRest, which forms spell out as a literal.
 func (w *Selector) read(s *scanner) bool {
 	start := s.pos
 	word := s.word()
@@ -108,7 +111,8 @@ func (w *Selector) read(s *scanner) bool {
 	return s.miss(start, selectorAllowed...)
 }
 
-// staying is the first of the stores that was not told to leave. If there is none, why says so.
+// staying returns the first selected store that is not being decommissioned, or the reason why
+// there is none.
 func (w Selector) staying(t Target) (on world.NodeID, why string) {
 	nodes, why := w.resolve(t)
 	if why != "" {
@@ -121,7 +125,7 @@ func (w Selector) staying(t Target) (on world.NodeID, why string) {
 	return staying[0], ""
 }
 
-// resolve looks up the stores, ascending. If there are none, why says so.
+// resolve returns the selected stores in ascending order, or the reason why there are none.
 func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	switch w.Kind {
 	case SelectStore:
@@ -173,7 +177,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	}
 }
 
-// ledRegion returns the k-th region or the next one after it that has a leader that is known and up.
+// ledRegion returns the first region, starting at the k-th, whose leader is known and up.
 func ledRegion(t Target, k uint64) (Region, bool) {
 	regions := regionsOf(t)
 	for i := range regions {
@@ -198,15 +202,15 @@ func splitByMask(mask uint64, nodes []world.NodeID) (in, out []world.NodeID) {
 	return in, out
 }
 
-// NodeSelector names nodes that a fault strikes: stores, or PD members.
+// NodeSelector selects the nodes that a fault affects: either stores or PD members.
 type NodeSelector struct {
-	// Stores names them, unless PD is set; Members does then.
+	// Stores is used unless PD is set, in which case Members is used.
 	Stores  Selector
 	PD      bool
 	Members PDSelector
 }
 
-// String is the source text.
+// String returns the selector in schedule syntax.
 func (v NodeSelector) String() string {
 	if v.PD {
 		return "pd " + v.Members.String()
@@ -214,7 +218,7 @@ func (v NodeSelector) String() string {
 	return v.Stores.String()
 }
 
-// needs returns the powers that it takes to name them.
+// needs returns the capabilities required to resolve the selector.
 func (v NodeSelector) needs() []Capability {
 	if v.PD {
 		return []Capability{needPD}
@@ -233,7 +237,8 @@ func (v *NodeSelector) read(s *scanner) bool {
 	return v.Stores.read(s)
 }
 
-// resolve looks up those that have power, ascending. If there are none, why says so.
+// resolve returns the selected nodes that are up, in ascending order, or the reason why there are
+// none.
 func (v NodeSelector) resolve(t Target) (nodes []world.NodeID, why string) {
 	if !v.PD {
 		return v.Stores.up(t)
@@ -244,7 +249,7 @@ func (v NodeSelector) resolve(t Target) (nodes []world.NodeID, why string) {
 	return upOf(t, nodes, pdNames)
 }
 
-// up is resolve for those that have power.
+// up is like resolve, but returns only the stores that are up.
 func (w Selector) up(t Target) (nodes []world.NodeID, why string) {
 	if nodes, why = w.resolve(t); why != "" {
 		return nil, why
@@ -259,7 +264,7 @@ func upOf(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) str
 	return up, ""
 }
 
-// names prints nodes that were looked up.
+// names formats resolved nodes.
 func (v NodeSelector) names(t Target, nodes []world.NodeID) string {
 	if v.PD {
 		return pdNames(t, nodes)
@@ -267,7 +272,7 @@ func (v NodeSelector) names(t Target, nodes []world.NodeID) string {
 	return names(t, nodes)
 }
 
-// victims draws a leader of a region, one store, or, one time in pd, a PD member.
+// victims returns a selector for a region's leader, a store or, one time in pd, a PD member.
 func (d *generator) victims(pd int) NodeSelector {
 	switch {
 	case d.rng.IntN(pd) == 0:

@@ -18,24 +18,24 @@ var snapshotCrashes = Family{
 	lacks: "crash points of snapshots",
 }
 
-// SnapshotCrash leaves a store behind: it hears nothing from other stores until it needs snapshots instead of their
-// logs. When it hears them again, it loses power at a crash point in the middle of a snapshot. That can spoil data
-// which the follower already had.
+// SnapshotCrash isolates a store until it needs snapshots to catch up. After it is reconnected, it
+// loses power at a failpoint in the middle of a snapshot, which can corrupt data that the follower
+// already had.
 type SnapshotCrash struct {
 	Nodes Selector
-	// Point is the crash point, a name of FailpointControl.Failpoints.
+	// Point is one of the names returned by FailpointControl.Failpoints.
 	Point string
 }
 
-// A store that catches up is watched for the crash every lagLook, and lagLooks times at most, which bounds how late the
-// next fault may come. It stays down for lagDown.
+// While the store catches up, it is polled for the crash up to lagPolls times at intervals of
+// lagPoll, which bounds the delay of the next fault. It then stays down for lagDown.
 const (
 	lagLook  = 20 * time.Millisecond
 	lagLooks = 75
 	lagDown  = 100 * time.Millisecond
 )
 
-// Apply cuts the store off from the other ones. It still reaches clients and PD.
+// Apply isolates the store from the other stores. It can still reach clients and PD.
 func (f SnapshotCrash) Apply(_ world.Proc, t Target) (Evidence, error) {
 	if why := cannotArm(t, f.Point); why != "" {
 		return skipped("%s", why)
@@ -48,8 +48,9 @@ func (f SnapshotCrash) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return withoutEffect("s%d left behind", nodes[0]), nil
 }
 
-// healSnapshotCrash removes all cuts, waits until a store comes to the crash point, and starts every store that is
-// down. The fault does not remember which store it cut off: the first one to come there is the one that gets snapshots.
+// healSnapshotCrash removes all cuts, waits until a store reaches the failpoint, and restarts every
+// store that is down. It does not need to know which store was isolated: the first to reach the
+// failpoint is the one receiving snapshots.
 func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 	f := fault.(SnapshotCrash)
 	defer healNetwork(t)
@@ -73,7 +74,7 @@ func drawSnapshotCrash(d *generator) Fault {
 	return SnapshotCrash{Nodes: d.store(), Point: points[d.rng.IntN(len(points))]}
 }
 
-// snapshotPoints are the crash points on the way of a snapshot.
+// snapshotPoints returns the failpoints in the snapshot path.
 func snapshotPoints(all []string) []string {
 	return slices.DeleteFunc(slices.Clone(all), func(p string) bool { return !strings.Contains(p, "Snapshot") })
 }

@@ -8,20 +8,21 @@ import (
 	"time"
 )
 
-// scanner reads the words of one line.
+// scanner parses one line of a schedule.
 type scanner struct {
 	text string
 	pos  int
-	// nested says that this is the fault of another one, which names stores by what was seen.
+	// nested is true while parsing a fault within another, where selectors may refer to the match.
 	nested bool
-	// wants is what could stand at far, the place that the best of all attempts came to.
+	// far is the furthest position that any attempt reached, and wants lists the tokens expected
+	// there.
 	far   int
 	wants []string
-	// refused is why a fault can't stand in another one.
+	// refused is the reason why a nested fault is invalid.
 	refused error
 }
 
-// miss records what could stand at a place where something else does.
+// miss records the tokens that were expected at a position, and returns false.
 func (s *scanner) miss(at int, wants ...string) bool {
 	if at > s.far {
 		s.far, s.wants = at, nil
@@ -34,7 +35,7 @@ func (s *scanner) miss(at int, wants ...string) bool {
 	return false
 }
 
-// missing is the error for a fault that could not be read.
+// missing returns the error for a failed parse.
 func (s *scanner) missing() error {
 	if s.refused != nil {
 		return s.refused
@@ -51,25 +52,25 @@ func (s *scanner) missing() error {
 	return s.errorAt(s.far, "want %s, found %s", wants, found)
 }
 
-// errorAt says what is wrong with a text and where. Columns count bytes from 1.
+// errorAt returns an error at a position. Columns count bytes, starting at 1.
 func (s *scanner) errorAt(at int, format string, args ...any) error {
 	return fmt.Errorf("column %d: %s", at+1, fmt.Sprintf(format, args...))
 }
 
-// space skips blanks.
+// space skips spaces and tabs.
 func (s *scanner) space() {
 	for s.pos < len(s.text) && (s.text[s.pos] == ' ' || s.text[s.pos] == '\t') {
 		s.pos++
 	}
 }
 
-// end checks that nothing but blanks is left.
+// end reports whether only whitespace remains.
 func (s *scanner) end() bool {
 	s.space()
 	return s.pos == len(s.text) || s.miss(s.pos, "the end of the line")
 }
 
-// literal reads a word or a sign.
+// literal consumes the given word or punctuation, and reports whether it was present.
 func (s *scanner) literal(text string) bool {
 	start := s.pos
 	if !isWordByte(text[0]) {
@@ -86,7 +87,7 @@ func (s *scanner) literal(text string) bool {
 	return s.miss(start, text)
 }
 
-// word reads letters, digits, underscores and inner hyphens. It is empty if something else comes next.
+// word consumes a run of letters, digits, underscores and inner hyphens, which may be empty.
 func (s *scanner) word() string {
 	start := s.pos
 	for s.pos < len(s.text) {
@@ -103,7 +104,7 @@ func isWordByte(c byte) bool {
 	return c == '_' || '0' <= c && c <= '9' || 'a' <= c && c <= 'z' || 'A' <= c && c <= 'Z'
 }
 
-// oneOf reads one of some words, and returns which, -1 for none.
+// oneOf consumes one of words and returns its index, or -1.
 func (s *scanner) oneOf(words []string) int {
 	start := s.pos
 	i := slices.Index(words, s.word())
@@ -114,10 +115,10 @@ func (s *scanner) oneOf(words []string) int {
 	return i
 }
 
-// ordinal is what a number may be that has no other limits.
+// ordinal is the default range of a number.
 const ordinal = "0..4294967295"
 
-// number reads a number in limits. It is hexadecimal if they are.
+// number parses a number within limits. It expects hexadecimal if limits is hexadecimal.
 func (s *scanner) number(to *uint64, limits string) bool {
 	start, base, want := s.pos, 10, "a number in "+limits
 	for s.pos < len(s.text) && isWordByte(s.text[s.pos]) {
@@ -139,7 +140,7 @@ func (s *scanner) number(to *uint64, limits string) bool {
 	return s.miss(start, want)
 }
 
-// time reads a duration, which may have limits.
+// time parses a duration within limits, which may be empty.
 func (s *scanner) time(to *time.Duration, limits string) bool {
 	start, want := s.pos, "a time such as 1.250s"
 	if limits != "" {
@@ -157,7 +158,8 @@ func (s *scanner) time(to *time.Duration, limits string) bool {
 	return s.miss(start, want)
 }
 
-// within tells whether a number, or a time in nanoseconds, is in limits such as 1..8, 0x0.. or 1ns..1h.
+// within reports whether a number, or a duration in nanoseconds, is within limits such as 1..8,
+// 0x0.. or 1ns..1h.
 func within(n uint64, limits string) bool {
 	low, high, _ := strings.Cut(limits, "..")
 	return n >= limit(low) && (high == "" || n <= limit(high))
@@ -174,5 +176,5 @@ func limit(text string) uint64 {
 	return n
 }
 
-// lastWord stands for lastOrdinal.
+// lastWord is the keyword for lastOrdinal.
 const lastWord = "last"

@@ -17,7 +17,8 @@ type slow struct {
 func (s slow) Unwrap() Target             { return s.Target }
 func (s slow) ElectionMax() time.Duration { return s.election }
 
-// A slow system has fewer faults, which last longer. There are some in any run, and all are over before its end.
+// TestSchedulesFollowThePace checks that a slow system gets fewer but longer faults, that no
+// schedule is empty, and that all faults end in time.
 func TestSchedulesFollowThePace(t *testing.T) {
 	t.Parallel()
 	const length = time.Minute
@@ -29,7 +30,7 @@ func TestSchedulesFollowThePace(t *testing.T) {
 			require.LessOrEqual(t, s.Duration(), length-quietMax)
 			for _, e := range s {
 				if e.Fault == (Kill{Nodes: Selector{Kind: SelectAll}}) {
-					continue // a power loss of all is short for any system
+					continue // a blackout is short on any system
 				}
 				faults++
 				lasts += e.For

@@ -13,13 +13,13 @@ var leaderTransfers = Family{
 		about: "the leader hands over to the TO-th other replica that is up"}},
 }
 
-// TransferLeader makes the leader of a region hand over to another of its replicas.
+// TransferLeader transfers a region's leadership to another of its replicas.
 type TransferLeader struct {
-	// Region is an ordinal among the regions, To one among the region's replicas that are up and do not lead.
+	// Region is an ordinal among the regions, and To is an ordinal among its running followers.
 	Region, To uint64
 }
 
-// Apply asks for the transfer and waits a little for the new leader to show.
+// Apply requests the transfer and waits briefly for the new leader.
 func (f TransferLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	before, ok := ledRegion(t, f.Region)
 	if !ok {

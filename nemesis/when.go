@@ -18,18 +18,19 @@ var awaitingFaults = Family{
 	lacks: "states that can be seen: there are none",
 }
 
-// Condition is what a fault can wait for: a state of a store with one of its regions, or a failpoint.
+// Condition is the trigger of a conditional fault: a state that a store reaches in one of its
+// regions, or a failpoint.
 type Condition struct {
-	// State is a name of StateWatch.States or, with At, of FailpointControl.Failpoints.
+	// State is one of StateWatch.States or, if At is set, of FailpointControl.Failpoints.
 	State string
 	At    bool
-	// One says that only one region counts: the one numbered Region, by start key, when the wait begins. Otherwise any
-	// region does.
+	// One restricts the condition to a single region: the one with ordinal Region, by start key,
+	// when the wait begins.
 	One    bool
 	Region uint64
 }
 
-// String is the source text.
+// String returns the condition in schedule syntax.
 func (c Condition) String() string {
 	text := c.State
 	if c.At {
@@ -60,7 +61,7 @@ func (c *Condition) read(s *scanner) bool {
 	return true
 }
 
-// needs returns the powers that it takes to wait for it.
+// needs returns the capabilities required to wait for the condition.
 func (c Condition) needs() []Capability {
 	if c.At {
 		return []Capability{needFailpoints}
@@ -68,16 +69,17 @@ func (c Condition) needs() []Capability {
 	return nil
 }
 
-// Match is where a condition came true.
+// Match identifies where a condition became true.
 type Match struct {
-	// Store is the store that came to it, 0 if it was none of them.
+	// Store is the store that reached the state, or 0 if it was not a store.
 	Store world.NodeID
-	// Region is the region that came to it. Other is another region that has to do with it, such as the target of a
-	// merge or the child of a split. Both are 0 if there is none.
+	// Region is the region that reached the state. Other is a second region involved, such as the
+	// target of a merge or the child of a split. Each is 0 if there is none.
 	Region, Other uint64
 }
 
-// String continues a text that ends with the name of the state. It is "" if nothing is known.
+// String returns a phrase to follow the state's name, such as "of region 7 on s2", or "" for the
+// zero Match.
 func (s Match) String() string {
 	var words []string
 	if s.Region != 0 {
@@ -92,24 +94,25 @@ func (s Match) String() string {
 	return strings.Join(words, " ")
 }
 
-// When is a fault that waits for a condition. It strikes at the moment when the condition comes true, whatever else the
-// nemesis is doing then. If that does not happen in time, it is skipped. In its text the selectors matched-store,
-// its-leader and other-leader name stores by what was seen, and ordinals of regions count from the region that was
-// seen.
+// When is a conditional fault. It injects Fault at the moment Cond becomes true, regardless of what
+// else the nemesis is doing, and is skipped if that does not happen in time. Within Fault, the
+// selectors matched-store, its-leader and other-leader refer to the [Match], and region ordinals
+// count from the matched region.
 type When struct {
 	Cond Condition
-	// Within is how long it waits at most.
+	// Within is the maximum time to wait.
 	Within time.Duration
 	Fault  Fault
 }
 
-// whenMax is the longest wait.
+// whenMax is the upper bound on Within.
 const whenMax = time.Hour
 
-// Apply strikes without waiting, so nothing was seen. The runner waits first.
+// Apply injects the inner fault immediately, without a match. It is [Run] that waits for the
+// condition.
 func (f When) Apply(p world.Proc, t Target) (Evidence, error) { return f.Fault.Apply(p, t) }
 
-// Unknown says why the target can't wait for the condition, empty if it can.
+// Unknown returns the reason why t cannot wait for the condition, or "" if it can.
 func (c Condition) Unknown(t Target) string {
 	names, what := statesOf(t), "state"
 	if c.At {
@@ -126,14 +129,14 @@ func (c Condition) Unknown(t Target) string {
 	return fmt.Sprintf("there is no %s %s, only %s", what, c.State, strings.Join(names, ", "))
 }
 
-// matchTarget is the target of a fault that has waited. It knows what was seen, and its regions begin with the one that
-// was seen.
+// matchTarget wraps the target of a conditional fault. It carries the match, and lists regions
+// starting at the matched one.
 type matchTarget struct {
 	Target
 	seen Match
 }
 
-// Unwrap lets As find the powers of the target.
+// Unwrap lets As find the underlying target's capabilities.
 func (t matchTarget) Unwrap() Target { return t.Target }
 
 // Regions implements RegionMap.
@@ -146,7 +149,7 @@ func (t matchTarget) Regions() []Region {
 	return append(slices.Clone(regions[i:]), regions[:i]...)
 }
 
-// resolveSeen looks up a store by what was seen.
+// resolveSeen resolves a selector that refers to the match.
 func (w Selector) resolveSeen(t Target) (nodes []world.NodeID, why string) {
 	s, ok := As[matchTarget](t)
 	if !ok {
@@ -173,13 +176,14 @@ func (w Selector) resolveSeen(t Target) (nodes []world.NodeID, why string) {
 	return nil, fmt.Sprintf("region %d has no known leader", id)
 }
 
-// How long a fault waits for its condition.
+// Bounds on how long a generated fault waits for its condition.
 const (
 	withinMin = 500 * time.Millisecond
 	withinMax = 5 * time.Second
 )
 
-// drawWhen waits for any region to come to a state: a chosen one would hardly ever do so in time.
+// drawWhen does not restrict the region, because a particular one would rarely reach the state in
+// time.
 func drawWhen(d *generator) Fault {
 	f := When{Fault: d.strike()}
 	points := len(d.opts.CrashPoints)
@@ -194,7 +198,8 @@ func drawWhen(d *generator) Fault {
 	return f
 }
 
-// ofPD is what the names of PD's states begin with. No store has to do with them: what is struck then is mostly PD.
+// ofPD is the prefix of PD's state names. These states involve no store, so their faults mostly
+// target PD.
 const ofPD = "pd-"
 
 // fit implements delayedFault.
@@ -209,7 +214,7 @@ func (f When) fit(d *generator, room time.Duration) (Fault, bool) {
 
 func (f When) wait() time.Duration { return f.Within }
 
-// causeOfState names the family that brings about what a fault waits for.
+// causeOfState returns the family that causes the condition a fault waits for.
 func causeOfState(d *generator, fault Fault) string {
 	f := fault.(When)
 	if f.Cond.At {
@@ -218,9 +223,10 @@ func causeOfState(d *generator, fault Fault) string {
 	return d.opts.States[slices.IndexFunc(d.opts.States, func(a Awaited) bool { return a.State == f.Cond.State })].By
 }
 
-// strike draws what happens when a condition has come true, mostly to a store that has to do with it.
+// strike generates the fault to inject when a condition becomes true, usually on a store involved
+// in the match.
 func (d *generator) strike() Fault {
-	near := d.rng.Uint64N(2) // the region that was seen, or the one behind it, with which that may have to do
+	near := d.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	switch d.weighted([]float64{5, 3, 2, 2, 2, 1, 1}) {
 	case 0:
 		if d.downMax() == 0 || d.rng.IntN(8) == 0 {
@@ -250,7 +256,7 @@ func (d *generator) strike() Fault {
 	}
 }
 
-// relatedStore draws a selector of a store that has to do with what was seen.
+// relatedStore returns a random selector for a store involved in the match.
 func (d *generator) relatedStore() Selector {
 	kinds := []SelectorKind{SelectMatchedStore, SelectItsLeader, SelectOtherLeader}
 	return Selector{Kind: kinds[d.weighted([]float64{3, 3, 1})]}

@@ -10,7 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// TestWipe: a store is lost, another one joins at once, and when the fault ends PD hears of it.
+// TestWipe checks that a replacement joins immediately, and that the loss is reported to PD when
+// the fault ends.
 func TestWipe(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
@@ -26,7 +27,7 @@ func TestWipe(t *testing.T) {
 	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls[:3], "all was done before")
 }
 
-// TestWipeBlank: the store comes up empty, and is taken away when the fault ends.
+// TestWipeBlank checks that the store restarts empty and is destroyed when the fault ends.
 func TestWipeBlank(t *testing.T) {
 	t.Parallel()
 	f := newFake(4)
@@ -37,7 +38,8 @@ func TestWipeBlank(t *testing.T) {
 		"s2 is given up with 2 replicas", records[0].Text)
 }
 
-// TestWipeDead: the store goes down by itself, does not start, and is lost; one that runs on has done wrong.
+// TestWipeDead checks the evidence for a store that exits and cannot restart, and for one that
+// wrongly keeps running.
 func TestWipeDead(t *testing.T) {
 	t.Parallel()
 	f := newFake(4)
@@ -53,7 +55,7 @@ func TestWipeDead(t *testing.T) {
 	require.Equal(t, "the disk of s2 failed for good (2 replicas), of which it asked nothing for 1s, and it runs all the same", records[0].Text)
 }
 
-// TestLostAndLeaving: a store joins for each that is lost and for each that leaves.
+// TestLostAndLeaving checks that a replacement joins for each lost and each decommissioned store.
 func TestLostAndLeaving(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
@@ -63,7 +65,8 @@ func TestLostAndLeaving(t *testing.T) {
 	require.Equal(t, []world.NodeID{1, 2}, f.leaving)
 }
 
-// TestRotLog: a store that refuses to start with a damaged log is lost; one that does not has done wrong.
+// TestRotLog checks the evidence for a store that refuses to start with a corrupt log, and for one
+// that wrongly starts.
 func TestRotLog(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
@@ -84,7 +87,8 @@ func TestRotLog(t *testing.T) {
 	require.ErrorContains(t, records[0].Err, "damage the log of s3: no power")
 }
 
-// TestPDHearsOfLostStores: a PD that does not answer is told again, but not for ever.
+// TestPDHearsOfLostStores checks that reporting a lost store to an unresponsive PD is retried for a
+// bounded time.
 func TestPDHearsOfLostStores(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
