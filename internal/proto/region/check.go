@@ -15,9 +15,9 @@ type Pair interface {
 func CheckKey(key []byte) error {
 	switch {
 	case len(key) == 0:
-		return fmt.Errorf("the key is empty, want 1 to %d B", MaxKeySize)
+		return fmt.Errorf("key is empty, want 1 to %d B", MaxKeySize)
 	case len(key) > MaxKeySize:
-		return fmt.Errorf("the key %s is too long, want at most %d B", FormatKey(key), MaxKeySize)
+		return fmt.Errorf("key %s is too long, want at most %d B", FormatKey(key), MaxKeySize)
 	}
 	return nil
 }
@@ -25,7 +25,7 @@ func CheckKey(key []byte) error {
 // CheckValue returns an error if value exceeds MaxValueSize. Empty values are valid.
 func CheckValue(value []byte) error {
 	if len(value) > MaxValueSize {
-		return fmt.Errorf("the value has %d B, want at most %d B", len(value), MaxValueSize)
+		return fmt.Errorf("value has %d B, want at most %d B", len(value), MaxValueSize)
 	}
 	return nil
 }
@@ -33,7 +33,7 @@ func CheckValue(value []byte) error {
 // CheckBatchGet returns an error unless keys holds 1 to BatchKeysMax valid keys.
 func CheckBatchGet(keys [][]byte) error {
 	if len(keys) == 0 || len(keys) > BatchKeysMax {
-		return fmt.Errorf("the batch has %d keys, want 1 to %d", len(keys), BatchKeysMax)
+		return fmt.Errorf("batch has %d keys, want 1 to %d", len(keys), BatchKeysMax)
 	}
 	for _, k := range keys {
 		if err := CheckKey(k); err != nil {
@@ -47,7 +47,7 @@ func CheckBatchGet(keys [][]byte) error {
 // BatchBytesMax bytes in total.
 func CheckBatchPut[P Pair](pairs []P) error {
 	if len(pairs) == 0 || len(pairs) > BatchKeysMax {
-		return fmt.Errorf("the batch has %d pairs, want 1 to %d", len(pairs), BatchKeysMax)
+		return fmt.Errorf("batch has %d pairs, want 1 to %d", len(pairs), BatchKeysMax)
 	}
 	size := 0
 	for _, p := range pairs {
@@ -60,7 +60,7 @@ func CheckBatchPut[P Pair](pairs []P) error {
 		size += len(p.GetKey()) + len(p.GetValue())
 	}
 	if size > BatchBytesMax {
-		return fmt.Errorf("the batch has %d B of keys and values, want at most %d B", size, BatchBytesMax)
+		return fmt.Errorf("batch has %d B of keys and values, want at most %d B", size, BatchBytesMax)
 	}
 	return nil
 }
@@ -70,9 +70,9 @@ func CheckBatchPut[P Pair](pairs []P) error {
 func CheckRange(start, end []byte) error {
 	switch {
 	case len(end) > 0 && bytes.Compare(start, end) >= 0:
-		return fmt.Errorf("the range [%s, %s) is empty", FormatKey(start), FormatKey(end))
+		return fmt.Errorf("range [%s, %s) is empty", FormatKey(start), FormatKey(end))
 	case len(start) > MaxKeySize || len(end) > MaxKeySize:
-		return fmt.Errorf("a border of the range is longer than %d B", MaxKeySize)
+		return fmt.Errorf("range bound is longer than %d B", MaxKeySize)
 	}
 	return nil
 }

@@ -29,9 +29,9 @@ func Definite(e *errorpb.Error) bool {
 
 // NotLeader returns the error for a request sent to a follower. leader is a hint and may be nil.
 func NotLeader(regionID uint64, leader *metapb.Peer) *errorpb.Error {
-	hint := "its leader is not known here"
+	hint := "leader is unknown"
 	if leader != nil {
-		hint = "its leader is " + FormatPeer(leader)
+		hint = "leader is " + FormatPeer(leader)
 	}
 	return &errorpb.Error{
 		Message:   fmt.Sprintf("not the leader of region %d: %s", regionID, hint),
@@ -45,7 +45,7 @@ func NotLeader(regionID uint64, leader *metapb.Peer) *errorpb.Error {
 func EpochNotMatch(current ...*metapb.Region) *errorpb.Error {
 	shown := xslices.Map(current, Format)
 	return &errorpb.Error{
-		Message:       "the region has changed since it was looked up, now: " + strings.Join(shown, ", "),
+		Message:       "region epoch does not match; current regions: " + strings.Join(shown, ", "),
 		EpochNotMatch: &errorpb.EpochNotMatch{CurrentRegions: current},
 	}
 }
@@ -72,7 +72,7 @@ func KeyNotInRegion(key []byte, r *metapb.Region) *errorpb.Error {
 // had any effect.
 func ServerIsBusy(reason string) *errorpb.Error {
 	return &errorpb.Error{
-		Message:      "the store is busy: " + reason,
+		Message:      "store is busy: " + reason,
 		ServerIsBusy: &errorpb.ServerIsBusy{Reason: reason},
 	}
 }
@@ -97,7 +97,7 @@ func BusyFor(reason string, backoff time.Duration) *errorpb.Error {
 // definitely not applied.
 func StaleCommand() *errorpb.Error {
 	return &errorpb.Error{
-		Message:      "the request was overtaken by a new leader and not applied",
+		Message:      "stale command: the leader changed and the request was not applied",
 		StaleCommand: &errorpb.StaleCommand{},
 	}
 }
@@ -106,7 +106,7 @@ func StaleCommand() *errorpb.Error {
 // retried on any replica.
 func ReadIndexNotReady(regionID uint64, reason string) *errorpb.Error {
 	return &errorpb.Error{
-		Message:           fmt.Sprintf("region %d can't confirm the read: %s", regionID, reason),
+		Message:           fmt.Sprintf("region %d cannot confirm the read: %s", regionID, reason),
 		ReadIndexNotReady: &errorpb.ReadIndexNotReady{RegionId: regionID, Reason: reason},
 	}
 }
@@ -114,7 +114,7 @@ func ReadIndexNotReady(regionID uint64, reason string) *errorpb.Error {
 // StoreNotMatch returns the error for a request addressed to a different store.
 func StoreNotMatch(requested, actual uint64) *errorpb.Error {
 	return &errorpb.Error{
-		Message:       fmt.Sprintf("the request is for store %d, this is store %d", requested, actual),
+		Message:       fmt.Sprintf("request is for store %d, but this is store %d", requested, actual),
 		StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: requested, ActualStoreId: actual},
 	}
 }
@@ -123,7 +123,7 @@ func StoreNotMatch(requested, actual uint64) *errorpb.Error {
 // this store.
 func MismatchPeerID(requested, actual uint64) *errorpb.Error {
 	return &errorpb.Error{
-		Message:        fmt.Sprintf("the request is for peer %d, this store has peer %d", requested, actual),
+		Message:        fmt.Sprintf("request is for peer %d, but this store has peer %d", requested, actual),
 		MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: requested, StorePeerId: actual},
 	}
 }
@@ -132,7 +132,7 @@ func MismatchPeerID(requested, actual uint64) *errorpb.Error {
 // RaftEntrySizeMax. Retrying does not help.
 func RaftEntryTooLarge(regionID, size uint64) *errorpb.Error {
 	return &errorpb.Error{
-		Message: fmt.Sprintf("the request to region %d makes a log entry of %d B, at most %d B are allowed",
+		Message: fmt.Sprintf("request to region %d needs a log entry of %d B, want at most %d B",
 			regionID, size, RaftEntrySizeMax),
 		RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: regionID, EntrySize: size},
 	}
@@ -149,7 +149,7 @@ func Invalid(regionID uint64, wrong string) *errorpb.Error {
 // Only the application can decide whether to retry.
 func UndeterminedResult(message string) *errorpb.Error {
 	return &errorpb.Error{
-		Message:            "the outcome is not known: " + message,
+		Message:            "result is undetermined: " + message,
 		UndeterminedResult: &errorpb.UndeterminedResult{Message: message},
 	}
 }

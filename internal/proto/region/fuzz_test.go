@@ -31,7 +31,7 @@ func FuzzKeys(f *testing.F) {
 	f.Fuzz(func(t *testing.T, start, end, cut, other, key []byte) {
 		for _, k := range [][]byte{start, end, cut, other, key} {
 			if string(k) >= infinite {
-				t.Skip("beyond the model's last key")
+				t.Skip("key is beyond the model's largest key")
 			}
 		}
 		FormatKey(key)

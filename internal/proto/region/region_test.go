@@ -111,7 +111,7 @@ func TestPeers(t *testing.T) {
 	require.Len(t, c.GetPeers(), 3)
 	require.Equal(t, uint64(1003), RemovePeer(c, 2).GetId())
 	require.Equal(t, "r1001 [a,m) v2 c3 {s1:1002,s3:1004(Learner)}", Format(c))
-	require.Equal(t, "r1001 [a,m) v2 c3 {s1:1002,s2:1003,s3:1004(Learner)}", Format(r), "a clone shares nothing")
+	require.Equal(t, "r1001 [a,m) v2 c3 {s1:1002,s2:1003,s3:1004(Learner)}", Format(r), "Clone makes a deep copy")
 	require.Nil(t, Clone(nil))
 }
 
@@ -136,22 +136,22 @@ func TestErrors(t *testing.T) {
 		want     string
 		definite bool
 	}{
-		{NotLeader(7, r.GetPeers()[1]), "not the leader of region 7: its leader is s2:1003", true},
-		{NotLeader(7, nil), "not the leader of region 7: its leader is not known here", true},
-		{EpochNotMatch(r), "the region has changed since it was looked up, now: " + Format(r), true},
+		{NotLeader(7, r.GetPeers()[1]), "not the leader of region 7: leader is s2:1003", true},
+		{NotLeader(7, nil), "not the leader of region 7: leader is unknown", true},
+		{EpochNotMatch(r), "region epoch does not match; current regions: " + Format(r), true},
 		{RegionNotFound(7), "region 7 has no peer on this store", true},
 		{KeyNotInRegion([]byte("z"), r), "key z is not in " + Format(r), true},
-		{ServerIsBusy("inbox full"), "the store is busy: inbox full", true},
+		{ServerIsBusy("inbox full"), "store is busy: inbox full", true},
 		{ProposalInMergingMode(7), "region 7 is being merged", true},
-		{StaleCommand(), "the request was overtaken by a new leader and not applied", true},
-		{StoreNotMatch(1, 2), "the request is for store 1, this is store 2", true},
-		{MismatchPeerID(1, 2), "the request is for peer 1, this store has peer 2", true},
+		{StaleCommand(), "stale command: the leader changed and the request was not applied", true},
+		{StoreNotMatch(1, 2), "request is for store 1, but this is store 2", true},
+		{MismatchPeerID(1, 2), "request is for peer 1, but this store has peer 2", true},
 		{
 			RaftEntryTooLarge(7, 9<<20),
-			"the request to region 7 makes a log entry of 9437184 B, at most 8388608 B are allowed", true,
+			"request to region 7 needs a log entry of 9437184 B, want at most 8388608 B", true,
 		},
-		{UndeterminedResult("leader changed"), "the outcome is not known: leader changed", false},
-		{&errorpb.Error{Message: "a reason from the future"}, "a reason from the future", false},
+		{UndeterminedResult("leader changed"), "result is undetermined: leader changed", false},
+		{&errorpb.Error{Message: "an unknown reason"}, "an unknown reason", false},
 	} {
 		require.Equal(t, c.want, c.err.GetMessage())
 		require.Equal(t, c.definite, Definite(c.err), c.want)
@@ -159,7 +159,7 @@ func TestErrors(t *testing.T) {
 	require.False(t, Definite(nil))
 	both := NotLeader(7, nil)
 	both.UndeterminedResult = &errorpb.UndeterminedResult{}
-	require.False(t, Definite(both), "the worst reason counts")
+	require.False(t, Definite(both), "UndeterminedResult takes precedence")
 
 	k := KeyNotInRegion([]byte("z"), r).GetKeyNotInRegion()
 	require.Equal(t, uint64(1001), k.GetRegionId())

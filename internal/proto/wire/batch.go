@@ -38,7 +38,7 @@ func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikv
 	refusal := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), Marshal(why))
 	b := protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), refusal)
 	if err := proto.Unmarshal(b, answer); err != nil {
-		panic(fmt.Sprintf("wire: refuse call %d: %v", number, err))
+		panic(fmt.Sprintf("wire: build error response for call %d: %v", number, err))
 	}
 	return answer
 }

@@ -40,7 +40,7 @@ func TestMessagesHaveTiKVsFieldNumbers(t *testing.T) {
 		}
 	}
 	require.Equal(t, tikvMessages, got,
-		"a field that differs breaks TiKV's clients; for a new one, add what kvproto says of it to tikvMessages")
+		"changing a field breaks TiKV's clients; for a new field, add kvproto's definition to tikvMessages")
 }
 
 func TestEnumsHaveTiKVsNumbers(t *testing.T) {
@@ -58,7 +58,7 @@ func TestEnumsHaveTiKVsNumbers(t *testing.T) {
 		}
 	}
 	require.Equal(t, tikvEnums, got,
-		"a value that differs breaks TiKV's clients; for a new one, add what kvproto says of it to tikvEnums")
+		"changing a value breaks TiKV's clients; for a new value, add kvproto's definition to tikvEnums")
 }
 
 func TestServicesHaveTiKVsPaths(t *testing.T) {
@@ -114,7 +114,7 @@ func TestWireBytes(t *testing.T) {
 		wire: "\x20\x02" + "\x2a\x04\x08\x01\x10\x01" +
 			"\x4a\x0c" + "\x0a\x0a" + "\x0a\x06\x08\x09\x10\x04\x18\x01" + "\x10\x02",
 	}, {
-		name:    "Error of the last number",
+		name:    "Error with the highest field number",
 		message: &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{Message: "?"}},
 		wire:    "\xb2\x01\x03" + "\x0a\x01?",
 	}}

@@ -17,7 +17,7 @@ func Marshal(m proto.Message) []byte { return Append([]byte{}, m) }
 func Append(b []byte, m proto.Message) []byte {
 	b, err := proto.MarshalOptions{Deterministic: true}.MarshalAppend(b, m)
 	if err != nil {
-		panic(fmt.Sprintf("wire: marshal a %T: %v", m, err))
+		panic(fmt.Sprintf("wire: marshal %T: %v", m, err))
 	}
 	return b
 }
