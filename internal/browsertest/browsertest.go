@@ -123,7 +123,7 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 		}
 		require.LessOrEqual(t, Ask[int64](t, ctx, "document.documentElement.scrollWidth"), s.Width, "%s is wider than %s", name, s.Name)
 		light := Ask[bool](t, ctx, `getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((n) => n > 127)`)
-		require.Equal(t, !s.Dark, light, "the background of %s on %s", name, s.Name)
+		require.Equal(t, !s.Dark, light, "background of %s on %s", name, s.Name)
 		if check != nil {
 			check(s)
 		}
@@ -161,7 +161,7 @@ func find(t *testing.T) string {
 			return path
 		}
 	}
-	const missing = "no browser to show the page in: install Chromium (tools/browser.sh does on Debian)"
+	const missing = "no browser found: install Chromium (on Debian, run tools/browser.sh)"
 	if os.Getenv("CI") == "true" {
 		t.Fatal(missing)
 	}

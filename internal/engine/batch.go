@@ -45,7 +45,7 @@ func (b *Batch) Delete(key []byte) {
 // is empty, because an unbounded range is probably a bug.
 func (b *Batch) DeleteRange(start, end []byte) {
 	if len(end) == 0 {
-		panic(fmt.Sprintf("engine: DeleteRange from %x without an end", start))
+		panic(fmt.Sprintf("engine: DeleteRange from %x: missing end key", start))
 	}
 	if bytes.Compare(start, end) >= 0 {
 		return

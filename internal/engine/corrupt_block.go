@@ -51,7 +51,7 @@ func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error)
 func (d *SimDisk) Has(b *Block) bool {
 	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
-		panic(fmt.Sprintf("engine: list of tables: %v", err))
+		panic(fmt.Sprintf("engine: list tables: %v", err))
 	}
 	return slices.ContainsFunc(slices.Concat(levels...), func(t pebble.SSTableInfo) bool {
 		last := bytes.Compare(b.First, t.Largest.UserKey)
@@ -70,7 +70,7 @@ func (d *SimDisk) CorruptKey(key []byte) error {
 		return err
 	}
 	if len(found) == 0 {
-		return fmt.Errorf("rot: no table has key %x", key)
+		return fmt.Errorf("corrupt disk: no table contains key %x", key)
 	}
 	for _, b := range found {
 		d.fs.flip(b.Table, (b.From+b.To)/2)
@@ -89,7 +89,7 @@ func (e *Engine) hasAny(keys [][]byte) bool {
 // blocks returns the blocks that satisfy fits, ordered by level and key. The disk must be closed.
 func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err error) {
 	if d.db != nil {
-		return nil, errors.New("rot: the simulated disk is open")
+		return nil, errors.New("corrupt disk: simulated disk is open")
 	}
 	// Opening the disk flushes the log to tables.
 	e, err := d.Open()
@@ -99,7 +99,7 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 	defer func() { err = errors.Join(err, d.Close()) }()
 	levels, err := d.db.(*pebble.DB).SSTables()
 	if err != nil {
-		return nil, fmt.Errorf("rot: list of tables: %w", err)
+		return nil, fmt.Errorf("corrupt disk: list tables: %w", err)
 	}
 	for _, tables := range levels {
 		for _, t := range tables {
@@ -108,7 +108,7 @@ func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err e
 			}
 			blocks, err := d.blocksOf(t)
 			if err != nil && !pebble.IsCorruptionError(err) {
-				return nil, fmt.Errorf("rot: table %s: %w", tableName(t), err)
+				return nil, fmt.Errorf("corrupt disk: table %s: %w", tableName(t), err)
 			}
 			// If the table is already corrupt, use the blocks that precede the corruption.
 			found = append(found, slices.DeleteFunc(blocks, func(b *Block) bool { return !fits(e, b) })...)

@@ -55,7 +55,7 @@ func TestRotIsNoticed(t *testing.T) {
 			require.Less(t, pairs, 500)
 		}
 		_, ok := e.Get(RegionStateKey(1))
-		require.True(t, ok, "nothing but data is damaged")
+		require.True(t, ok, "only user data is corrupt")
 		require.NoError(t, d.Close())
 	}
 }
@@ -173,7 +173,7 @@ func TestExciseBehindWhatWasExcised(t *testing.T) {
 	}
 	lo, hi = DataRange(nil, nil)
 	_, pairs := e.Hash(lo, hi)
-	require.Equal(t, 101, pairs, "what was deleted stays so")
+	require.Equal(t, 101, pairs, "deleted keys stay deleted")
 	require.NoError(t, d.Close())
 }
 
@@ -242,9 +242,9 @@ func TestWhereABlockLies(t *testing.T) {
 	}{
 		{"", "b", false}, {"", "b0", true}, {"a", "z", true}, {"d", "d0", true}, {"f", "", true}, {"g", "", false}, {"", "", true},
 	} {
-		require.Equal(t, c.want, b.Meets([]byte(c.start), []byte(c.end)), "%q to %q", c.start, c.end)
+		require.Equal(t, c.want, b.Meets([]byte(c.start), []byte(c.end)), "[%q, %q)", c.start, c.end)
 	}
-	require.True(t, (&Block{}).Meets([]byte("z"), []byte("zz")), "one that is alone in its table")
+	require.True(t, (&Block{}).Meets([]byte("z"), []byte("zz")), "the only block of its table")
 }
 
 func TestRotWithoutData(t *testing.T) {
@@ -295,7 +295,7 @@ func TestReadBesideRot(t *testing.T) {
 	require.True(t, bad.In.Known())
 	require.False(t, e.Affects(bad.In, lo, hi))
 	_, _, err = e.Read(DataKey([]byte("k150")))
-	require.NoError(t, err, "who looks for one key comes to no other")
+	require.NoError(t, err, "a point read does not touch other keys")
 	require.NoError(t, e.ReadMany([][]byte{DataKey([]byte("k150"))}, func(int, []byte, bool) bool { return true }))
 	require.True(t, e.Affects(bad.In, DataKey([]byte(in)), nil))
 	require.True(t, d.Has(block))

@@ -13,7 +13,7 @@ import (
 // description of the corruption, or "" if there is no such record.
 func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
 	if d.db != nil {
-		return "", errors.New("rot: the simulated disk is open")
+		return "", errors.New("corrupt disk: simulated disk is open")
 	}
 	var records []wal.Record
 	err = wal.Look(logDir{d.fs, folder}, func(r wal.Record) error {
@@ -29,13 +29,13 @@ func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
 	r := records[i]
 	at := int(r.From) + int(n/count%uint64(r.To-r.From))
 	d.fs.flipBit(r.File, at, uint(n/count%8))
-	return fmt.Sprintf("damaged record %d of %d, in %s at %d", i+1, count, r.File, at), nil
+	return fmt.Sprintf("corrupted record %d of %d, in %s at offset %d", i+1, count, r.File, at), nil
 }
 
 // Wipe erases the disk, which must be closed. It does not reset the position.
 func (d *SimDisk) Wipe() error {
 	if d.db != nil {
-		return errors.New("wipe: the simulated disk is open")
+		return errors.New("wipe: simulated disk is open")
 	}
 	d.fs, d.flushes, d.tables = newCrashFS(), 0, 0
 	d.synced = d.committed.Load()

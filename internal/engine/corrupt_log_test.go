@@ -12,10 +12,10 @@ func TestRotLog(t *testing.T) {
 	d := NewSimDisk()
 	what, err := d.CorruptLog(7)
 	require.NoError(t, err)
-	require.Empty(t, what, "it has no log")
+	require.Empty(t, what, "the disk has no log yet")
 	numbered(open(t, d), 0, 10, 30)
 	_, err = d.CorruptLog(7)
-	require.EqualError(t, err, "rot: the simulated disk is open")
+	require.EqualError(t, err, "corrupt disk: simulated disk is open")
 	require.Zero(t, d.Crash(10, false))
 	for n := range uint64(500) {
 		before := map[string][]byte{}
@@ -52,7 +52,7 @@ func TestMissingLog(t *testing.T) {
 			}
 			delete(d.fs.names, r.File)
 			_, err := d.Open()
-			require.ErrorContains(t, err, "so what was acknowledged is lost")
+			require.ErrorContains(t, err, "acknowledged writes were lost")
 			refused++
 			d.fs.names[r.File] = lost
 		}

@@ -49,7 +49,7 @@ func TestCrashKeepsExactlyWhatItIsTold(t *testing.T) {
 				for keep := 0; keep <= commits; keep++ {
 					d := NewSimDisk()
 					numbered(open(t, d), 0, commits, valueSize)
-					require.Zero(t, d.Durable(), "all of this fits into memory")
+					require.Zero(t, d.Durable(), "everything fits in the memtable")
 					require.Equal(t, uint64(commits-keep), d.Crash(uint64(keep), torn))
 					require.Equal(t, uint64(keep), d.Position())
 
@@ -104,7 +104,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 			delete(d.fs.names, "turns-synced") // it would record a later synced position
 			d.fs.syncFolder()
 			d.fs.thaw()
-			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log cut at byte %d", at)
+			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)
 			require.NoError(t, d.Close())
 		}
 	}
@@ -142,7 +142,7 @@ func TestCrashCanNotTakeWhatIsInTables(t *testing.T) {
 	const size = 1000
 	numbered(e, 0, 1000, size)
 	durable := d.Durable()
-	require.Positive(t, durable, "a megabyte is more than memory holds")
+	require.Positive(t, durable, "a megabyte exceeds the memtable")
 	require.Less(t, durable, uint64(1000))
 	require.Less(t, 1000-durable, uint64(flushBytes/size))
 	require.Equal(t, 1000-durable, d.Crash(0, true))
@@ -161,7 +161,7 @@ func TestCrashCanNotTakeWhatWasSynced(t *testing.T) {
 	numbered(e, 5, 8, 10)
 	require.Equal(t, uint64(2), d.Crash(6, true))
 	numbered(open(t, d), 6, 7, 10)
-	require.Equal(t, uint64(1), d.Crash(0, false), "recovery has made durable what it found")
+	require.Equal(t, uint64(1), d.Crash(0, false), "recovery makes the replayed commits durable")
 	requireNumbered(t, open(t, d), 6)
 	require.NoError(t, d.Close())
 }
@@ -245,12 +245,12 @@ func TestDyingDatabaseWritesNothing(t *testing.T) {
 func TestCrashMisuse(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
-	require.Zero(t, d.Crash(0, true), "a disk that was never opened has nothing to lose")
+	require.Zero(t, d.Crash(0, true), "a disk that was never opened loses nothing")
 	e := open(t, d)
 	numbered(e, 0, 3, 10)
-	require.PanicsWithValue(t, "engine: a crash can't keep 4 commits, there are only 3", func() { d.Crash(4, false) })
-	require.Zero(t, d.Crash(3, true), "there is nothing to tear behind the last commit")
-	require.Panics(t, func() { numbered(e, 3, 4, 10) }, "the engine of a life that ended can't be used")
+	require.PanicsWithValue(t, "engine: crash cannot keep 4 commits: only 3 exist", func() { d.Crash(4, false) })
+	require.Zero(t, d.Crash(3, true), "there is no record to tear after the last commit")
+	require.Panics(t, func() { numbered(e, 3, 4, 10) }, "the engine of a crashed incarnation is unusable")
 	requireNumbered(t, open(t, d), 3)
 	require.NoError(t, d.Close())
 }
@@ -263,7 +263,7 @@ func TestCrashInsideAScan(t *testing.T) {
 	require.PanicsWithValue(t, "failpoint", func() {
 		e.Scan(nil, nil, func(_, _ []byte) bool { panic("failpoint") })
 	})
-	require.Equal(t, uint64(1), d.Crash(2, false), "the scan left no iterator behind")
+	require.Equal(t, uint64(1), d.Crash(2, false), "the scan leaked no iterator")
 	requireNumbered(t, open(t, d), 2)
 	require.NoError(t, d.Close())
 }
@@ -348,7 +348,7 @@ func (fs *crashFS) truncateDurable(name string, length int) {
 	defer fs.mu.Unlock()
 	n := fs.durable[name]
 	if n == nil || length > n.synced {
-		panic(fmt.Sprintf("engine: cut of %s at %d: only what is durable can be cut", name, length))
+		panic(fmt.Sprintf("engine: truncate %s to %d: beyond the durable content", name, length))
 	}
 	n.synced = length
 }

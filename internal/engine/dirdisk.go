@@ -56,7 +56,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 	d.open.Lock()
 	defer d.open.Unlock()
 	if d.db != nil {
-		return nil, fmt.Errorf("open disk %s: it is open already; close it first", d.path)
+		return nil, fmt.Errorf("open disk %s: already open; close it first", d.path)
 	}
 	found := &damages{}
 	if err := d.take(found); err != nil {
@@ -74,7 +74,7 @@ func (d *DirDisk) take(found *damages) (err error) {
 		return err
 	}
 	if d.lock, err = pebble.LockDirectory(d.path, vfs.Default); err != nil {
-		return fmt.Errorf("is another process using it? %w", err)
+		return fmt.Errorf("lock directory (is another process using it?): %w", err)
 	}
 	fs := &orderedFS{FS: vfs.OnDiskFull(d.under, d.full)}
 	o := dirOptions(found)
@@ -128,14 +128,14 @@ func (d *DirDisk) Sync() error {
 	d.open.RLock()
 	defer d.open.RUnlock()
 	if d.db == nil {
-		return fmt.Errorf("sync disk %s: it is not open", d.path)
+		return fmt.Errorf("sync disk %s: not open", d.path)
 	}
 	if err := d.log.log.Sync(); err != nil {
 		return fmt.Errorf("sync disk %s: commits up to %d may be lost: %w", d.path, d.Position(), err)
 	}
 	d.compactions.afterSync()
 	if err := d.log.afterSync(d.db); err != nil {
-		return fmt.Errorf("sync disk %s: release old parts of the log: %w", d.path, err)
+		return fmt.Errorf("sync disk %s: release old log segments: %w", d.path, err)
 	}
 	return nil
 }
@@ -143,7 +143,7 @@ func (d *DirDisk) Sync() error {
 // Crash panics, because only the simulator can cut a disk's power. To crash a real disk, kill its
 // process.
 func (d *DirDisk) Crash(uint64, bool) uint64 {
-	panic(fmt.Sprintf("engine: disk %s is real and can't be crashed; kill its process instead", d.path))
+	panic(fmt.Sprintf("engine: cannot crash real disk %s; kill its process instead", d.path))
 }
 
 // Close implements world.Disk. It syncs the log, which the next Open replays. It does not flush,

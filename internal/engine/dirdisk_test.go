@@ -47,7 +47,7 @@ func TestDirDiskErrors(t *testing.T) {
 	_, err := NewDirDisk(path).Open()
 	require.ErrorContains(t, err, path)
 	require.ErrorContains(t, err, "another process")
-	require.PanicsWithValue(t, fmt.Sprintf("engine: disk %s is real and can't be crashed; kill its process instead", path),
+	require.PanicsWithValue(t, fmt.Sprintf("engine: cannot crash real disk %s; kill its process instead", path),
 		func() { d.Crash(0, false) })
 	require.NoError(t, d.Close())
 
@@ -75,7 +75,7 @@ func TestDirDiskFromManyGoroutines(t *testing.T) {
 					panic("sync failed")
 				}
 				if _, ok := e.Get([]byte(fmt.Sprintf("%d/%d", s, i))); !ok || d.Position() < before {
-					panic("a commit does not show")
+					panic("committed write is not visible")
 				}
 			}
 		})

@@ -31,7 +31,7 @@ const (
 func (e *FailedError) Error() string {
 	advice := ""
 	if e.DiskFailure() == DiskFull {
-		advice = " (make room and start again: all that was acknowledged is there)"
+		advice = " (free some space and restart; no acknowledged writes were lost)"
 	}
 	return fmt.Sprintf("engine: %s: %v%s", e.What, e.Cause, advice)
 }

@@ -79,7 +79,7 @@ func (e *Engine) UsedBytes() uint64 {
 	}
 	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
 	if err != nil {
-		panic(&FailedError{What: "estimate what is used", Cause: err})
+		panic(&FailedError{What: "estimate disk usage", Cause: err})
 	}
 	return n
 }

@@ -77,7 +77,7 @@ func (t *engineLog) commit(db database, b *Batch) error {
 	var marker [8]byte
 	binary.BigEndian.PutUint64(marker[:], upTo)
 	if err := b.batch.Set(markerKey, marker[:], nil); err != nil {
-		panic(fmt.Sprintf("engine: marker of a batch of %d bytes: %v", b.Size(), err))
+		panic(fmt.Sprintf("engine: set marker in a batch of %d bytes: %v", b.Size(), err))
 	}
 	t.append(b.entries, b.batch.Repr())
 	t.mu.Unlock()
@@ -124,7 +124,7 @@ func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engine
 		replayed = true
 		b := db.(*pebble.DB).NewBatch()
 		if err := b.SetRepr(slices.Clone(batch)); err != nil {
-			return fmt.Errorf("record %d of the log: %w", r.Seq, err)
+			return fmt.Errorf("replay log record %d: %w", r.Seq, err)
 		}
 		return db.(*pebble.DB).Apply(b, pebble.NoSync)
 	})
@@ -132,7 +132,7 @@ func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engine
 		return nil, false, err
 	}
 	if last := t.log.Next() - 1; last < marker {
-		err := &LogDamagedError{File: "the log", Why: fmt.Sprintf("it ends with record %d, and tables have what was in record %d", last, marker)}
+		err := &LogDamagedError{File: "the log", Why: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker)}
 		return nil, false, errors.Join(err, t.log.Close())
 	}
 	if segs := t.log.Segments(); len(segs) > 0 {
@@ -158,7 +158,7 @@ func markerOf(db database) (marker uint64, err error) {
 		marker = binary.BigEndian.Uint64(it.Value())
 	}
 	if err = it.Close(); pebble.IsCorruptionError(err) {
-		err = &CorruptError{What: "marker of what is flushed", Cause: err, In: damageOf(err)}
+		err = &CorruptError{What: "flush marker", Cause: err, In: damageOf(err)}
 	}
 	return marker, err
 }
@@ -174,7 +174,7 @@ func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 		err = t.log.Read(e.at, into)
 	}
 	if err == nil && crc32.Checksum(into, castagnoli) != e.checksum {
-		err = fmt.Errorf("segment %d of the log is damaged at byte %d", e.at.Segment, e.at.Offset)
+		err = fmt.Errorf("log segment %d is corrupt at byte %d", e.at.Segment, e.at.Offset)
 		return nil, &CorruptError{What: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
 	}
 	if err != nil {

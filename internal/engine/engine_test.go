@@ -59,7 +59,7 @@ func TestBatch(t *testing.T) {
 		require.True(t, b.Empty())
 		require.Zero(t, b.Count())
 		e.Commit(b)
-		require.Zero(t, d.Position(), "an empty batch is no commit")
+		require.Zero(t, d.Position(), "an empty batch does not advance the position")
 
 		b.Put([]byte("a"), []byte("1"))
 		b.Put([]byte("b"), []byte("2"))
@@ -70,23 +70,23 @@ func TestBatch(t *testing.T) {
 		require.False(t, b.Empty())
 		require.Equal(t, 6, b.Count())
 		require.Greater(t, b.Size(), 20)
-		require.Empty(t, dump(e, "", ""), "nothing shows before the commit")
+		require.Empty(t, dump(e, "", ""), "writes are invisible before the commit")
 		e.Commit(b)
-		require.Equal(t, "b=3 c= ", dump(e, "", ""), "the last write to a key counts")
+		require.Equal(t, "b=3 c= ", dump(e, "", ""), "the last write to a key wins")
 		require.Equal(t, uint64(1), d.Position())
-		require.True(t, b.Empty(), "a commit empties the batch")
+		require.True(t, b.Empty(), "Commit resets the batch")
 
 		b.Put([]byte("d"), []byte("4"))
 		b.DeleteRange([]byte("b"), []byte("d"))
 		e.Commit(b)
-		require.Equal(t, "d=4 ", dump(e, "", ""), "the end is not deleted")
+		require.Equal(t, "d=4 ", dump(e, "", ""), "the end key is exclusive")
 
 		b.Put([]byte("e"), []byte("5"))
 		b.Reset()
 		require.True(t, b.Empty())
 		b.DeleteRange([]byte("e"), []byte("a"))
 		b.DeleteRange([]byte("d"), []byte("d"))
-		require.True(t, b.Empty(), "nothing lies between crossed bounds")
+		require.True(t, b.Empty(), "an empty or inverted range adds no operation")
 		require.Panics(t, func() { b.DeleteRange([]byte("a"), nil) })
 		require.Equal(t, uint64(2), d.Position())
 	})
@@ -106,7 +106,7 @@ func TestBatchCopies(t *testing.T) {
 		require.True(t, ok)
 		got[0] = 'X'
 		got, _ = e.Get([]byte("key"))
-		require.Equal(t, "value", string(got), "the caller owns what Get returned")
+		require.Equal(t, "value", string(got), "Get returns a copy")
 	})
 }
 
@@ -196,7 +196,7 @@ func TestHash(t *testing.T) {
 		one, _ := e.Hash([]byte("a"), []byte("ab"))
 		commit(e, [2]string{"b", "other"})
 		again, pairs := e.Hash([]byte("a"), []byte("ab"))
-		require.Equal(t, one, again, "what lies outside does not count")
+		require.Equal(t, one, again, "keys outside the range do not affect the hash")
 		require.Equal(t, 1, pairs)
 	})
 }
@@ -222,21 +222,21 @@ func TestOpenTwice(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
 		open(t, d)
 		_, err := d.Open()
-		require.ErrorContains(t, err, "open already")
+		require.ErrorContains(t, err, "already open")
 	})
 }
 
 func TestCloseKeepsEverything(t *testing.T) {
 	onBothDisks(t, func(t *testing.T, d Disk) {
-		require.Error(t, d.Sync(), "there is nothing to sync before the first opening")
+		require.Error(t, d.Sync(), "Sync fails before the first Open")
 		require.NoError(t, d.Close())
 		for i := range 3 {
 			e := open(t, d)
-			require.Equal(t, uint64(i), d.Position(), "positions go on over lives")
+			require.Equal(t, uint64(i), d.Position(), "the position persists across opens")
 			commit(e, [2]string{fmt.Sprint(i), "x"})
 			require.NoError(t, d.Sync())
 			require.NoError(t, d.Close())
-			require.NoError(t, d.Close(), "closing twice is no error")
+			require.NoError(t, d.Close(), "Close is idempotent")
 			require.Error(t, d.Sync())
 		}
 		e := open(t, d)

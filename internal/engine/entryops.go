@@ -76,7 +76,7 @@ func onlyEntries(start, end []byte) bool {
 // appendPut appends the operation that sets an entry.
 func appendPut(ops []byte, at position, value []byte) []byte {
 	if at == positionsEnd {
-		panic(fmt.Sprintf("engine: region %d can't have an entry %d", at.region, at.index))
+		panic(fmt.Sprintf("engine: invalid entry position: region %d, index %d", at.region, at.index))
 	}
 	ops = append(ops, opPut)
 	ops = binary.LittleEndian.AppendUint64(ops, at.region)

@@ -88,7 +88,7 @@ func (d *SimDisk) FailSync(durable, upTo uint64) (left uint64) {
 	last, failed := p.log.log.Fail(p.record(max(upTo, durable)))
 	d.fs.failSyncs(false)
 	if err = errors.Join(err, failed); err != nil {
-		panic(fmt.Sprintf("engine: failed sync of %d commits: %v", upTo, err))
+		panic(fmt.Sprintf("engine: simulate failed sync of %d commits: %v", upTo, err))
 	}
 	left = p.flushed + last + 1 - p.next
 	d.end(left, d.fs.release)

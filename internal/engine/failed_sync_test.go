@@ -43,7 +43,7 @@ func TestForgottenPages(t *testing.T) {
 	fs.thaw()
 	_, err = f.ReadAt(shown, 0)
 	require.NoError(t, err)
-	require.Equal(t, "oooooooo", string(shown[:8]), "it was written again, and not synced")
+	require.Equal(t, "oooooooo", string(shown[:8]), "the page was rewritten but not synced")
 	require.Equal(t, "fffffffx", string(shown[pageBytes:pageBytes+8]))
 	require.Equal(t, "oooooooo", string(shown[2*pageBytes:2*pageBytes+8]))
 }
@@ -59,7 +59,7 @@ func TestFailedSync(t *testing.T) {
 		d := NewSimDisk()
 		numbered(open(t, d), 0, 3, valueSize)
 		require.Equal(t, uint64(left), d.FailSync(0, 2))
-		require.Equal(t, uint64(left), d.FailSync(0, 2), "nobody is there to lose more")
+		require.Equal(t, uint64(left), d.FailSync(0, 2), "a closed disk loses nothing more")
 		e := open(t, d)
 		requireNumbered(t, e, left)
 		numbered(e, left, 3, valueSize)

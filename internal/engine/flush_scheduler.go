@@ -77,7 +77,7 @@ func (p *flushScheduler) before(b *Batch) {
 	full := p.held+bytesMax(b) > flushBytes || p.memory+b.data+(int(b.batch.Count())+1)*entryBytesMax > flushBytes
 	if p.held > 0 && (full || large(b)) {
 		if n := p.began.Load(); n != p.known {
-			panic(fmt.Sprintf("engine: commit %d: Pebble flushed by itself at %d bytes", p.committed.Load(), p.held))
+			panic(fmt.Sprintf("engine: commit %d: unscheduled Pebble flush at %d bytes", p.committed.Load(), p.held))
 		}
 		p.flush()
 	}
@@ -103,7 +103,7 @@ func large(b *Batch) bool { return bytesMax(b) > largeBatchBytes }
 // later one.
 func (p *flushScheduler) record(commit uint64) uint64 {
 	if next := p.log.log.Next(); next-p.next != p.committed.Load()-p.flushed {
-		panic(fmt.Sprintf("engine: the log has records %d to %d for commits %d to %d", p.next, next-1, p.flushed+1, p.committed.Load()))
+		panic(fmt.Sprintf("engine: log records %d to %d do not match commits %d to %d", p.next, next-1, p.flushed+1, p.committed.Load()))
 	}
 	return p.next - 1 + commit - p.flushed
 }
@@ -149,7 +149,7 @@ func (p *flushScheduler) settle() {
 			err = p.log.log.Sync()
 		}
 		if err != nil {
-			panic(&FailedError{What: fmt.Sprintf("release the log before commit %d", p.committed.Load()), Cause: err})
+			panic(&FailedError{What: fmt.Sprintf("release log before commit %d", p.committed.Load()), Cause: err})
 		}
 	}
 	p.held, p.memory = 0, 0

@@ -18,7 +18,7 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 		o.ReadOnly = true
 		var db *pebble.DB
 		if db, err = pebble.Open(folder, o); err != nil {
-			err = fmt.Errorf("look at a simulated disk: %w", err)
+			err = fmt.Errorf("inspect simulated disk: %w", err)
 			return
 		}
 		defer func() { err = errors.Join(err, db.Close()) }()

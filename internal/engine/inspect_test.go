@@ -28,7 +28,7 @@ func TestLook(t *testing.T) {
 	}))
 	require.Equal(t, 100, pairs)
 	require.Equal(t, cached, e.db.(*pebble.DB).Metrics().BlockCache.Count)
-	require.Panics(t, func() { e.Hash([]byte("000000"), []byte("1")) }, "the fault is back")
+	require.Panics(t, func() { e.Hash([]byte("000000"), []byte("1")) }, "the fault is restored")
 	d.ClearFaults()
 	require.NoError(t, d.Close())
 }

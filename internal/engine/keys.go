@@ -128,7 +128,7 @@ func DataPairs(startUser, endUser []byte, scan func(start, end []byte, fn func(k
 // key.
 func UserKey(dataKey []byte) []byte {
 	if len(dataKey) == 0 || dataKey[0] != spaceData {
-		panic(fmt.Sprintf("engine: %x is no data key", dataKey))
+		panic(fmt.Sprintf("engine: %x is not a data key", dataKey))
 	}
 	return dataKey[1:]
 }

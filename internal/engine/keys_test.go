@@ -43,17 +43,17 @@ func TestKeyRanges(t *testing.T) {
 			[][]byte{RaftLogKey(7, 2), RaftLogKey(7, 5), HardStateKey(7), RaftLogKey(6, 3), RaftLogKey(8, 3)},
 		},
 		{
-			"raft of a region", pair(RegionRaftRange(7)),
+			"Raft state of a region", pair(RegionRaftRange(7)),
 			[][]byte{RaftLogKey(7, 0), RaftLogKey(7, math.MaxUint64), HardStateKey(7), ApplyStateKey(7)},
 			[][]byte{ApplyStateKey(6), RaftLogKey(8, 0), RegionStateKey(7)},
 		},
 		{
-			"raft of region 255", pair(RegionRaftRange(255)),
+			"Raft state of region 255", pair(RegionRaftRange(255)),
 			[][]byte{RaftLogKey(255, 0), ApplyStateKey(255)},
 			[][]byte{ApplyStateKey(254), RaftLogKey(256, 0)},
 		},
 		{
-			"raft of the last region", pair(RegionRaftRange(math.MaxUint64)),
+			"Raft state of the last region", pair(RegionRaftRange(math.MaxUint64)),
 			[][]byte{RaftLogKey(math.MaxUint64, 0), ApplyStateKey(math.MaxUint64)},
 			[][]byte{ApplyStateKey(math.MaxUint64 - 1), RegionStateKey(0)},
 		},
@@ -63,12 +63,12 @@ func TestKeyRanges(t *testing.T) {
 			[][]byte{ApplyStateKey(math.MaxUint64), PDKey("")},
 		},
 		{
-			"names of the placement driver", pair(PDRange("region/")),
+			"PD names with a prefix", pair(PDRange("region/")),
 			[][]byte{PDKey("region/"), PDKey("region/\xff")},
 			[][]byte{PDKey("region"), PDKey("region0"), PDKey("store/1")},
 		},
 		{
-			"all names", pair(PDRange("")),
+			"all PD names", pair(PDRange("")),
 			[][]byte{PDKey(""), PDKey("\xff\xff")},
 			[][]byte{RegionStateKey(math.MaxUint64), DataKey(nil)},
 		},

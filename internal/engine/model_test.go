@@ -157,7 +157,7 @@ func (l *life) commitOps(ops []op) {
 // settle advances the model to the disk's durable position.
 func (l *life) settle() {
 	durable := int(l.disk.Durable())
-	require.GreaterOrEqual(l.t, durable, l.settled, "what was durable once stays so")
+	require.GreaterOrEqual(l.t, durable, l.settled, "the durable position never decreases")
 	l.model.settle(durable - l.settled)
 	l.settled = durable
 }
@@ -191,7 +191,7 @@ func (l *life) check() {
 	keys := slices.Sorted(maps.Keys(want))
 	i := 0
 	l.e.Scan(nil, nil, func(k, v []byte) bool {
-		require.Less(l.t, i, len(keys), "%q should not be there", k)
+		require.Less(l.t, i, len(keys), "unexpected key %q", k)
 		require.Equal(l.t, keys[i], string(k))
 		require.True(l.t, want[keys[i]] == string(v), "value of %q", k)
 		i++
@@ -262,7 +262,7 @@ func TestContentFollowsFromTheCommitsAlone(t *testing.T) {
 	}
 	for seed := range uint64(2) {
 		first := run(seed, 1, 400)
-		require.Greater(t, len(first), 30, "there should be crashes among the steps")
+		require.Greater(t, len(first), 30, "the steps should include crashes")
 		require.Equal(t, first, run(seed, 4, 20), "seed %d", seed)
 	}
 }

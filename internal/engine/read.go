@@ -206,7 +206,7 @@ type CorruptError struct {
 
 // Error implements error.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("engine: %s: the disk does not hold what was written: %v", e.What, e.Cause)
+	return fmt.Sprintf("engine: %s: data corruption: %v", e.What, e.Cause)
 }
 
 // Unwrap returns the underlying error.

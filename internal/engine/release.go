@@ -104,7 +104,7 @@ func (t *engineLog) moveFrom(segment uint32) error {
 			}
 			var err error
 			if buf, err = t.read(region, e, buf); err != nil {
-				return fmt.Errorf("copy forward: %w", err)
+				return fmt.Errorf("move log entries: %w", err)
 			}
 			ops = appendPut(ops, position{region, e.index}, buf)
 		}

@@ -26,17 +26,17 @@ func TestCompactionsThatWaitRunWhenTheyMay(t *testing.T) {
 	free, first := s.TrySchedule()
 	require.True(t, free)
 	free, _ = s.TrySchedule()
-	require.False(t, free, "two at once where one is allowed")
+	require.False(t, free, "a second compaction exceeds the limit of one")
 	s.UpdateGetAllowedWithoutPermission()
 	s.afterSync()
-	require.Zero(t, db.running, "a flush that changes nothing let one more run")
+	require.Zero(t, db.running, "a flush that did not raise the limit started a compaction")
 
 	db.allowed = 2
 	s.afterSync()
-	require.Zero(t, db.running, "nobody has told of a flush")
+	require.Zero(t, db.running, "no flush has been reported")
 	s.UpdateGetAllowedWithoutPermission()
 	s.afterSync()
-	require.Equal(t, 1, db.running, "more are allowed since a flush")
+	require.Equal(t, 1, db.running, "the flush raised the limit")
 	first.Done()
-	require.Equal(t, 2, db.running, "one that ended makes room")
+	require.Equal(t, 2, db.running, "a finished compaction frees its slot")
 }

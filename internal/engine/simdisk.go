@@ -46,7 +46,7 @@ func NewSimDisk() *SimDisk {
 // Open implements Disk. Everything that recovery finds becomes durable.
 func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
-		return nil, errors.New("open simulated disk: it is open already; close it or crash it first")
+		return nil, errors.New("open simulated disk: already open; close or crash it first")
 	}
 	if err := d.fs.room(); err != nil {
 		return nil, &FailedError{What: "open simulated disk", Cause: err} // recovery needs to write
@@ -106,7 +106,7 @@ func (d *SimDisk) Durable() uint64 {
 // Sync implements world.Disk.
 func (d *SimDisk) Sync() error {
 	if d.db == nil {
-		return errors.New("sync simulated disk: it is not open")
+		return errors.New("sync simulated disk: not open")
 	}
 	d.synced = d.committed.Load()
 	return nil
@@ -118,7 +118,7 @@ func (d *SimDisk) Sync() error {
 func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	position := d.committed.Load()
 	if keep > position {
-		panic(fmt.Sprintf("engine: a crash can't keep %d commits, there are only %d", keep, position))
+		panic(fmt.Sprintf("engine: crash cannot keep %d commits: only %d exist", keep, position))
 	}
 	if d.db == nil {
 		return 0
@@ -128,7 +128,7 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	// Commits since the last flush exist only in memory, and each is one log record, so truncating
 	// the log fully determines which of them survive.
 	if err := d.pace.log.log.Cut(d.pace.record(keep), torn); err != nil {
-		panic(fmt.Sprintf("engine: crash: write the log of %d commits: %v", position, err))
+		panic(fmt.Sprintf("engine: crash: write log of %d commits: %v", position, err))
 	}
 	d.end(keep, d.fs.thaw)
 	return position - keep
@@ -140,7 +140,7 @@ func (d *SimDisk) end(left uint64, then func()) {
 	d.fs.freeze()
 	d.views.closeAll()
 	if err := d.db.Close(); err != nil {
-		panic(fmt.Sprintf("engine: crash: an operation was still going on, or an iterator is open: %v", err))
+		panic(fmt.Sprintf("engine: crash: operation in progress or iterator still open: %v", err))
 	}
 	then()
 	d.db, d.pace, d.unflushed = nil, nil, d.pace.next

@@ -15,7 +15,7 @@ import (
 const MaxViews = 4096
 
 // ErrExcised is returned when reading a range that was excised after the view was opened.
-var ErrExcised = errors.New("engine: a part of the view was excised")
+var ErrExcised = errors.New("engine: part of the view was excised")
 
 // View is a point-in-time snapshot of an engine. It is closed when the disk crashes or is closed.
 // Unlike the engine's methods of the same names, its methods return corruption as an error. Excise
@@ -40,7 +40,7 @@ func (e *Engine) View() *View {
 	e.views.mu.Lock()
 	defer e.views.mu.Unlock()
 	if len(e.views.open) >= MaxViews {
-		panic(fmt.Sprintf("engine: %d views are open: somebody does not close them", len(e.views.open)))
+		panic(fmt.Sprintf("engine: view leak: %d views are open", len(e.views.open)))
 	}
 	v := &View{views: e.views, snap: e.db.(*pebble.DB).NewSnapshot()}
 	e.views.open = append(e.views.open, v)
@@ -67,7 +67,7 @@ func (v *View) Close() {
 // end closes the Pebble snapshot.
 func (v *View) end() {
 	if err := v.snap.Close(); err != nil {
-		panic(fmt.Sprintf("engine: close a view: %v", err))
+		panic(fmt.Sprintf("engine: close view: %v", err))
 	}
 }
 

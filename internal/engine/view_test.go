@@ -41,7 +41,7 @@ func TestViewLosesWhatIsExcised(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, 3, pairs)
 	_, _, err = v.Hash([]byte("000000"), []byte("000004"))
-	require.ErrorIs(t, err, ErrExcised, "it would be taken for a range that had no more")
+	require.ErrorIs(t, err, ErrExcised, "a partial result would look complete")
 	_, _, err = e.View().Hash([]byte("000000"), []byte("000004"))
 	require.NoError(t, err)
 	require.NoError(t, d.Close())
@@ -75,7 +75,7 @@ func TestViewsAreBounded(t *testing.T) {
 	for range MaxViews {
 		e.View()
 	}
-	require.PanicsWithValue(t, fmt.Sprintf("engine: %d views are open: somebody does not close them", MaxViews), func() { e.View() })
+	require.PanicsWithValue(t, fmt.Sprintf("engine: view leak: %d views are open", MaxViews), func() { e.View() })
 	require.NoError(t, d.Close())
 }
 

@@ -143,5 +143,5 @@ type MemoryCompared struct {
 
 // Disagree formats a mismatch for MemoryCompared.Diff.
 func Disagree(part string, memory, disk any) string {
-	return fmt.Sprintf("%s in memory and on disk disagree: [%v] and [%v]", part, memory, disk)
+	return fmt.Sprintf("%s differs: [%v] in memory, [%v] on disk", part, memory, disk)
 }

@@ -65,7 +65,7 @@ func readBugs(root string) (map[string][]*change, error) {
 	for _, e := range entries {
 		file, name := path.Join(BugFolder, e.Name()), bugFile.FindStringSubmatch(e.Name())
 		if name == nil {
-			return nil, fmt.Errorf("%s: a planted bug is a file NAME.txt, of lower-case letters, digits and hyphens", file)
+			return nil, fmt.Errorf("%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
 		}
 		text, err := os.ReadFile(filepath.Join(root, filepath.FromSlash(file)))
 		if err != nil {
@@ -94,7 +94,7 @@ func parseBug(name, file, text string) (changes []*change, err error) {
 		case len(changes) > 0:
 			err = c.add(line, i+1)
 		case strings.TrimSpace(line) != "":
-			err = c.errorf(i+1, "code of no file: in front of it comes a line with the path of a Go file, from the module's root")
+			err = c.errorf(i+1, "code outside a section: precede it with the path of a Go file, relative to the module root")
 		}
 		if err != nil {
 			return nil, err
@@ -106,7 +106,7 @@ func parseBug(name, file, text string) (changes []*change, err error) {
 		}
 	}
 	if len(changes) == 0 {
-		return nil, c.errorf(1, "the file is empty: write which Go file the bug changes, and how")
+		return nil, c.errorf(1, "no sections: name the Go file that the bug changes, followed by the change")
 	}
 	return changes, nil
 }
@@ -119,7 +119,7 @@ func (c *change) add(line string, number int) error {
 	}
 	switch {
 	case kind != ' ' && len(c.after) > 0, kind == '-' && len(c.in) > 0:
-		return c.errorf(number, "a second change in one section: begin another one with a line %s", c.source)
+		return c.errorf(number, "second change in one section: start a new section with the line %s", c.source)
 	case kind == '+':
 		if len(c.in) == 0 {
 			c.first = number
@@ -141,11 +141,11 @@ func (c *change) add(line string, number int) error {
 // check rejects a section that has no change, no context, or invalid Go code.
 func (c *change) check() error {
 	if len(c.out)+len(c.in) == 0 {
-		return c.errorf(c.line, "the section changes nothing: begin what the bug puts in with +, and what it takes out with -")
+		return c.errorf(c.line, "section has no change: prefix added lines with + and removed lines with -")
 	}
 	c.before, c.out, c.after = codeLines(c.before), codeLines(c.out), codeLines(c.after)
 	if len(c.before)+len(c.out)+len(c.after) == 0 {
-		return c.errorf(c.line, "the section does not say where: add the line that stands in front of the place, or behind it")
+		return c.errorf(c.line, "section has no context: add the source line before or after the change")
 	}
 	body := fmt.Sprintf("package p\nfunc _() {\n//line %s:%d\n%s\n}", c.bug, c.first, strings.Join(c.in, "\n"))
 	_, err := parser.ParseFile(token.NewFileSet(), "", body, parser.SkipObjectResolution)

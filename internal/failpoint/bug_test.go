@@ -115,15 +115,15 @@ func TestBugDoesNotCompile(t *testing.T) {
 func TestBuildRefusesMistakesInBugs(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
-		"":                                `:1: the file is empty: write which Go file the bug changes, and how`,
-		"\n+	return\n":                    `:2: code of no file: in front of it comes a line with the path of a Go file`,
-		"main.go\n":                       `:1: the section changes nothing: begin what the bug puts in with +`,
-		"main.go\n+	return\n\n // Why.\n": `:1: the section does not say where: add the line that stands in front of the place, or behind it`,
-		"main.go\n+	return\n 	return sum\n+	return\n": `:4: a second change in one section: begin another one with a line main.go`,
-		"main.go\n+	return\n-	return sum\n":           `:3: a second change in one section`,
-		"main.go\n+	return\n 	return total\n":         `:1: main.go has no such lines: write here what stands there now`,
-		"main.go\n	}\n+	return\n":                     `:1: main.go has such lines at 14 and at 24: add more of those`,
-		"\nmain_test.go\n+	return\n }\n":              `:2: no program has a file main_test.go: write the path of a Go file`,
+		"":                                `:1: no sections: name the Go file that the bug changes, followed by the change`,
+		"\n+	return\n":                    `:2: code outside a section: precede it with the path of a Go file`,
+		"main.go\n":                       `:1: section has no change: prefix added lines with +`,
+		"main.go\n+	return\n\n // Why.\n": `:1: section has no context: add the source line before or after the change`,
+		"main.go\n+	return\n 	return sum\n+	return\n": `:4: second change in one section: start a new section with the line main.go`,
+		"main.go\n+	return\n-	return sum\n":           `:3: second change in one section`,
+		"main.go\n+	return\n 	return total\n":         `:1: context not found in main.go: update the section`,
+		"main.go\n	}\n+	return\n":                     `:1: ambiguous context in main.go (lines 14 and 24): add more context lines`,
+		"\nmain_test.go\n+	return\n }\n":              `:2: main_test.go is not a non-test Go file: use a path`,
 		"main.go\n+	return\n func main() {\n":         `:1: expected declaration`,
 		"main.go\n 	return sum\n+	sum = = 1\n":        `wrong.txt:3: expected operand`,
 	} {
@@ -133,5 +133,5 @@ func TestBuildRefusesMistakesInBugs(t *testing.T) {
 		require.ErrorContains(t, err, want, text)
 	}
 	_, _, err := Build(module(t, map[string]string{BugFolder + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
-	require.ErrorContains(t, err, BugFolder+"/Wrong_name.txt: a planted bug is a file NAME.txt")
+	require.ErrorContains(t, err, BugFolder+"/Wrong_name.txt: invalid bug file name")
 }

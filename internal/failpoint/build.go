@@ -48,7 +48,7 @@ func build(root, cacheDir string) (overlayJSON string, points []string, err erro
 		text, err := os.ReadFile(file)
 		if errors.Is(err, fs.ErrNotExist) || !strings.HasSuffix(file, ".go") || strings.HasSuffix(file, "_test.go") {
 			c := changes[0]
-			err = c.errorf(c.line, "no program has a file %s: write the path of a Go file from the module's root", source)
+			err = c.errorf(c.line, "%s is not a non-test Go file: use a path relative to the module root", source)
 		}
 		if err != nil {
 			return "", nil, err

@@ -59,10 +59,10 @@ func (c *change) find(lines []string) (from, to int, err error) {
 		}
 	}
 	if len(found) == 0 {
-		return 0, 0, c.errorf(c.line, "%s has no such lines: write here what stands there now at the place of the bug", c.source)
+		return 0, 0, c.errorf(c.line, "context not found in %s: update the section to match the current source", c.source)
 	}
 	if len(found) > 1 {
-		return 0, 0, c.errorf(c.line, "%s has such lines at %d and at %d: add more of those in front of the place, or behind it",
+		return 0, 0, c.errorf(c.line, "ambiguous context in %s (lines %d and %d): add more context lines",
 			c.source, numbers[found[0]]+1, numbers[found[1]]+1)
 	}
 	at := found[0] + len(c.before)

@@ -21,7 +21,7 @@ var ModuleName = strings.TrimSuffix(reflect.TypeFor[overlay]().PkgPath(), "/inte
 func ModuleRoot(dir string) (string, error) {
 	start, err := filepath.Abs(dir)
 	if err != nil {
-		return "", fmt.Errorf("find the module's root from %s: %w", dir, err)
+		return "", fmt.Errorf("find module root from %s: %w", dir, err)
 	}
 	for at := start; ; at = filepath.Dir(at) {
 		name, err := moduleOf(at)
@@ -32,7 +32,7 @@ func ModuleRoot(dir string) (string, error) {
 			return "", err
 		}
 		if at == filepath.Dir(at) {
-			return "", fmt.Errorf("no go.mod of module %s in %s or above it, run this inside a checkout: %w",
+			return "", fmt.Errorf("no go.mod of module %s in %s or its parents (run this inside a checkout): %w",
 				ModuleName, start, fs.ErrNotExist)
 		}
 	}
@@ -43,7 +43,7 @@ func moduleOf(dir string) (string, error) {
 	file := filepath.Join(dir, "go.mod")
 	text, err := os.ReadFile(file)
 	if err != nil {
-		return "", fmt.Errorf("read the module's name: %w", err)
+		return "", fmt.Errorf("read module path: %w", err)
 	}
 	for line := range strings.Lines(string(text)) {
 		line, _, _ = strings.Cut(line, "//")

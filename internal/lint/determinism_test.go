@@ -24,53 +24,53 @@ import (
 // reproducible, so it must not depend on the wall clock, goroutine scheduling, unseeded randomness
 // or map order. The check covers the non-test files of all other packages in the module.
 var besideTheSimulation = []struct{ pkg, why string }{
-	{"world/real", "it is the real world"},
-	{"system/server/...", "it serves real clients, in the process of a real node"},
-	{"system/client/...", "applications live in the real world"},
-	{"cmd/...", "commands are used by people, outside of a run"},
-	{"harness/nightly", "it schedules runs and never takes part in one"},
-	{"harness/results", "it reads the files of runs that have ended"},
-	{"harness/process", "processes live in the real world"},
-	{"harness/adapters/...", "processes live in the real world"},
-	{"harness/internal/...", "processes live in the real world"},
-	{"cluster/ordealkv", "processes live in the real world"},
-	{"cluster/daemon/...", "and so do clusters that people use"},
-	{"cluster/simtest/runner/...", "it spreads runs over processes and never takes part in one"},
-	{"cmd/internal/serve", "it shows runs that are over"},
-	{"world/secure", "certificates are for real connections"},
-	{"internal/failpoint", "it works while the product is built"},
-	{"harness/simproc/...", "it has processes on the real machine take part in a run"},
-	{"internal/browsertest", "only tests show pages"},
-	{"internal/testutil", "only tests use it"},
-	{"cluster/servertest", "only tests start it"},
-	{"internal/proto/...", "generated code holds nothing that runs by itself"},
+	{"world/real", "implements the real runtime"},
+	{"system/server/...", "serves real clients from a real node"},
+	{"system/client/...", "used by real applications"},
+	{"cmd/...", "commands run outside the simulation"},
+	{"harness/nightly", "schedules runs but is not part of one"},
+	{"harness/results", "reads the files of finished runs"},
+	{"harness/process", "manages real processes"},
+	{"harness/adapters/...", "manages real processes"},
+	{"harness/internal/...", "manages real processes"},
+	{"cluster/ordealkv", "manages real processes"},
+	{"cluster/daemon/...", "runs real clusters"},
+	{"cluster/simtest/runner/...", "distributes runs across processes but is not part of one"},
+	{"cmd/internal/serve", "displays finished runs"},
+	{"world/secure", "certificates are only used on real connections"},
+	{"internal/failpoint", "runs at build time"},
+	{"harness/simproc/...", "connects real processes to a run"},
+	{"internal/browsertest", "used only by tests"},
+	{"internal/testutil", "used only by tests"},
+	{"cluster/servertest", "used only by tests"},
+	{"internal/proto/...", "generated code starts no background work"},
 }
 
 // besideTheSimulationFiles lists exempt files, as path.Match patterns, in packages that are
 // otherwise checked. An entry that suppresses no violation must be removed.
 var besideTheSimulationFiles = []struct{ files, why string }{
-	{"cluster/remote.go", "it asks a cluster in the real world"},
-	{"cluster/single_node.go", "it lets others look at a node that runs in the real world"},
-	{"checker/internal/linear/parallel.go", "it judges histories of runs that are over, on all cores"},
-	{"harness/wall.go", "it plays trials in wall time, and measures how long others take"},
-	{"harness/driver.go", "it spreads runs over processors and never takes part in one"},
-	{"harness/main.go", "it handles signals between runs"},
-	{"harness/search.go", "it shows how long a series of runs takes"},
-	{"harness/shrinking.go", "it limits the time of a series of runs"},
-	{"harness/tally.go", "it sums up runs that have ended"},
-	{"harness/console.go", "it shows people how far something is"},
+	{"cluster/remote.go", "queries a real cluster"},
+	{"cluster/single_node.go", "exposes the state of a real node"},
+	{"checker/internal/linear/parallel.go", "checks the histories of finished runs in parallel"},
+	{"harness/wall.go", "executes runs in real time and measures the duration of simulated ones"},
+	{"harness/driver.go", "distributes runs across CPUs but is not part of one"},
+	{"harness/main.go", "handles signals between runs"},
+	{"harness/search.go", "reports the duration of a series of runs"},
+	{"harness/shrinking.go", "limits the duration of a series of runs"},
+	{"harness/tally.go", "summarizes finished runs"},
+	{"harness/console.go", "displays progress"},
 }
 
 var bannedImports = map[string]string{
-	"crypto/rand":  "draw from the seed, by world.Env or Proc",
-	"hash/maphash": "its seeds differ in every process; use xxhash",
-	"math/rand":    "use math/rand/v2 with a source drawn from the seed",
-	"net":          "send through the world",
-	"net/http":     "send through the world",
-	"os/exec":      "processes belong to the real world",
-	"os/signal":    "signals belong to the real world",
-	"sync":         "actors run one at a time; what others call at any time says who in a " + syncImport + " behind this",
-	"sync/atomic":  "actors run one at a time; what others call at any time says who in a " + syncImport + " behind this",
+	"crypto/rand":  "use the seeded source of world.Env or Proc",
+	"hash/maphash": "its seeds differ between processes; use xxhash",
+	"math/rand":    "use math/rand/v2 with a source derived from the seed",
+	"net":          "send messages through package world",
+	"net/http":     "send messages through package world",
+	"os/exec":      "processes are not simulated",
+	"os/signal":    "signals are not simulated",
+	"sync":         "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncImport + " comment",
+	"sync/atomic":  "actors run one at a time; if other goroutines call this package, name them in a trailing " + syncImport + " comment",
 }
 
 // bannedFunctions maps qualified function names to the reason or the alternative.
@@ -84,11 +84,11 @@ var bannedFunctions = map[string]string{
 	"time.AfterFunc":            "set a timer in Effects, or use Proc.Sleep",
 	"time.NewTicker":            "set a timer in Effects, or use Proc.Sleep",
 	"time.NewTimer":             "set a timer in Effects, or use Proc.Sleep",
-	"time.Now":                  "use the time that Step or Proc.Now gives",
-	"time.Since":                "use the time that Step or Proc.Now gives",
+	"time.Now":                  "use the time passed to Step, or Proc.Now",
+	"time.Since":                "use the time passed to Step, or Proc.Now",
 	"time.Sleep":                "set a timer in Effects, or use Proc.Sleep",
 	"time.Tick":                 "set a timer in Effects, or use Proc.Sleep",
-	"time.Until":                "use the time that Step or Proc.Now gives",
+	"time.Until":                "use the time passed to Step, or Proc.Now",
 }
 
 func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
@@ -101,7 +101,7 @@ func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
 		}
 	}
 	if len(files) == 0 {
-		t.Skip("there is no package above the seam yet")
+		t.Skip("there are no simulated packages")
 	}
 	packages := slices.Sorted(maps.Keys(files))
 	checker := newTypeChecker(t, repo.fset, packages)
@@ -120,7 +120,7 @@ func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
 	}
 	for _, row := range besideTheSimulationFiles {
 		if len(files[path.Dir(row.files)]) > 0 && !excused[row.files] {
-			t.Errorf("%s excuses nothing: delete it from besideTheSimulationFiles", row.files)
+			t.Errorf("%s suppresses no violation: remove it from the exempt files", row.files)
 		}
 	}
 }
@@ -179,7 +179,7 @@ func newTypeChecker(t *testing.T, fset *token.FileSet, packages []string) *typeC
 	checker := &typeChecker{fset: fset, listed: make(map[string]listedPackage)}
 	for decoder := json.NewDecoder(bytes.NewReader(output)); decoder.More(); {
 		var pkg listedPackage
-		require.NoError(t, decoder.Decode(&pkg), "decode the answer of go list")
+		require.NoError(t, decoder.Decode(&pkg), "decode the output of go list")
 		checker.listed[pkg.ImportPath] = pkg
 	}
 	checker.importer = importer.ForCompiler(fset, "gc", func(imported string) (io.ReadCloser, error) {
@@ -206,7 +206,7 @@ func (c *typeChecker) check(t *testing.T, pkg string, files []goFile) (*types.In
 	}
 	info, err := typesOf(c.fset, c.importer, syntax)
 	if err != nil {
-		t.Errorf("package %s does not compile, so what it does cannot be judged: %v", pkg, err)
+		t.Errorf("cannot check package %s: it does not compile: %v", pkg, err)
 	}
 	return info, built
 }

@@ -50,7 +50,7 @@ func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []vio
 		for _, comment := range group.List {
 			reason, marked := strings.CutPrefix(comment.Text, mapOrder)
 			if marked && strings.TrimSpace(reason) == "" {
-				f.report(comment, "%s without a reason: say why nobody can tell the order", mapOrder)
+				f.report(comment, "%s without a reason: explain why the order is unobservable", mapOrder)
 			}
 			if marked {
 				f.marked[fset.Position(comment.Pos()).Line+1] = true
@@ -63,7 +63,7 @@ func findViolations(fset *token.FileSet, info *types.Info, file *ast.File) []vio
 	})
 	for line := range f.marked {
 		pos := token.Position{Filename: fset.Position(file.Pos()).Filename, Line: line - 1}
-		f.found = append(f.found, violation{pos, mapOrder + " above a line that reads no map in its order: delete it"})
+		f.found = append(f.found, violation{pos, mapOrder + " above a line that does not iterate over a map: delete it"})
 	}
 	slices.SortStableFunc(f.found, func(a, b violation) int { return a.pos.Line - b.pos.Line })
 	return f.found
@@ -83,16 +83,16 @@ func (f *finder) inspectImport(spec *ast.ImportSpec) {
 	why, banned := bannedImports[imported]
 	switch {
 	case marked && imported != "sync" && imported != "sync/atomic":
-		f.report(spec, "%s behind another import: delete it", syncImport)
+		f.report(spec, "%s on an import other than sync: delete it", syncImport)
 	case marked && strings.TrimSpace(reason) == "":
-		f.report(spec, "%s without a reason: say whose goroutines these are", syncImport)
+		f.report(spec, "%s without a reason: name the goroutines that call this package", syncImport)
 	case banned && !marked:
 		f.report(spec, "import of %s: %s", imported, why)
 	}
 }
 
 func (f *finder) inspect(node ast.Node) {
-	const realOnly = "goroutines and channels belong to world/real"
+	const realOnly = "goroutines and channels are only allowed in world/real"
 	switch node := node.(type) {
 	case *ast.GoStmt:
 		f.report(node, "go statement: %s", realOnly)
@@ -124,7 +124,7 @@ func (f *finder) inspectRange(loop *ast.RangeStmt) {
 	case *types.Map:
 		f.reportMapOrder(loop)
 	case *types.Chan:
-		f.report(loop, "loop over a channel: goroutines and channels belong to world/real")
+		f.report(loop, "loop over a channel: goroutines and channels are only allowed in world/real")
 	}
 }
 
@@ -145,7 +145,7 @@ func (f *finder) inspectUse(name *ast.Ident) {
 		f.report(name, "%s: %s", qualified, why)
 	}
 	if global, ok := strings.CutPrefix(qualified, "math/rand/v2."); ok && !strings.HasPrefix(global, "New") {
-		f.report(name, "%s draws from a source nobody seeded: use a method of the *rand.Rand that is given", qualified)
+		f.report(name, "%s uses the unseeded global source: call a method of the seeded *rand.Rand", qualified)
 	}
 	switch qualified {
 	case "maps.All", "maps.Keys", "maps.Values":
@@ -161,8 +161,8 @@ func (f *finder) reportMapOrder(node ast.Node) {
 		delete(f.marked, line)
 		return
 	}
-	f.report(node, "order of a map, which differs from run to run: use slices.Sorted(maps.Keys(m)), "+
-		"or, if nobody can tell the order, say why in a comment %s above it", mapOrder)
+	f.report(node, "map iteration order differs between runs: use slices.Sorted(maps.Keys(m)), "+
+		"or, if the order is unobservable, explain why in a %s comment on the line above", mapOrder)
 }
 
 // calledName returns the identifier of the called function, or nil if it has none.
@@ -201,27 +201,27 @@ func TestFinderFinds(t *testing.T) {
 		want []string
 	}{
 		{"clock", `import "time"; var _ = time.Now()`, []string{"time.Now"}},
-		{"clock under another name", `import clock "time"; var _ = clock.Now`, []string{"time.Now"}},
+		{"clock with a renamed import", `import clock "time"; var _ = clock.Now`, []string{"time.Now"}},
 		{"values of package time", `import "time"; var _ = time.Second.Seconds()`, nil},
 		{"a method of the same name", `type s struct{}; func (s) Now() {}; func f(x s) { x.Now() }`, nil},
 		{"deadline", `import "context"; var _, _ = context.WithTimeout(nil, 0)`, []string{"context.WithTimeout"}},
 		{"lock", `import "sync"; var _ sync.Mutex`, []string{"import of sync:"}},
-		{"marked lock", "import \"sync\" //tidy:sync Pebble calls back\nvar _ sync.Mutex", nil},
-		{"mark of no lock", "import \"time\" //tidy:sync old\nvar _ time.Time", []string{syncImport + " behind"}},
-		{"mark of a lock without a reason", "import \"sync\" //tidy:sync\nvar _ sync.Mutex", []string{syncImport + " without"}},
-		{"global chance", `import "math/rand/v2"; var _ = rand.IntN(2)`, []string{"math/rand/v2.IntN"}},
-		{"generic chance", `import "math/rand/v2"; var _ = rand.N[int](2)`, []string{"math/rand/v2.N"}},
-		{"seeded chance", `import "math/rand/v2"; var _ = rand.New(rand.NewPCG(1, 2)).IntN(2)`, nil},
+		{"lock with a directive", "import \"sync\" //tidy:sync Pebble calls back\nvar _ sync.Mutex", nil},
+		{"sync directive on another import", "import \"time\" //tidy:sync old\nvar _ time.Time", []string{syncImport + " on an import"}},
+		{"sync directive without a reason", "import \"sync\" //tidy:sync\nvar _ sync.Mutex", []string{syncImport + " without"}},
+		{"global randomness", `import "math/rand/v2"; var _ = rand.IntN(2)`, []string{"math/rand/v2.IntN"}},
+		{"generic global randomness", `import "math/rand/v2"; var _ = rand.N[int](2)`, []string{"math/rand/v2.N"}},
+		{"seeded randomness", `import "math/rand/v2"; var _ = rand.New(rand.NewPCG(1, 2)).IntN(2)`, nil},
 		{"goroutine", `func f() { go f() }`, []string{"go statement"}},
 		{"channel", `func f(c chan int) { c <- 1; <-c }`, []string{"channel type", "send", "receive"}},
 		{"loop over a channel", `var c chan int; func f() { for range c {} }`, []string{"channel type", "loop over a channel"}},
 		{"select", `func f() { select {} }`, []string{"select"}},
-		{"loop over a map", `type m map[int]int; func f(x m) { for range x {} }`, []string{"order of a map"}},
+		{"loop over a map", `type m map[int]int; func f(x m) { for range x {} }`, []string{"map iteration order"}},
 		{"loop over a slice", `func f(x []int) { for range x {} }`, nil},
-		{"marked loop", "func f(x map[int]int) (n int) {\n//tidy:maporder a sum\nfor _, v := range x { n += v }; return }", nil},
-		{"mark without a reason", "func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}", []string{mapOrder + " without"}},
-		{"mark of nothing", "//tidy:maporder old\nvar _ int", []string{mapOrder + " above"}},
-		{"keys", `import ("maps"; "slices"); var _ = slices.Collect(maps.Keys(map[int]int{}))`, []string{"order of a map"}},
+		{"map loop with a directive", "func f(x map[int]int) (n int) {\n//tidy:maporder a sum\nfor _, v := range x { n += v }; return }", nil},
+		{"map directive without a reason", "func f(x map[int]int) {\n//tidy:maporder\nfor range x {}}", []string{mapOrder + " without"}},
+		{"unused map directive", "//tidy:maporder old\nvar _ int", []string{mapOrder + " above"}},
+		{"keys", `import ("maps"; "slices"); var _ = slices.Collect(maps.Keys(map[int]int{}))`, []string{"map iteration order"}},
 		{"sorted keys", `import ("maps"; "slices"); var _ = slices.Sorted(maps.Keys(map[int]int{}))`, nil},
 	}
 	fset := token.NewFileSet()

@@ -17,17 +17,17 @@ var layers = []struct {
 	may    []string
 	why    string
 }{
-	{"world", nil, "clocks, networks and disks must not know what runs on them"},
-	{"internal", []string{"world"}, "storage, messages and events know neither the store nor the harness"},
-	{"raft", []string{"world", "internal"}, "a Raft group knows its log, not the store around it"},
+	{"world", nil, "clocks, networks and disks must not depend on the code that uses them"},
+	{"internal", []string{"world"}, "storage, messages and events depend on neither the store nor the harness"},
+	{"raft", []string{"world", "internal"}, "a Raft group depends on its log, not on the store"},
 	{"pd", []string{"world", "internal", "raft"}, "PD reaches stores by messages only"},
-	{"system", []string{"world", "internal", "raft"}, "a store reaches PD by messages only, and does not know that it is tested"},
+	{"system", []string{"world", "internal", "raft"}, "a store reaches PD by messages only, and does not depend on test code"},
 	{"nemesis", []string{"world"}, "faults apply to any system"},
 	{"checker", []string{"world", "internal"}, "histories come from any system"},
 	{"workloads", []string{"world", "checker"}, "workloads run against any system"},
-	{"harness", []string{"world", "nemesis", "checker", "workloads"}, "the harness does not know our store"},
+	{"harness", []string{"world", "nemesis", "checker", "workloads"}, "the harness does not depend on the store"},
 	{"cluster", []string{"world", "internal", "raft", "pd", "system", "nemesis", "checker", "workloads", "harness"},
-		"only here do the store and the harness meet"},
+		"this is the only layer that combines the store and the harness"},
 	{"cmd", []string{"world", "internal", "pd", "system", "checker", "harness", "cluster"}, "commands only parse flags and print"},
 }
 
@@ -38,12 +38,12 @@ var foreign = []struct {
 	why     string
 }{
 	{"go.etcd.io/raft/v3", []string{"raft", "world/raftjitter"},
-		"the library's types stay behind package raft, so that there is one place that keeps its contract; " +
-			"the jitter is for any Raft on that library"},
+		"package raft encapsulates the library, so that its contract is upheld in one place; " +
+			"raftjitter works with any user of the library"},
 	{"github.com/cockroachdb/pebble", []string{"internal/engine"},
-		"the engine is the only door to the disk, so that there is one place that decides what is durable"},
+		"all disk access goes through the engine, so that durability is decided in one place"},
 	{"google.golang.org/grpc", []string{"system/server", "system/client/..."},
-		"our own nodes talk in frames; gRPC is for clients"},
+		"nodes use their own framing; gRPC is only for clients"},
 	{"go.etcd.io/gofail", []string{"system/store", "cluster", "cluster/simtest/..."},
 		"the store declares failpoints, and only the simulation enables them"},
 }
@@ -72,7 +72,7 @@ func TestImportsPointDown(t *testing.T) {
 	for _, layer := range layers {
 		for _, lower := range layer.may {
 			if may[lower] == "" {
-				t.Errorf("%s may import %s, which does not stand above it in the list of layers", layer.folder, lower)
+				t.Errorf("%s may import %s, which does not precede it in layers", layer.folder, lower)
 			}
 		}
 		may[layer.folder] = " " + strings.Join(append(layer.may, layer.folder), " ") + " "
@@ -83,14 +83,14 @@ func TestImportsPointDown(t *testing.T) {
 		}
 		folder, _, _ := strings.Cut(file.pkg(), "/")
 		if may[folder] == "" {
-			t.Errorf("%s: add %s to the list of layers, with what it may import, and why no more", file.path, folder)
+			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, folder)
 			continue
 		}
 		for _, imported := range importsOf(file) {
 			name, own := strings.CutPrefix(imported, module+"/")
 			lower, _, _ := strings.Cut(name, "/")
 			if own && !strings.Contains(may[folder], " "+lower+" ") {
-				t.Errorf("%s imports %s, which %s may not: see layers", file.path, name, folder)
+				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, folder)
 			}
 		}
 	}
@@ -105,7 +105,7 @@ func TestForeignLibrariesStayBehindTheirDoor(t *testing.T) {
 		for _, imported := range importsOf(file) {
 			for _, row := range foreign {
 				if matches(row.library+"/...", imported) && !allowed(row.only, file.pkg()) {
-					t.Errorf("%s imports %s, which only %s may: %s",
+					t.Errorf("%s imports %s, which is only allowed in %s: %s",
 						file.path, imported, strings.Join(row.only, ", "), row.why)
 				}
 			}
@@ -148,7 +148,7 @@ func importsOf(file goFile) []string {
 	for _, spec := range file.syntax.Imports {
 		imported, err := strconv.Unquote(spec.Path.Value)
 		if err != nil {
-			panic("the parser let an import path pass that is no string: " + spec.Path.Value)
+			panic("parser accepted an invalid import path: " + spec.Path.Value)
 		}
 		paths = append(paths, imported)
 	}

@@ -173,11 +173,11 @@ func TestPackageDocs(t *testing.T) {
 		doc, name := docs[pkg], names[pkg]
 		switch {
 		case doc == "":
-			t.Errorf("package %s has no comment: say in at least two sentences what the idea of it is", pkg)
+			t.Errorf("package %s has no package comment: describe its purpose in at least two sentences", pkg)
 		case name != "main" && !strings.HasPrefix(doc, "Package "+name+" "):
 			t.Errorf("package %s: its comment must begin with %q", pkg, "Package "+name+" ")
 		case len(sentenceEnd.FindAllString(doc, -1)) < 2:
-			t.Errorf("package %s: its comment is one sentence; say in at least two what the idea of it is", pkg)
+			t.Errorf("package %s: package comment has only one sentence; describe its purpose in at least two", pkg)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func TestOpenWorkNamesItsIssue(t *testing.T) {
 		for number, line := range strings.Split(string(repo.texts[name]), "\n") {
 			for _, match := range openWork.FindAllStringSubmatch(line, -1) {
 				if match[2] == "" {
-					t.Errorf("%s:%d: %s without an issue: do it, or write %s(#N)", name, number+1, match[1], match[1])
+					t.Errorf("%s:%d: %s without an issue: resolve it, or write %s(#N)", name, number+1, match[1], match[1])
 				}
 			}
 		}

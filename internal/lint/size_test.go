@@ -37,13 +37,13 @@ func TestLengths(t *testing.T) {
 		used[what] = true
 		switch {
 		case !excepted && lines > limit:
-			t.Errorf("%s has %d lines, at most %d are allowed: split it by ideas", what, lines, limit)
+			t.Errorf("%s has %d lines (limit %d): split it by responsibility", what, lines, limit)
 		case excepted && lines <= limit:
-			t.Errorf("%s has %d lines, which is allowed: delete it from tooLong", what, lines)
+			t.Errorf("%s has %d lines, which is within the limit: remove it from tooLong", what, lines)
 		case excepted && lines > exception:
-			t.Errorf("%s grew from %d lines to %d: split it by ideas", what, exception, lines)
+			t.Errorf("%s grew from %d to %d lines: split it by responsibility", what, exception, lines)
 		case excepted && lines < exception:
-			t.Errorf("%s has %d lines now: lower its number in tooLong from %d", what, lines, exception)
+			t.Errorf("%s now has %d lines: lower its entry in tooLong from %d", what, lines, exception)
 		}
 	}
 	for _, file := range repo.sources {
@@ -60,7 +60,7 @@ func TestLengths(t *testing.T) {
 	}
 	for _, what := range slices.Sorted(maps.Keys(tooLong)) {
 		if !used[what] {
-			t.Errorf("%s is gone: delete it from tooLong", what)
+			t.Errorf("%s no longer exists: remove it from tooLong", what)
 		}
 	}
 }
@@ -82,7 +82,7 @@ func functionName(function *ast.FuncDecl) string {
 		case *ast.Ident:
 			return inner.Name + "." + function.Name.Name
 		default:
-			panic("a method of something that is no named type: " + function.Name.Name)
+			panic("receiver is not a named type: " + function.Name.Name)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 		ast.Inspect(file.syntax, func(node ast.Node) bool {
 			if part, ok := node.(*ast.TypeSpec); ok && embedsStore(part) {
 				if partsOfStore[part.Name.Name] == nil {
-					t.Errorf("%s is a part of the store: add its files to partsOfStore", part.Name.Name)
+					t.Errorf("%s is a store component: add its files to partsOfStore", part.Name.Name)
 				}
 				for field := range info.Types[part.Type].Type.(*types.Struct).Fields() {
 					if !field.Embedded() {
@@ -64,7 +64,7 @@ func TestPartsOfTheStoreOwnTheirState(t *testing.T) {
 					own, err := path.Match("system/store/"+pattern, file.path)
 					return own && err == nil
 				}) {
-					t.Errorf("%s: %s is state of %s, which only %v may use: add a method to that",
+					t.Errorf("%s: field %s of %s may only be used in %v: add a method there",
 						repo.fset.Position(name.Pos()), name.Name, part, partsOfStore[part])
 				}
 			}

@@ -50,7 +50,7 @@ func TestIdentifiersUseTheFieldsWords(t *testing.T) {
 				// Outside the store, "driver" means harness.Driver or a database/sql driver.
 				excused := word == "driver" && allowed(runPackages, file.pkg())
 				if better := fieldWords[word]; better != "" && !excused {
-					t.Errorf("%s: %s: say %s, not %s", repo.fset.Position(id.Pos()), id.Name, better, word)
+					t.Errorf("%s: %s: use %s instead of %s", repo.fset.Position(id.Pos()), id.Name, better, word)
 				}
 			}
 			return true

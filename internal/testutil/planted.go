@@ -53,7 +53,7 @@ func BuildPlanted(t *testing.T, mistakes []PlantedMistake, packages map[string]s
 			require.NoError(t, err)
 			texts[m.File] = string(source)
 		}
-		require.Equal(t, 1, strings.Count(texts[m.File], m.Is), "mistake %d: %q must be in %s once", n, m.Is, m.File)
+		require.Equal(t, 1, strings.Count(texts[m.File], m.Is), "bug %d: %q must occur exactly once in %s", n, m.Is, m.File)
 		texts[m.File] = strings.Replace(texts[m.File], m.Is, strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf("(%d,", n)), 1)
 	}
 	for folder, name := range packages {

@@ -48,7 +48,7 @@ func (l *Log) Fail(upTo uint64) (last uint64, err error) {
 		upTo = left[1].seg.first - 1
 	}
 	if len(left) > 0 && l.write(left[:1], upTo) == nil {
-		panic(fmt.Sprintf("turnlog: records up to %d were synced, and should not have been", upTo))
+		panic(fmt.Sprintf("wal: sync of records up to %d unexpectedly succeeded", upTo))
 	}
 	return upTo, l.closeFiles()
 }
@@ -58,7 +58,7 @@ func (l *Log) Fail(upTo uint64) (last uint64, err error) {
 func (l *Log) cutTail(keep uint64, torn bool) (left []chunk) {
 	seq := l.synced
 	if keep < seq || keep >= l.next {
-		panic(fmt.Sprintf("turnlog: a crash can't keep %d records: %d are synced, and the next one is %d", keep, seq, l.next))
+		panic(fmt.Sprintf("wal: crash cannot keep %d records: %d are synced and the next is %d", keep, seq, l.next))
 	}
 	for _, c := range l.tail {
 		begin := 0

@@ -93,7 +93,7 @@ func TestMissingFile(t *testing.T) {
 			delete(dir.files, name)
 		}
 	}
-	require.True(t, refused(dir), "without any")
+	require.True(t, refused(dir), "without any segment")
 }
 
 func TestMark(t *testing.T) {
@@ -102,7 +102,7 @@ func TestMark(t *testing.T) {
 	content := append(a.encode(), b.encode()...)
 	require.Equal(t, b, decodeMark(content))
 	content[markBytes+9] ^= 1
-	require.Equal(t, a, decodeMark(content), "the later one was torn")
+	require.Equal(t, a, decodeMark(content), "the later mark is torn")
 	content[0] ^= 1
 	require.Zero(t, decodeMark(content))
 	require.Zero(t, decodeMark(make([]byte, markBytes*markPlaces)))

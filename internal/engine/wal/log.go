@@ -147,7 +147,7 @@ func (l *Log) Read(at Place, b []byte) error {
 	s := l.segment(uint64(at.Segment))
 	if s == nil {
 		l.mu.Unlock()
-		panic(fmt.Sprintf("turnlog: read of segment %d, which was released", at.Segment))
+		panic(fmt.Sprintf("wal: read from released segment %d", at.Segment))
 	}
 	off := int64(at.Offset)
 	for _, chunks := range [][]chunk{l.writing, l.tail} {
@@ -162,7 +162,7 @@ func (l *Log) Read(at Place, b []byte) error {
 	f := s.slot
 	l.mu.Unlock()
 	if _, err := f.ReadAt(b, off); err != nil {
-		return fmt.Errorf("turnlog: read %d bytes of %s at %d: %w", len(b), f.name, off, err)
+		return fmt.Errorf("wal: read %d bytes of %s at %d: %w", len(b), f.name, off, err)
 	}
 	return nil
 }

@@ -63,7 +63,7 @@ func TestRecordsAreThereAgain(t *testing.T) {
 		require.LessOrEqual(t, first, uint64(1))
 		write(l, 100)
 		require.NoError(t, l.Close())
-		require.Zero(t, dir.left(), "files are closed")
+		require.Zero(t, dir.left(), "all files are closed")
 	}
 }
 
@@ -178,7 +178,7 @@ func TestSyncsAreShared(t *testing.T) {
 				err := l.Sync()
 				l.mu.Lock()
 				if err != nil || l.synced < mine {
-					panic("a sync that does not")
+					panic("Sync returned before the record was durable")
 				}
 				l.mu.Unlock()
 			}
@@ -188,7 +188,7 @@ func TestSyncsAreShared(t *testing.T) {
 	require.Equal(t, uint64(401), l.Next())
 	before := dir.syncs
 	require.NoError(t, l.Sync())
-	require.Equal(t, before, dir.syncs, "there was nothing to do")
+	require.Equal(t, before, dir.syncs, "a Sync with no new records does no I/O")
 	require.NoError(t, l.Close())
 }
 
@@ -199,12 +199,12 @@ func TestFailedWrite(t *testing.T) {
 	write(l, 5)
 	require.NoError(t, l.Sync())
 	_, at := l.Append(body(6))
-	dir.fail = errors.New("no room")
-	require.ErrorContains(t, l.Sync(), "records from 6 on may be lost: write turns-0001: no room")
+	dir.fail = errors.New("no space")
+	require.ErrorContains(t, l.Sync(), "records from 6 on may be lost: write turns-0001: no space")
 	dir.fail = nil
-	require.Error(t, l.Sync(), "it may have been written in part")
+	require.Error(t, l.Sync(), "the write may have been partial")
 	b := make([]byte, len(body(6)))
-	require.NoError(t, l.Read(at, b), "who goes on must not be told of damage")
+	require.NoError(t, l.Read(at, b), "reads after a failed write must not report corruption")
 	require.Equal(t, body(6), b)
 	require.Error(t, l.Close())
 	l, _ = open(t, dir)

@@ -57,7 +57,7 @@ func openMark(dir Folder) (m marker, err error) {
 	content := make([]byte, markBytes*markPlaces)
 	n, err := m.file.ReadAt(content, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
-		return m, errors.Join(fmt.Errorf("turnlog: mark of what is synced: %w", err), m.file.Close())
+		return m, errors.Join(fmt.Errorf("wal: sync mark: %w", err), m.file.Close())
 	}
 	m.last = decodeMark(content[:n])
 	return m, nil
@@ -66,7 +66,7 @@ func openMark(dir Folder) (m marker, err error) {
 func (m *marker) write(synced uint64) error {
 	m.last = mark{synced: synced, count: m.last.count + 1}
 	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markPlaces*markBytes)); err != nil {
-		return fmt.Errorf("turnlog: mark of what is synced: %w", err)
+		return fmt.Errorf("wal: sync mark: %w", err)
 	}
 	return nil
 }

@@ -17,7 +17,7 @@ type DamagedError struct {
 
 // Error implements error.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("the log is damaged: %s can be read up to byte %d, but %s, so what was acknowledged is lost", e.File, e.At, e.Why)
+	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost", e.File, e.At, e.Why)
 }
 
 // Record is a record found by recovery. Its Body is valid only during the callback.
@@ -82,13 +82,13 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 		return err
 	}
 	if err := persist(l, newest); err != nil {
-		return fmt.Errorf("turnlog: write %s again: %w", newest.name, err)
+		return fmt.Errorf("wal: rewrite %s: %w", newest.name, err)
 	}
 	var content []byte
 	for i, s := range l.segs {
 		content = slices.Grow(content[:0], int(s.slot.full))[:s.slot.full]
 		if _, err := s.slot.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
-			return fmt.Errorf("turnlog: read %s: %w", s.slot.name, err)
+			return fmt.Errorf("wal: read %s: %w", s.slot.name, err)
 		}
 		until := uint64(0)
 		if i+1 < len(l.segs) {
@@ -125,7 +125,7 @@ func (l *Log) needed(newest *slot) error {
 	for number := l.safe; number <= l.newest; number++ {
 		s := in[number]
 		if s == nil {
-			return &DamagedError{File: fmt.Sprintf("segment %d", number), Why: fmt.Sprintf("%s needs it", newest.name)}
+			return &DamagedError{File: fmt.Sprintf("segment %d", number), Why: fmt.Sprintf("%s refers to it", newest.name)}
 		}
 		l.segs = append(l.segs, &segment{number: number, first: s.header.first, salt: saltOf(number), end: headerBytes, slot: s})
 		l.free = slices.DeleteFunc(l.free, func(o *slot) bool { return o == s })
@@ -141,7 +141,7 @@ func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) err
 		return &DamagedError{File: s.slot.name, At: s.end, Why: fmt.Sprintf(why, args...)}
 	}
 	if s.first != l.next {
-		return damaged("it begins with record %d, not %d", s.first, l.next)
+		return damaged("it starts with record %d instead of %d", s.first, l.next)
 	}
 	for until == 0 || l.next < until {
 		body, _, ok := decodeRecord(content[s.end:], s.salt, l.next)
@@ -166,7 +166,7 @@ func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) err
 	case l.next <= synced:
 		return damaged("records up to %d were synced", synced)
 	case provesSynced(content[s.end:], s.salt, l.next):
-		return damaged("a later record says that record %d was synced", l.next)
+		return damaged("a later record shows that record %d was synced", l.next)
 	}
 	return nil
 }
@@ -179,7 +179,7 @@ func slotName(n int) string { return fmt.Sprintf(slotPrefix+"%04d", n) }
 func (l *Log) openSlots() error {
 	names, err := l.dir.List()
 	if err != nil {
-		return fmt.Errorf("turnlog: list files: %w", err)
+		return fmt.Errorf("wal: list files: %w", err)
 	}
 	for _, name := range names {
 		var n int
@@ -189,16 +189,16 @@ func (l *Log) openSlots() error {
 		l.slots = max(l.slots, n)
 		f, err := l.dir.Open(name)
 		if err != nil {
-			return fmt.Errorf("turnlog: open %s: %w", name, err)
+			return fmt.Errorf("wal: open %s: %w", name, err)
 		}
 		s := &slot{File: f, name: name}
 		l.free = append(l.free, s)
 		if s.full, err = f.Size(); err != nil {
-			return fmt.Errorf("turnlog: size of %s: %w", name, err)
+			return fmt.Errorf("wal: stat %s: %w", name, err)
 		}
 		b := make([]byte, headerBytes)
 		if n, err := f.ReadAt(b, 0); err != nil && !errors.Is(err, io.EOF) {
-			return fmt.Errorf("turnlog: read %s: %w", name, err)
+			return fmt.Errorf("wal: read %s: %w", name, err)
 		} else if h, ok := decodeHeader(b[:n]); ok {
 			s.header = h
 		}

@@ -39,5 +39,5 @@ func TestReleaseWaitsForItsReason(t *testing.T) {
 			require.NoError(t, l.Close())
 		}
 	}
-	require.NotZero(t, let, "segments do go")
+	require.NotZero(t, let, "no segment was ever released")
 }

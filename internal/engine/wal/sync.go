@@ -37,7 +37,7 @@ func (l *Log) writeTail() {
 	l.mu.Lock()
 	l.busy = false
 	if err != nil {
-		l.failed = fmt.Errorf("turnlog: records from %d on may be lost: %w", l.synced+1, err)
+		l.failed = fmt.Errorf("wal: records from %d on may be lost: %w", l.synced+1, err)
 	} else {
 		l.synced = upTo
 		for _, c := range l.writing {
