@@ -9,21 +9,21 @@ import (
 )
 
 var bitRot = Family{
-	Name: "bit-rot", About: "a block of a store's data, or its log, is damaged", Weight: 2,
+	Name: "bit-rot", About: "a block of a store's data, or its log, is corrupted", Weight: 2,
 	storesMin: 3, takes: takesDisk | asksRoom, heal: healRot, needs: []Capability{needCorruption, needHealth}, draw: drawBitRot,
 	forms: []form{
 		{text: "bit-rot {Nodes} block({Block})", is: BitRot{},
-			about: "a store loses power, a block of its data is damaged, and it starts again. When the fault ends, replicas are compared, so that the damage is noticed"},
+			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a consistency check, so that the corruption is detected"},
 		{text: "bit-rot {Nodes} block({Block}) sent", is: BitRot{Sent: true}, needs: []Capability{needTransfers, needJointMembers},
-			about: "the store then leads a region of that block, and a new learner needs it"},
+			about: "the store then becomes leader of a region in that block and must send it to a new learner"},
 		{text: "bit-rot {Nodes} block({Block}) merged", is: BitRot{Merged: true},
 			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
-			about: "such a region merges while the store finds the damage"},
-		{text: "bit-rot {Nodes} last-block", is: BitRot{Last: true}, about: "the block is the last one that may be damaged"},
+			about: "a region in that block is merged while the store detects the corruption"},
+		{text: "bit-rot {Nodes} last-block", is: BitRot{Last: true}, about: "corrupts the last eligible block"},
 		{text: "bit-rot {Nodes} last-record({Record})", is: RotLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
-			takes: takesStore, about: "the last record of its write-ahead log is damaged, which must not pass for a torn write"},
+			takes: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
 		{text: "bit-rot {Nodes} log({Record})", is: RotLog{}, needs: []Capability{needDecommissions, needReplacements},
-			takes: takesStore, about: "a record of its write-ahead log is damaged: the store must refuse to start, and is lost with its disk"},
+			takes: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
 	},
 }
 
@@ -74,14 +74,14 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	if len(regions) == 0 {
-		return skipped("s%d has no region with %d voters that are all well", on, rotVotersMin)
+		return skipped("s%d has no region with %d healthy voters", on, rotVotersMin)
 	}
 	what, err := capability[Corruption](t).CorruptBlock(on, regions, ordinalOrLast(f.Block, f.Last))
 	if err != nil {
-		err = fmt.Errorf("damage s%d: %w", on, err)
+		err = fmt.Errorf("corrupt s%d: %w", on, err)
 	}
 	if what == "" {
-		return withoutEffect("s%d has no block that holds nothing but data of regions that are well", on), err
+		return withoutEffect("s%d has no block that holds only data of healthy regions", on), err
 	}
 	r := withEffect("s%d: %s", on, what)
 	if f.Sent && err == nil {
@@ -114,7 +114,7 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 			continue
 		}
 		if err := capability[JointMembers](t).ChangePeers(p, r.ID, []PeerChange{{MakeLearner, free[0]}}, false); err == nil {
-			return withoutEffect("s%d gets region %d from there", free[0], r.ID)
+			return withoutEffect("s%d needs a snapshot of region %d from it", free[0], r.ID)
 		}
 	}
 	return Evidence{Text: "no other store needs that data"}
@@ -180,11 +180,11 @@ func (d Damage) fate() string {
 	text := fmt.Sprintf("s%d quarantined %s", d.Store, Plural(uint64(d.Quarantined), "replica"))
 	switch {
 	case len(d.Undetected) > 0:
-		return text + fmt.Sprintf(", and has not noticed the damage of regions %d", d.Undetected)
+		return text + fmt.Sprintf(", and has not detected the corruption of regions %d", d.Undetected)
 	case d.Hidden:
-		return text + ": the damaged data were deleted, and nothing has read the block yet"
+		return text + ": the corrupted data was deleted, and the block has not been read yet"
 	case d.Repaired && d.Quarantined == 0:
-		return text + ": what was damaged had gone before anybody read it"
+		return text + ": the corrupted data was removed before it was read"
 	case d.Repaired:
 		return text + ", and is repaired"
 	default:
@@ -205,7 +205,7 @@ func Repair(p world.Proc, t Target) error {
 func unnoticed(t Target) (err error) {
 	for _, d := range unrepaired(t) {
 		if len(d.Undetected) > 0 && !d.Behind {
-			err = joinErrors(err, fmt.Errorf("s%d has not noticed the damage of regions %d (%s)", d.Store,
+			err = joinErrors(err, fmt.Errorf("s%d has not detected the corruption of regions %d (%s)", d.Store,
 				d.Undetected, d.What))
 		}
 	}
@@ -270,14 +270,14 @@ func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
 	what, refused, err := capability[Corruption](t).CorruptLog(on, ordinalOrLast(f.Record, f.Last))
 	switch {
 	case err != nil:
-		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("damage the log of s%d: %w", on, err)
+		return Evidence{TookEffect: what != "", Text: what}, fmt.Errorf("corrupt the log of s%d: %w", on, err)
 	case what == "":
-		return withoutEffect("s%d has nothing in its log", on), nil
+		return withoutEffect("s%d has an empty log", on), nil
 	case refused == "":
-		return withEffect("s%d: %s, and did not notice it at its start", on, what), nil
+		return withEffect("s%d: %s, and did not detect it at startup", on, what), nil
 	}
 	joined, err := replenish(p, t)
-	r := withEffect("s%d: %s, and did not start with its %s", on, what, Plural(held, "replica"))
+	r := withEffect("s%d: %s, and refused to start with its %s", on, what, Plural(held, "replica"))
 	return r.and(joined), err
 }
 
@@ -303,7 +303,7 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 	damages := damagesOf(t)
 	hit := damages[len(damages)-1].Undetected
 	if len(hit) == 0 {
-		return Evidence{Text: "nobody has that data any more"}
+		return Evidence{Text: "no replica has that data any more"}
 	}
 	forget, err := capability[StateWatch](t).Await(Condition{State: "merging"}, hit[0], func(world.Proc, Match) {
 		for _, n := range upOnly(t, storesOf(t)) {
@@ -326,7 +326,7 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 			continue // the store has just restarted, and others may not know yet
 		}
 		p.Sleep(2 * slowAbsorb)
-		return withoutEffect("region %d was told to merge into region %d", source.ID, target.ID)
+		return withoutEffect("requested a merge of region %d into region %d", source.ID, target.ID)
 	}
 	return withoutEffect("region %d was not merged", hit[0])
 }

@@ -23,7 +23,7 @@ func TestBitRot(t *testing.T) {
 	f.inert = true
 	records = run(t, f, "+1s for 1s bit-rot store(3) block(7)")
 	require.False(t, records[0].TookEffect)
-	require.Equal(t, "s3 has no block that holds nothing but data of regions that are well", records[0].Text)
+	require.Equal(t, "s3 has no block that holds only data of healthy regions", records[0].Text)
 }
 
 // TestDamageThatNobodyNotices checks that healing retries consistency checks for a bounded time,
@@ -33,24 +33,24 @@ func TestDamageThatNobodyNotices(t *testing.T) {
 	f := newFake(3)
 	f.adminErr = errors.New("no leader")
 	records := run(t, f, "+1s for 1s bit-rot store(3) block(7)")
-	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not noticed the damage of regions [1001]", records[0].Text)
+	require.Equal(t, "s3: block 7; s3 quarantined 0 replicas, and has not detected the corruption of regions [1001]", records[0].Text)
 	require.Equal(t, at(2*time.Second).Add(repairWithin), records[0].HealedAt)
 	before := f.p.now
 	_, err := HealAll(f.p, f)
-	require.EqualError(t, err, "s3 has not noticed the damage of regions [1001] (block 7)")
+	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")
 	require.Equal(t, repairAllWithin+leaveLook, f.p.now.Sub(before))
 	f.damages[0].Undetected = nil
 	r, err := HealAll(f.p, f)
-	require.NoError(t, err, "it is out of service, and will be replaced")
+	require.NoError(t, err, "the replica is quarantined and will be replaced")
 	require.Equal(t, "s3 quarantined 0 replicas, and is not repaired yet", r.Text)
 	f.damages[0].Hidden, before = true, f.p.now
 	r, err = HealAll(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "s3 quarantined 0 replicas: the damaged data were deleted, and nothing has read the block yet", r.Text)
-	require.Equal(t, before.Add(leaveLook), f.p.now, "nothing can be done about it")
+	require.Equal(t, "s3 quarantined 0 replicas: the corrupted data was deleted, and the block has not been read yet", r.Text)
+	require.Equal(t, before.Add(leaveLook), f.p.now, "HealAll does not wait for hidden corruption")
 
 	f.damages[0].Hidden, f.damages[0].Undetected = false, []uint64{1001} // the block has become readable
-	require.EqualError(t, Repair(f.p, f), "s3 has not noticed the damage of regions [1001] (block 7)")
+	require.EqualError(t, Repair(f.p, f), "s3 has not detected the corruption of regions [1001] (block 7)")
 	f.adminErr = nil
 	require.NoError(t, Repair(f.p, f))
 }

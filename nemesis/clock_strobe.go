@@ -8,10 +8,10 @@ import (
 )
 
 var clockStrobes = Family{
-	Name: "clock-strobe", About: "wall clocks flip between two times", Weight: 1,
+	Name: "clock-strobe", About: "wall clocks alternate between two times", Weight: 1,
 	storesMin: 1, needs: []Capability{needWallClock}, draw: drawClockStrobe,
 	forms: []form{{text: fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax), is: ClockStrobe{},
-		about: "their wall clocks jump forward by TIME and back again, several times in short order"}},
+		about: "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession"}},
 }
 
 // ClockStrobe moves wall clocks forward and back repeatedly, like Jepsen's strobe nemesis. A lease

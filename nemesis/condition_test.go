@@ -60,8 +60,8 @@ func TestMalformedConditions(t *testing.T) {
 		"+1s for 1s delay-at crashX all by 0s":                    `line 1, column 35: want a time in 1ns..10s`,
 		"+1s for 1s kill matched-store":                           `want all, store(ID), any(K), leader(K), majority(K), stores(MASK) or pd, found "matched-store"`,
 		"+1s for 1s when merging within 2s: kill here":            `want all, matched-store, its-leader, other-leader, store(ID)`,
-		"+1s when merging within 2s: kill matched-store":          `line 1, column 5: when lasts: say for how long`,
-		"+1s for 1s when merging within 2s: split region(0)":      `when is done in an instant and takes no for`,
+		"+1s when merging within 2s: kill matched-store":          `line 1, column 5: when needs a duration`,
+		"+1s for 1s when merging within 2s: split region(0)":      `when is instantaneous and takes no duration`,
 		"+1s when within 2s: split region(0)":                     `line 1, column 10: want the name of a state, or at and the name of a failpoint, found "within`,
 		"+1s when at within 2s: split region(0)":                  `line 1, column 13: want the name of a state, or at and the name of a failpoint, found "within`,
 		"+1s when at a-b within 2s: split region(0)":              `line 1, column 13: want the name of a state, or at and`,
@@ -69,7 +69,7 @@ func TestMalformedConditions(t *testing.T) {
 		"+1s when merging within : split region(0)":               `want a time in 1ns..1h0m0s, found ": split`,
 		"+1s when merging within 0s: split region(0)":             `want a time in 1ns..1h0m0s`,
 		"+1s when merging within 2s split region(0)":              `want ":", found " split`,
-		"+1s when a within 2s: when b within 2s: split region(0)": `a fault that waits can't wait once more`,
+		"+1s when a within 2s: when b within 2s: split region(0)": `when cannot be nested`,
 	} {
 		s, err := ParseSchedule(text)
 		require.ErrorContains(t, err, want, text)

@@ -12,13 +12,13 @@ var confChanges = Family{
 	storesMin: 2, needs: []Capability{needRegions, needMembers}, draw: drawConfChange,
 	forms: []form{
 		{text: "conf-change add region({Region}) on({To})", is: ConfChange{Kind: AddReplica},
-			takes: asksRoom, about: "a replica is added on the TO-th store that has none"},
+			takes: asksRoom, about: "adds a replica on the TO-th store that has none"},
 		{text: "conf-change remove region({Region}) from({From})", is: ConfChange{Kind: RemoveReplica},
-			about: "the FROM-th replica is removed"},
+			about: "removes the FROM-th replica"},
 		{text: "conf-change replace region({Region}) {From}->{To}", is: ConfChange{Kind: ReplaceReplica},
-			takes: asksRoom, about: "a replica is added, and then another one removed"},
+			takes: asksRoom, about: "adds a replica, then removes another"},
 		{text: "conf-change shrink region({Region})", is: ConfChange{Kind: ShrinkRegion},
-			about: "only the leader's replica stays"},
+			about: "removes all replicas except the leader's"},
 	},
 }
 
@@ -54,7 +54,7 @@ type ConfChange struct {
 func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	before, ok := regionAt(t, f.Region)
 	if !ok || len(before.Peers) == 0 {
-		return skipped("no region is known")
+		return skipped("no known region")
 	}
 	if f.Kind == ShrinkRegion {
 		return shrink(p, t, before)
@@ -62,7 +62,7 @@ func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 	holders := before.stores()
 	free := roomFor(t, before)
 	if f.Kind != RemoveReplica && len(free) == 0 {
-		return skipped("every store that is up holds region %d", before.ID)
+		return skipped("every running store already has a replica of region %d", before.ID)
 	}
 	if why := f.unsafe(t, before, holders, free); why != "" {
 		return skipped("%s", why)

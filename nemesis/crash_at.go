@@ -14,11 +14,11 @@ var failpointFaults = Family{
 	storesMin: 3, takes: takesPoint | asksRoom, heal: disarm, needs: []Capability{needFailpoints}, draw: drawCrashAt,
 	cause: func(_ *generator, f Fault) string { return leadsTo(f.(CrashAt).Point) },
 	forms: []form{
-		{text: "crash-at {Point} {Nodes}", is: CrashAt{}, about: "when the store next comes to the failpoint, it loses power"},
+		{text: "crash-at {Point} {Nodes}", is: CrashAt{}, about: "the store loses power when it next reaches the failpoint"},
 		{text: fmt.Sprintf("delay-at {Point} {Nodes} by {Act.By:1ns..%v}", delayMax), is: CrashAt{Act: Act{Kind: ActDelay}},
-			about: "it stands still there"},
+			about: "the store stalls at the failpoint"},
 		{text: "error-at {Point} {Nodes}", is: CrashAt{Act: Act{Kind: ActError}},
-			about: "the operation fails there; the names of such failpoints begin with error"},
+			about: "the operation fails at the failpoint, whose name must start with error"},
 	},
 	in:    func(o Options) bool { return len(o.CrashPoints) > 0 },
 	lacks: "crash points",
@@ -68,7 +68,7 @@ func (f CrashAt) holdUp() (still, slow time.Duration) { return f.Act.By, 0 }
 func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {
 	why := cannotArm(t, f.Point)
 	if why == "" && f.Act.Kind == ActError && !strings.HasPrefix(f.Point, errorPrefix) {
-		why = fmt.Sprintf("nothing can fail at %s, only at %s", f.Point,
+		why = fmt.Sprintf("failpoint %s cannot inject errors (valid: %s)", f.Point,
 			strings.Join(withPrefix(failpointsOf(t), errorPrefix), ", "))
 	}
 	if why != "" {
@@ -95,7 +95,7 @@ func cannotArm(t Target, point string) string {
 		return "this system has no failpoints"
 	}
 	if !slices.Contains(points, point) {
-		return fmt.Sprintf("no failpoint %s is compiled in, only %s", point, strings.Join(points, ", "))
+		return fmt.Sprintf("unknown failpoint %s (valid: %s)", point, strings.Join(points, ", "))
 	}
 	return ""
 }

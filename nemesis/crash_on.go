@@ -7,11 +7,11 @@ import (
 )
 
 var aimedCrashes = Family{
-	Name: "crash-on", About: "a store crashes again and again, each time at a sync, a rename, a snapshot or a change of leader",
+	Name: "crash-on", About: "a store crashes repeatedly, each time at a sync, a rename, a snapshot or a leader change",
 	Weight: 3, storesMin: 1, takes: takesStore | waitsLong, needs: []Capability{needAimedCrashes}, draw: drawCrashOn,
 	heal: endCrashOn,
 	forms: []form{{text: "crash-on {Event:sync|rename|snapshot|new-leader} {Nodes} [process]", is: CrashOn{},
-		about: "each of STORES loses power at such a moment, starts at once, and so on; with `process` it is only killed"}},
+		about: "each of STORES repeatedly loses power at the event and restarts immediately; with `process`, only its process is killed"}},
 }
 
 // CrashEvent is an event that triggers a crash.
@@ -71,7 +71,7 @@ func (f CrashOn) Apply(_ world.Proc, t Target) (Evidence, error) {
 func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	crashes, last := capability[AimedCrashes](t).EndAimedCrashes()
 	if crashes == 0 {
-		return withoutEffect("the moment did not come"), nil
+		return withoutEffect("the event did not occur"), nil
 	}
 	return withEffect("crashed %s, last %s", Plural(crashes, "time"), last), nil
 }

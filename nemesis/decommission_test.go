@@ -15,16 +15,16 @@ func TestDecommission(t *testing.T) {
 	fault := Decommission{Store(2)}
 	r, err := fault.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, Evidence{TookEffect: true, Text: "s2 was told to leave with 2 replicas"}, r)
+	require.Equal(t, Evidence{TookEffect: true, Text: "decommissioning s2 with 2 replicas"}, r)
 	r, err = fault.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "s2 was told to leave already", r.Skipped)
+	require.Equal(t, "s2 is already being decommissioned", r.Skipped)
 	r, err = heal(fault, f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{Text: "s6 joined; s2 has 2 replicas"}, r)
 	r, err = heal(fault, f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, Evidence{Text: "s2 has 2 replicas"}, r, "it has a successor")
+	require.Equal(t, Evidence{Text: "s2 has 2 replicas"}, r, "the store already has a replacement")
 	require.Equal(t, []string{"leave 2", "join 6"}, f.calls)
 
 	// Other faults do not place replicas on the departing store.
@@ -41,7 +41,7 @@ func TestDecommissionKeepsRoom(t *testing.T) {
 	fault := Decommission{Selector{Kind: SelectAll}}
 	r, err := fault.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, Evidence{TookEffect: true, Text: "s5 joined; s1 was told to leave with 2 replicas"}, r)
+	require.Equal(t, Evidence{TookEffect: true, Text: "s5 joined; decommissioning s1 with 2 replicas"}, r)
 	r, err = heal(fault, f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, Evidence{Text: "s1 has 2 replicas"}, r)
@@ -53,12 +53,12 @@ func TestDecommissionIsRefused(t *testing.T) {
 	f := newFake(5)
 	f.adminErr = errors.New("add a store first")
 	r, err := Decommission{Store(1)}.Apply(f.p, f)
-	require.EqualError(t, err, "tell s1 to leave: add a store first")
+	require.EqualError(t, err, "decommission s1: add a store first")
 	require.False(t, r.TookEffect)
 	require.Len(t, f.calls, changeTries)
 	r, err = Decommission{Store(9)}.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "there is no store 9", r.Skipped)
+	require.Equal(t, "store 9 does not exist", r.Skipped)
 }
 
 // TestHealAllReplenishes checks that HealAll adds a replacement for a departing store.
@@ -77,13 +77,13 @@ func TestDecommissionWithoutRoom(t *testing.T) {
 	f := newFake(fakeStoresMax)
 	r, err := Decommission{Store(1)}.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "there are 9 stores, and no room for one in the place of s1", r.Skipped)
+	require.Equal(t, "the cluster has 9 stores and cannot add a replacement for s1", r.Skipped)
 
 	f = newFake(fakeStoresMax - 1)
 	f.leaving = []world.NodeID{2} // s2 has no replacement yet
 	r, err = Decommission{Store(1)}.Apply(f.p, f)
 	require.NoError(t, err)
-	require.NotEmpty(t, r.Skipped, "there is room for that of s2")
+	require.NotEmpty(t, r.Skipped, "the last slot is reserved for the replacement of s2")
 	require.Empty(t, f.calls)
 }
 
@@ -97,5 +97,5 @@ func TestMergeTargets(t *testing.T) {
 		require.Equal(t, []world.NodeID{want}, nodes, why)
 	}
 	_, why := Store(3).resolve(f)
-	require.Equal(t, "there is no store 3", why)
+	require.Equal(t, "store 3 does not exist", why)
 }

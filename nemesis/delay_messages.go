@@ -9,15 +9,15 @@ import (
 )
 
 var delayedMessages = Family{
-	Name: "delay-messages", About: "a part of what a replica is sent comes late, while its region changes", Weight: 4,
+	Name: "delay-messages", About: "some messages to a replica are delayed while its region changes", Weight: 4,
 	storesMin: 3, heal: releaseMessages, needs: []Capability{needRegions, needHeldMessages, needJointMembers}, draw: drawDelayMessages,
 	forms: []form{
 		{text: "delay-messages log region({Region}) on({On}): {Fault:instant}", is: DelayMessages{What: HeldLog},
-			about: "one of the region's followers gets no entries. FAULT is done in an instant, such as split region(0); its ordinals count from this region"},
+			about: "holds the log entries for one of the region's followers during FAULT, an instantaneous fault such as split region(0) whose ordinals count from this region"},
 		{text: "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}", is: DelayMessages{What: HeldSnapshot},
-			about: "the same for the snapshot that a new replica needs. Others to that store get lost. With renew, regions that FAULT has brought about get later replicas there than they began with"},
+			about: "holds the snapshot for a new replica instead, and drops other snapshots to that store. With renew, the store's replicas of the regions that FAULT creates are replaced"},
 		{text: "delay-messages removal region({Region}) on({On})", is: DelayMessages{What: HeldVotes}, needs: []Capability{needStates, needMembers},
-			about: "a replica hears nothing of its region, and is removed. Its requests for votes arrive when the first other one has applied that"},
+			about: "isolates and removes a replica. Its vote requests are delivered when the first other replica has applied the removal"},
 	},
 }
 
@@ -50,7 +50,7 @@ func (f DelayMessages) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	stores := upOnly(t, without(r.stores(), []world.NodeID{r.Leader}))
 	if len(stores) == 0 {
-		return skipped("region %d has no replica beside its leader", r.ID)
+		return skipped("region %d has no running follower", r.ID)
 	}
 	on := pick(stores, f.On)
 	switch f.What {
@@ -110,7 +110,7 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 	caught, _ := held.HeldCount()
 	if caught == 0 {
 		held.ReleaseMessages()
-		return withoutEffect("the replica of region %d on s%d did not ask for votes", r.ID, on), nil
+		return withoutEffect("the replica of region %d on s%d did not request votes", r.ID, on), nil
 	}
 	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, func(world.Proc, Match) { held.ReleaseMessages() })
 	if err == nil {

@@ -12,10 +12,10 @@ import (
 func TestHold(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
-		"delay-messages log region(1) on(0): split region(0)":                      {"hold 1 of 1002 on 3", "split at bm", "let go"},
-		"delay-messages snapshot region(1) on(0): transfer-leader region(0) to(0)": {"hold 2 of 1002 on 0", "change 1002: [removal on s3]", "transfer 1002 to 4", "let go"},
-		"delay-messages snapshot region(1) on(0) renew: split region(0)":           {"hold 2 of 1002 on 0", "change 1002: [removal on s3]", "split at bm", "let go"},
-		"delay-messages removal region(1) on(0)":                                   {"hold 3 of 1002 on 3", "await removal-applied of 1002", "remove 1002 from 3", "let go"},
+		"delay-messages log region(1) on(0): split region(0)":                      {"hold 1 of 1002 on 3", "split at bm", "release messages"},
+		"delay-messages snapshot region(1) on(0): transfer-leader region(0) to(0)": {"hold 2 of 1002 on 0", "change 1002: [removal on s3]", "transfer 1002 to 4", "release messages"},
+		"delay-messages snapshot region(1) on(0) renew: split region(0)":           {"hold 2 of 1002 on 0", "change 1002: [removal on s3]", "split at bm", "release messages"},
+		"delay-messages removal region(1) on(0)":                                   {"hold 3 of 1002 on 3", "await removal-applied of 1002", "remove 1002 from 3", "release messages"},
 	} {
 		f := newFake(5)
 		records := run(t, f, "+1s for 2s "+text)
@@ -33,5 +33,5 @@ func TestHoldCatchesNothing(t *testing.T) {
 	f.inert = true
 	records := run(t, f, "+1s for 2s delay-messages removal region(1) on(0)")
 	require.False(t, records[0].TookEffect)
-	require.Equal(t, "the replica of region 1002 on s3 did not ask for votes; 0 packets held back", records[0].Text)
+	require.Equal(t, "the replica of region 1002 on s3 did not request votes; 0 packets held back", records[0].Text)
 }

@@ -8,12 +8,12 @@ import (
 )
 
 var delayedLeaders = Family{
-	Name: "delayed-leader", About: "a leader is deposed while old answers reach it, late", Weight: 2,
+	Name: "delayed-leader", About: "a leader is deposed while stale responses are still reaching it", Weight: 2,
 	storesMin: 3, takes: takesAll, needs: []Capability{needLatencies, needLeader}, draw: drawDelayedLeader,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endLate(t), nil },
 	forms: []form{{
 		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", lateTimesMax), is: DelayedLeader{},
-		about: "messages of one follower reach the leader late, those of the others later, and its own so late that they elect another one, several times. The leader gets old responses and may believe that it still leads. Its clients are silent until others have written, and then read that"}},
+		about: "repeatedly delays one follower's messages to the leader, the other followers' by more, and the leader's own by enough that they elect a new one. The old leader receives stale responses and may believe that it still leads. Its clients wait until others have written, and then read those keys"}},
 }
 
 // DelayedLeader deposes a leader while it keeps receiving responses to old requests. Its messages
@@ -105,7 +105,7 @@ func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
 			return r, ""
 		case p.Now() < end:
 		case !led:
-			return r, "no leader is known"
+			return r, "no known leader"
 		case down != 0 && !t.Up(down):
 			return r, nameOf(t, down) + " is down"
 		case len(r.Peers) > 2:
@@ -154,7 +154,7 @@ func endLate(t Target) Evidence {
 // release resumes all clients.
 func release(t Target) Evidence {
 	if reads := ask(t, Holds.Release); reads > 0 {
-		return withoutEffect("%s of what others had written", Plural(reads, "read"))
+		return withoutEffect("%s of other clients' writes", Plural(reads, "read"))
 	}
 	return Evidence{}
 }

@@ -9,34 +9,34 @@ import (
 )
 
 var deposedLeaders = Family{
-	Name: "deposed-leader", About: "a region elects another leader, and the old one does not hear of it", Weight: 4,
+	Name: "deposed-leader", About: "a region elects a new leader without the old one noticing", Weight: 4,
 	storesMin: 3, takes: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, draw: drawDeposedLeader,
 	forms: []form{
 		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", is: DeposedLeader{},
-			takes: hitsAlways, about: "one replica is cut off from the leader for TIME; then all stores are, and the other replicas restart. Only the clients of the mask reach the leader"},
+			takes: hitsAlways, about: "cuts one replica off from the leader for TIME, then all stores, and restarts the other replicas. Only the clients in MASK can reach the leader"},
 		{text: "deposed-leader transfer region({Region})", is: DeposedLeader{Transfer: true},
 			needs: []Capability{needTransfers},
-			about: "the leader agrees to hand over, and from then on hears nothing"},
+			about: "the leader accepts a transfer and then receives no more messages"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right}", is: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
-			about: "the region merges; once it is frozen, its leader hears nothing"},
+			about: "merges the region; once it is frozen, its leader receives no more messages"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}", is: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
-			about: "the region merges while a follower has heard nothing for TIME"},
+			about: "merges the region after a follower has been isolated for TIME"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
 			is: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
-			about: "then the log grows until that follower needs a snapshot"},
+			about: "then grows the log until that follower needs a snapshot"},
 		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", is: DeposedLeader{},
 			needs: []Capability{needLinkQuality},
-			takes: hitsAlways, about: "all messages of the leader are delayed by up to the first TIME. After the second one it is not heard any more, while old responses still arrive"},
+			takes: hitsAlways, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
 		{text: "deposed-leader newcomer region({Region})", is: IsolatedNewVoter{},
 			needs: []Capability{needRegions, needJointMembers},
-			takes: asksRoom | waitsLong, about: "half of the followers are cut off while a new voter joins, and are then left alone with it"},
+			takes: asksRoom | waitsLong, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
 		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", is: Tail{},
-			about: "the leader is cut off with these clients until another one is elected, hears that one for TIME, and restarts"},
+			about: "isolates the leader with the clients in MASK until a new one is elected, reconnects it for TIME, and restarts it"},
 		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", is: Tail{Asks: true},
 			needs: []Capability{needHeldMessages, needHealth},
-			about: "instead it hears all but the new leader, and asks for votes with the longest log, which ends with the earliest term"},
+			about: "reconnects it to all but the new leader instead, so that it campaigns with the longest log but the oldest last term"},
 	},
 }
 
@@ -88,7 +88,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	others := upOnly(t, without(r.stores(), []world.NodeID{r.Leader}))
 	if len(others) < 2 {
-		return skipped("region %d has fewer than two replicas that are up beside its leader", r.ID)
+		return skipped("region %d has fewer than two running followers", r.ID)
 	}
 	if f.Late > 0 {
 		return f.late(p, t, r)
@@ -96,11 +96,11 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	next := others[0]
 	if f.Transfer {
 		if err := capability[Transfers](t).TransferLeader(p, r.ID, next); err != nil {
-			return Evidence{Text: "the leader does not agree"}, fmt.Errorf("transfer region %d from s%d to s%d: %w",
+			return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("transfer region %d from s%d to s%d: %w",
 				r.ID, r.Leader, next, err)
 		}
 		between(storesOf(t), []world.NodeID{r.Leader}, capability[Links](t).Cut)
-		return withoutEffect("region %d to s%d, and s%d hears nothing", r.ID, next, r.Leader), nil
+		return withoutEffect("region %d to s%d, and s%d receives nothing", r.ID, next, r.Leader), nil
 	}
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(timeScaleOf(t).of(deposedQuiet))
@@ -112,7 +112,7 @@ func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		return err
 	})
 	_, e := restart(t, others[1:])
-	return withoutEffect("s%d against s%d, which leads region %d; %s restarted", next, r.Leader, r.ID, names(t, others[1:])),
+	return withoutEffect("s%d campaigns against s%d, the leader of region %d; %s restarted", next, r.Leader, r.ID, names(t, others[1:])),
 		joinErrors(err, e)
 }
 
@@ -125,28 +125,28 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 	}
 	source, target, ok := m.pair(regionsOf(t))
 	if !ok || source.Leader == 0 || !t.Up(source.Leader) {
-		return skipped("no region with a known leader has its replicas on the same stores as that neighbour")
+		return skipped("no region with a known leader has its replicas on the same stores as that neighbor")
 	}
 	others := upOnly(t, without(source.stores(), []world.NodeID{source.Leader}))
 	if len(others) < 2 {
-		return skipped("region %d has fewer than two replicas that are up beside its leader", source.ID)
+		return skipped("region %d has fewer than two running followers", source.ID)
 	}
 	if f.After > 0 {
 		return f.mergeWithout(p, t, source, target)
 	}
 	if target.Leader == source.Leader {
 		if err := capability[Transfers](t).TransferLeader(p, target.ID, others[0]); err != nil {
-			return Evidence{Text: "the target's leader does not agree"}, fmt.Errorf("transfer region %d to s%d: %w",
+			return Evidence{Text: "the target's leader rejected the transfer"}, fmt.Errorf("transfer region %d to s%d: %w",
 				target.ID, others[0], err)
 		}
 		p.Sleep(deposedQuiet)
 	}
 	if err := capability[Merges](t).Merge(p, source.ID, target.ID); err != nil {
-		return Evidence{Text: "the leader does not agree"}, fmt.Errorf("merge region %d into region %d: %w",
+		return Evidence{Text: "the leader rejected the request"}, fmt.Errorf("merge region %d into region %d: %w",
 			source.ID, target.ID, err)
 	}
 	between(storesOf(t), []world.NodeID{source.Leader}, capability[Links](t).Cut)
-	return withoutEffect("region %d merges into region %d, and s%d hears nothing", source.ID, target.ID, source.Leader), nil
+	return withoutEffect("region %d merges into region %d, and s%d receives nothing", source.ID, target.ID, source.Leader), nil
 }
 
 // mergeWithout merges a region while a store that leads neither the source nor the target has been
@@ -154,11 +154,11 @@ func (f DeposedLeader) merge(p world.Proc, t Target) (Evidence, error) {
 func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Region) (Evidence, error) {
 	away := without(upOnly(t, source.stores()), []world.NodeID{source.Leader, target.Leader})
 	if len(away) == 0 {
-		return skipped("no store follows in both region %d and region %d", source.ID, target.ID)
+		return skipped("no store is a follower of both region %d and region %d", source.ID, target.ID)
 	}
 	cutAll(t, storesOf(t), away[:1])
 	p.Sleep(f.After)
-	text := fmt.Sprintf("region %d merges into region %d, and s%d has heard nothing for %s", source.ID, target.ID,
+	text := fmt.Sprintf("region %d merges into region %d, and s%d has been isolated for %s", source.ID, target.ID,
 		away[0], seconds(f.After))
 	if err := retryChange(p, func() error { return capability[Merges](t).Merge(p, source.ID, target.ID) }); err != nil {
 		return Evidence{Text: text}, fmt.Errorf("merge region %d into region %d: %w", source.ID, target.ID, err)
@@ -201,7 +201,7 @@ func (f DeposedLeader) late(p world.Proc, t Target, r Region) (Evidence, error) 
 	between([]world.NodeID{r.Leader}, storesOf(t), capability[Links](t).Cut)
 	cutClients(t, f.Clients, r.Leader)
 	p.Sleep(f.Late) // responses can keep arriving for this long
-	return withoutEffect("s%d, which leads region %d, heard and was heard late, and now is not heard; %d slow", r.Leader,
+	return withoutEffect("s%d, the leader of region %d, was delayed and now cannot send; %d messages delayed", r.Leader,
 		r.ID, done.Delayed), nil
 }
 
@@ -272,7 +272,7 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
 	quorum := len(r.voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {
-		return skipped("region %d, joint: %v, has %s up beside its leader, and %s would have room for one", r.ID, r.Joint,
+		return skipped("region %d (joint: %v) has %s running besides its leader, and %s available for a new one", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
 	behind, goes, comes := others[:quorum-1], others[quorum-1], free[0]
@@ -285,12 +285,12 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
 	if !changed {
-		return Evidence{Text: names(t, behind) + fmt.Sprintf(" cut off, and region %d is not out of its joint configuration", r.ID)}, nil
+		return Evidence{Text: names(t, behind) + fmt.Sprintf(" cut off, and region %d has not left its joint configuration", r.ID)}, nil
 	}
 	p.Sleep(deposedQuiet) // until the new peer learns that it is a voter
 	left := append(behind, comes)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
-	return withoutEffect("region %d is left to %s, and %s had not heard of s%d", r.ID, names(t, left), names(t, behind),
+	return withoutEffect("region %d is left with %s, and %s did not know of s%d", r.ID, names(t, left), names(t, behind),
 		comes), nil
 }

@@ -46,7 +46,7 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 	old := r.Leader
 	others := without(storesOf(t), []world.NodeID{old})
 	if up := len(upOnly(t, storesOf(t))); up-1 <= len(storesOf(t))/2 {
-		return skipped("s%d, which leads region %d, can't be spared", old, r.ID)
+		return skipped("cannot isolate s%d, the leader of region %d, without losing a quorum", old, r.ID)
 	}
 	if f.Asks {
 		f.lengthen(p, t, r.ID)
@@ -105,7 +105,7 @@ func (f Tail) ask(p world.Proc, t Target, region uint64, old, next world.NodeID)
 	})
 	healNetwork(t)
 	cutAll(t, []world.NodeID{next}, append(others, old))
-	return withoutEffect("region %d passed to s%d, which is cut off, and s%d wants it back", region, next, old), nil
+	return withoutEffect("region %d passed to s%d, which is cut off, and s%d is campaigning", region, next, old), nil
 }
 
 // awaitState calls do and then waits up to within for a region to reach a state.

@@ -7,19 +7,19 @@ import (
 )
 
 var diskFaults = Family{
-	Name: "disk", About: "fsyncs take long, do not end, or fail; disks are full, or can't be read", Weight: 3,
+	Name: "disk", About: "fsyncs are slow, stall or fail; disks are full or unreadable", Weight: 3,
 	storesMin: 1, takes: takesDisk, heal: healDisks, needs: []Capability{needDisks}, draw: drawDisk,
 	forms: []form{
-		{text: "disk {Nodes} slow({Slow})", is: Disk{}, about: "each fsync takes that much longer"},
-		{text: "disk {Nodes} stalls", is: Disk{DiskFault: DiskFault{Stalls: true}}, takes: waitsLong, about: "no fsync ends"},
+		{text: "disk {Nodes} slow({Slow})", is: Disk{}, about: "adds TIME to each fsync"},
+		{text: "disk {Nodes} stalls", is: Disk{DiskFault: DiskFault{Stalls: true}}, takes: waitsLong, about: "no fsync completes"},
 		{text: "disk {Nodes} fails", is: Disk{DiskFault: DiskFault{Fails: true}},
-			takes: takesStore, about: "the next fsync fails, and the node's process ends. As with Linux, what could not be written can be read until the power fails, and no later fsync writes it"},
+			takes: takesStore, about: "the next fsync fails and the node's process exits. As on Linux, the unwritten data stays readable until a power loss, and no later fsync writes it"},
 		{text: "disk {Nodes} low", is: Disk{DiskFault: DiskFault{Low: true}}, needs: []Capability{needStorage},
-			about: "only a reserve of room is left: stores must refuse to take more"},
+			about: "only reserved space is left: stores must reject further writes"},
 		{text: "disk {Nodes} full", is: Disk{DiskFault: DiskFault{Full: true}}, needs: []Capability{needStorage},
-			takes: takesStore, about: "nothing can be written: the node goes down, and can't start until there is room"},
+			takes: takesStore, about: "all writes fail: the node exits, and cannot start until there is space"},
 		{text: "disk {Nodes} unreadable", is: Disk{DiskFault: DiskFault{Unreadable: true}}, needs: []Capability{needStorage},
-			takes: takesStore, about: "the nodes restart, and no table can be read: a node that needs one goes down"},
+			takes: takesStore, about: "restarts the nodes and makes all tables unreadable: a node exits when it needs one"},
 	},
 }
 

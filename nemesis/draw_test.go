@@ -242,7 +242,7 @@ func TestFewFaultsDoSomething(t *testing.T) {
 	s := Draw(rand.New(rand.NewPCG(1, 3)), some, time.Second, 5, Options{})
 	require.NotEmpty(t, s)
 	for _, e := range s {
-		require.IsType(t, TransferLeader{}, e.Fault, "only what was asked for")
+		require.IsType(t, TransferLeader{}, e.Fault, "only the requested family is used")
 	}
 }
 

@@ -8,10 +8,10 @@ import (
 )
 
 var evictions = Family{
-	Name: "evict-leader", About: "a store must lead nothing for a while", Weight: 1,
+	Name: "evict-leader", About: "all leaders are evicted from a store for a while", Weight: 1,
 	storesMin: 2, needs: []Capability{needEvictions}, draw: drawEvictLeader,
 	heal:  func(_ Fault, p world.Proc, t Target) (Evidence, error) { return allowLeaders(p, t, allowLeadersWithin) },
-	forms: []form{{text: "evict-leader {Nodes}", is: EvictLeader{}, about: "PD takes all leaders from that store, and gives it none"}},
+	forms: []form{{text: "evict-leader {Nodes}", is: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
 }
 
 // EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
@@ -31,7 +31,7 @@ func (f EvictLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 	if err := retryChange(p, func() error { return capability[Evictions](t).EvictLeaders(p, store) }); err != nil {
 		return Evidence{}, fmt.Errorf("evict leaders from s%d: %w", store, err)
 	}
-	return withEffect("s%d must lead nothing from now on; it led %s", store, Plural(led, "region")), nil
+	return withEffect("evicting leaders from s%d, which led %s", store, Plural(led, "region")), nil
 }
 
 // Timeouts for ending evictions, in a single heal and in HealAll, and the pause between attempts.

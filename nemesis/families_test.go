@@ -12,7 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the list of faults in docs/faults.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the list of faults in docs/faults.md")
 
 // TestFaultsPage checks that docs/faults.md matches the families' descriptions.
 func TestFaultsPage(t *testing.T) {

@@ -91,7 +91,7 @@ func formOf(f Fault) *form {
 		unfinished = cmp.Or(unfinished, m)
 	}
 	if unfinished == nil {
-		panic(fmt.Sprintf("nemesis: no form fits %#v", f))
+		panic(fmt.Sprintf("nemesis: no form matches %#v", f))
 	}
 	return unfinished
 }
@@ -275,9 +275,9 @@ func (s *scanner) nestedFault(to *Fault, may string) (ok bool) {
 		return false
 	}
 	if _, waits := (*to).(When); waits {
-		s.refused = s.errorAt(start, "a fault that waits can't wait once more")
+		s.refused = s.errorAt(start, "when cannot be nested")
 	} else if may != "" && lasts(*to) {
-		s.refused = s.errorAt(start, "%s lasts: want a fault that is done in an instant", FamilyOf(*to))
+		s.refused = s.errorAt(start, "%s has a duration: want an instantaneous fault", FamilyOf(*to))
 	}
 	return s.refused == nil
 }

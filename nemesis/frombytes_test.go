@@ -23,12 +23,12 @@ func TestFromBytes(t *testing.T) {
 		require.Len(t, s, 1, "%d", b)
 		seen[FamilyOf(s[0].Fault)] = true
 	}
-	require.Len(t, seen, len(slices.DeleteFunc(simulated(), apart)), "every family can be had")
+	require.Len(t, seen, len(slices.DeleteFunc(simulated(), apart)), "every family is reachable")
 
 	one := []byte{20, 50, 0, 1, 2, 3, 4, 5}
 	first := FromBytes(one, families, time.Second, 5, opts)
 	two := FromBytes(append(bytes.Clone(one), one...), families, time.Second, 5, opts)
-	require.Equal(t, first[0], two[0], "what follows changes nothing")
+	require.Equal(t, first[0], two[0], "later bytes do not affect earlier faults")
 }
 
 // TestFromBytesKeepsPromises checks that any input yields a schedule that round-trips through its

@@ -25,11 +25,11 @@ func TestTroubles(t *testing.T) {
 		{"+1s restart loop leader(1) times(2)", []string{"crash 2", "restart 2", "crash 2", "restart 2"}, "s2 s2 restarted, 4 commits lost"},
 		{"+1s restart loop store(2) times(1) late(0.100s)", []string{"worsen 2", "crash 2", "restart 2"}, "s2 restarted, 2 commits lost"},
 		{"+1s for 1s net store(2) loss(5) duplicate(6) reorder(7) delay(0.008s)", []string{"worsen 2"}, "links of s2; 5 messages lost, 6 duplicated, 7 reordered, 0 replayed, 8 delayed"},
-		{"+1s for 1s disk store(2) stalls", []string{"hurt disk 2"}, "disk of s2; 1 disk operation slow, held or refused"},
-		{"+1s for 1s disk store(2) fails", []string{"hurt disk 2", "restart 2"}, "disk of s2; 1 disk operation slow, held or refused; s2 up again"},
-		{"+1s for 1s disk pd all fails", []string{"hurt disk 100", "restart 100"}, "disk of pd; 1 disk operation slow, held or refused; pd up again"},
+		{"+1s for 1s disk store(2) stalls", []string{"disk fault 2"}, "disk of s2; 1 disk operation slow, held or refused"},
+		{"+1s for 1s disk store(2) fails", []string{"disk fault 2", "restart 2"}, "disk of s2; 1 disk operation slow, held or refused; s2 up again"},
+		{"+1s for 1s disk pd all fails", []string{"disk fault 100", "restart 100"}, "disk of pd; 1 disk operation slow, held or refused; pd up again"},
 		{"+1s clock store(2) jump(1.500s)", []string{"clock 2 jumps 1.5s"}, "clock of s2 jumped by 1.500s"},
-		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 at 30 % of the drift"},
+		{"+1s clock store(2) speed(30)", []string{"clock 2 at 30"}, "clock of s2 at 30 % of the maximum drift"},
 	} {
 		f := newFake(5)
 		records := run(t, f, c.text)
@@ -77,7 +77,7 @@ func TestTroublesFindTheirVictimsDown(t *testing.T) {
 	} {
 		f := newFake(3)
 		f.down[2] = true
-		require.Equal(t, "s2 down already", run(t, f, text)[0].Skipped, text)
+		require.Equal(t, "s2 already down", run(t, f, text)[0].Skipped, text)
 	}
 }
 
@@ -87,7 +87,7 @@ func TestRestartSparesTheMajority(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.down[4], f.down[5] = true, true
-	require.Equal(t, "s1 s2 s3 s4 s5 can't be spared", run(t, f, "+1s restart rolling all")[0].Skipped)
+	require.Equal(t, "cannot restart s1 s2 s3 s4 s5 without losing a quorum", run(t, f, "+1s restart rolling all")[0].Skipped)
 	require.Empty(t, f.calls)
 }
 
@@ -112,9 +112,9 @@ func TestShapesOfPartitions(t *testing.T) {
 		evidence string
 		cuts     map[world.NodeID][]world.NodeID
 	}{
-		"partition bridge(0x3) over(4)": {"s1 s2 | s3 s4, but for s5 between them",
+		"partition bridge(0x3) over(4)": {"s1 s2 | s3 s4, bridged by s5",
 			map[world.NodeID][]world.NodeID{1: ids(3, 4), 2: ids(3, 4), 3: ids(1, 2), 4: ids(1, 2)}},
-		"partition ring": {"each store reaches its two neighbours",
+		"partition ring": {"each store reaches only its two neighbors",
 			map[world.NodeID][]world.NodeID{1: ids(3, 4), 2: ids(4, 5), 3: ids(1, 5), 4: ids(1, 2), 5: ids(2, 3)}},
 		"partition flap(store(2)) times(3)": {"s2 cut off 3 times",
 			map[world.NodeID][]world.NodeID{1: ids(2), 2: ids(1, 3, 4, 5), 3: ids(2), 4: ids(2), 5: ids(2)}},
@@ -135,7 +135,7 @@ func TestShapesOfPartitions(t *testing.T) {
 	f := newFake(3)
 	r, err := Shape{Kind: ShapeRing}.Apply(f.p, f)
 	require.NoError(t, err)
-	require.Equal(t, "a ring needs 4 stores, there are 3", r.Skipped)
+	require.Equal(t, "a ring needs 4 stores, but the cluster has 3", r.Skipped)
 }
 
 // TestFlapsTakeTime checks that flapping links alternate between cut and restored over time.

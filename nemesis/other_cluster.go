@@ -3,11 +3,11 @@ package nemesis
 import "ordeal/world"
 
 var otherClusters = Family{
-	Name: "other-cluster", About: "a node of another cluster, with the same region ids and higher peer ids, talks to this one", Weight: 1,
+	Name: "other-cluster", About: "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one", Weight: 1,
 	storesMin: 1, needs: []Capability{needLeader, needOtherClusters},
 	draw: func(d *generator) Fault { return OtherCluster{Region: d.region()} },
 	forms: []form{{text: "other-cluster region({Region})", is: OtherCluster{},
-		about: "the region's stores hear of newer peers and of their removal, and PD of a newer epoch, all from another cluster"}},
+		about: "sends the region's stores messages about newer peers and their own removal, and sends PD a newer epoch, all from another cluster"}},
 }
 
 // OtherClusters is implemented by targets that can send the messages of a foreign node which was
@@ -32,5 +32,5 @@ func (f OtherCluster) Apply(_ world.Proc, t Target) (Evidence, error) {
 		return skipped("no region has a known leader")
 	}
 	sent := capability[OtherClusters](t).SendAsOtherCluster(r)
-	return withEffect("%s of another cluster about region %d", Plural(uint64(sent), "message"), r.ID), nil
+	return withEffect("%s from another cluster about region %d", Plural(uint64(sent), "message"), r.ID), nil
 }

@@ -3,13 +3,13 @@ package nemesis
 import "ordeal/world"
 
 var pdKills = Family{
-	Name: "pd-kill", About: "power loss of the placement driver: its leader, a member, all", Weight: 1,
+	Name: "pd-kill", About: "power loss of PD's leader, one member, or all members", Weight: 1,
 	storesMin: 1, needs: []Capability{needPD}, draw: drawKillPD,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
-		{text: "kill pd [{Nodes}]", is: KillPD{}, about: "PD members lose power, and start again when the fault ends"},
+		{text: "kill pd [{Nodes}]", is: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
 		{text: "wipe pd {Nodes}", is: WipePD{}, needs: []Capability{needPDWipes},
-			about: "the first of MEMBERS loses its disk, and must take no part any more"},
+			about: "wipes the disk of the first of MEMBERS, which must no longer participate"},
 	},
 }
 

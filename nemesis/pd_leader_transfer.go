@@ -10,19 +10,19 @@ import (
 )
 
 var pdTransfers = Family{
-	Name: "pd-leader-transfer", About: "the placement driver's leader hands over", Weight: 1,
+	Name: "pd-leader-transfer", About: "PD's leadership is transferred, or its members are changed", Weight: 1,
 	storesMin: 1, needs: []Capability{needPD}, draw: drawTransferPD,
 	forms: []form{
-		{text: "pd-leader-transfer to({To})", is: TransferPD{}, needs: []Capability{needPDMembers}, about: "the leader hands over"},
+		{text: "pd-leader-transfer to({To})", is: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
 		{text: "pd-leader-transfer to({To}) unheard", is: TransferPD{Unheard: true}, needs: []Capability{needPDMembers, needLinks},
-			about: "the other member hears nothing of it, and the leader waits for it in vain"},
+			about: "the transferee does not receive the request, so the leader waits until it times out"},
 		{text: "replace-member pd {Nodes}", is: ReplacePDMember{}, needs: []Capability{needPDRenewals},
-			about: "a new member joins, and then the first of MEMBERS is removed for good"},
+			about: "adds a new member, then permanently removes the first of MEMBERS"},
 		{text: "decommission pd {Nodes} [twice]", is: RemovePDMembers{}, needs: []Capability{needPDRemovals},
-			about: "the first of MEMBERS is told to leave, whichever others are missing, and no other one joins before everything is healed. With twice the next one is told as well"},
+			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests that of the next member"},
 	},
 	in:    func(o Options) bool { return o.PDs > 1 },
-	lacks: "2 members of the placement driver, there is 1",
+	lacks: "2 members of the placement driver, but there is only 1",
 }
 
 // TransferPD transfers PD's leadership to another member.
@@ -41,11 +41,11 @@ const unheardFor = 400 * time.Millisecond
 func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
 	before := pdLeader(t)
 	if before == 0 {
-		return skipped("no member of the placement driver is known to lead")
+		return skipped("the placement driver has no known leader")
 	}
 	others := upOnly(t, without(pdsOf(t), []world.NodeID{before}))
 	if len(others) == 0 {
-		return skipped("the placement driver has no other member that is up")
+		return skipped("the placement driver has no other running member")
 	}
 	to := pick(others, f.To)
 	if f.Unheard {
@@ -62,7 +62,7 @@ func (f TransferPD) Apply(p world.Proc, t Target) (Evidence, error) {
 	}
 	from := pdNames(t, []world.NodeID{before})
 	if now == before || now == 0 {
-		return Evidence{Text: "no other member than " + from + " leads yet"}, err
+		return Evidence{Text: "no member other than " + from + " is the leader yet"}, err
 	}
 	return withEffect("%s to %s", from, pdNames(t, []world.NodeID{now})), err
 }
@@ -78,7 +78,7 @@ func transferUnheard(p world.Proc, t Target, from, to world.NodeID) (Evidence, e
 	capability[Links](t).Uncut(from, to)
 	lost := messagesCut(t) - cut
 	return Evidence{TookEffect: err == nil && lost > 0,
-		Text: fmt.Sprintf("%s should lead, and did not hear of it; %s cut",
+		Text: fmt.Sprintf("%s did not receive the transfer request; %s cut",
 			pdNames(t, []world.NodeID{to}), Plural(lost, "message"))}, err
 }
 
@@ -114,11 +114,11 @@ func (f ReplacePDMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	case came == 0:
 		return skipped("%s", why)
 	case why != "":
-		return withEffect("a new member joins in the place of %s, which is not over yet: %s", left, why), nil
+		return withEffect("the replacement of %s has started but not finished: %s", left, why), nil
 	case slices.Contains(pdsOf(t), nodes[0]):
-		return withEffect("a new member joined the placement driver, which had lacked one"), nil
+		return withEffect("a new member joined the placement driver, which was missing one"), nil
 	}
-	return withEffect("%s left the placement driver for a new member", left), nil
+	return withEffect("%s was replaced by a new member of the placement driver", left), nil
 }
 
 // RemovePDMembers simulates a careless administrator, who requests the permanent removal of a PD
@@ -144,9 +144,9 @@ func (f RemovePDMembers) Apply(p world.Proc, t Target) (Evidence, error) {
 	who := pdNames(t, nodes)
 	left, why := capability[PDRemovals](t).RemovePDMembers(p, nodes)
 	if left == 0 {
-		return withoutEffect("%s should leave the placement driver, and did not: %s", who, why), nil
+		return withoutEffect("removal of %s from the placement driver failed: %s", who, why), nil
 	}
-	return withEffect("%s should leave the placement driver, and %s did", who, Plural(uint64(left), "member")), nil
+	return withEffect("requested the removal of %s from the placement driver; %s removed", who, Plural(uint64(left), "member")), nil
 }
 
 const (

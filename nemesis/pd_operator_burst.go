@@ -7,10 +7,10 @@ import (
 )
 
 var pdOperatorBursts = Family{
-	Name: "pd-operator-burst", About: "a burst of operators ordered of the placement driver", Weight: 1,
+	Name: "pd-operator-burst", About: "many operators are requested from PD at once", Weight: 1,
 	storesMin: 2, needs: []Capability{needPDOrders}, draw: drawPDOperatorBurst,
 	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), is: PDOperatorBurst{},
-		about: "PD gets so many operators at once; which, follows from PICK"}},
+		about: "requests the given number of operators from PD at once; PICK seeds their choice"}},
 }
 
 // OrderKind is a kind of PD operator.
@@ -52,7 +52,7 @@ const burstMax, burstSilent = 64, 2
 // takes effect if PD starts any operator.
 func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	if d := unrepaired(t); len(d) > 0 {
-		return skipped("the damage on s%d is not repaired yet", d[0].Store)
+		return skipped("the corruption on s%d is not repaired yet", d[0].Store)
 	}
 	begun, silent := uint64(0), 0
 	first := ""
@@ -60,7 +60,7 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 	for i := range f.Orders {
 		o, ok := f.order(t, i)
 		if !ok {
-			return skipped("there are no regions, or no stores")
+			return skipped("the cluster has no regions or no stores")
 		}
 		asked := p.Now()
 		what, err := capability[PDOrders](t).Order(p, o)
@@ -80,9 +80,9 @@ func (f PDOperatorBurst) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	if begun == 0 {
-		return Evidence{Text: "no order was taken"}, last
+		return Evidence{Text: "no operator was started"}, last
 	}
-	return withEffect("%d of %s begun, the first: %s", begun, Plural(f.Orders, "order"), first), nil
+	return withEffect("%d of %s started, the first: %s", begun, Plural(f.Orders, "order"), first), nil
 }
 
 // order returns the i-th request of the burst.

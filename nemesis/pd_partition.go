@@ -7,12 +7,12 @@ import (
 )
 
 var pdPartitions = Family{
-	Name: "pd-partition", About: "a member of the placement driver, or all, cut off from others or from stores", Weight: 1,
+	Name: "pd-partition", About: "PD members are partitioned from each other or from stores", Weight: 1,
 	storesMin: 1, takes: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, draw: drawPDPartition,
 	forms: []form{
 		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", is: PDPartition{Members: true},
-			about: "MEMBERS | the other members (of all: each from each), and the stores of the mask. With oneway only what MEMBERS send is lost"},
-		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", is: PDPartition{}, about: "MEMBERS | the stores of the mask"},
+			about: "separates MEMBERS from the other members (for all: each from each) and from the stores in MASK. With oneway, only messages from MEMBERS are dropped"},
+		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", is: PDPartition{}, about: "separates MEMBERS from the stores in MASK"},
 	},
 }
 
@@ -44,7 +44,7 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	}
 	stores, _ := splitByMask(f.Stores, storesOf(t))
 	if len(stores) == 0 && len(without(others, nodes[:1])) == 0 {
-		return skipped("the placement driver has one member, and no store is named")
+		return skipped("the placement driver has one member, and no store is selected")
 	}
 	cutLinks(t, nodes, slices.Concat(others, stores), f.OneWay)
 	text := pdNames(t, nodes)

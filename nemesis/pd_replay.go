@@ -7,11 +7,11 @@ import (
 )
 
 var pdReplays = Family{
-	Name: "pd-replay", About: "reports to the placement driver, and its orders, late, doubled, out of order, and from long ago", Weight: 1,
+	Name: "pd-replay", About: "messages between stores and PD are delayed, duplicated, reordered and replayed", Weight: 1,
 	storesMin: 1, needs: []Capability{needPDMessages}, draw: drawPDReplay, cause: restartHalf,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
 	forms: []form{{text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) within {Delay:1ns..}", is: PDReplay{},
-		about: "of the messages between stores and PD, so many percent are late and overtaken, come twice, or bring a much older one along. Delays are up to TIME"}},
+		about: "reorders, duplicates or replays the given percentages of the messages between stores and PD, with delays of up to TIME"}},
 }
 
 // PDReplay tampers with the messages between stores and PD. Heartbeats arrive late, twice, out of

@@ -63,7 +63,7 @@ func (w PDSelector) resolve(t Target) (nodes []world.NodeID, why string) {
 		if leader := pdLeader(t); leader != 0 {
 			return []world.NodeID{leader}, ""
 		}
-		return nil, "no member of the placement driver is known to lead"
+		return nil, "the placement driver has no known leader"
 	case PDAny:
 		return []world.NodeID{pick(pdsOf(t), w.N)}, ""
 	}

@@ -7,9 +7,9 @@ import (
 )
 
 var memberReplacements = Family{
-	Name: "replace-member", About: "a member is removed, loses its disk, and returns as a new one", Weight: 1,
+	Name: "replace-member", About: "a member is removed, wiped, and added back as a new one", Weight: 1,
 	storesMin: replaceMemberMin, needs: []Capability{needRenewals}, draw: drawReplaceMember,
-	forms: []form{{text: "replace-member {Nodes}", is: ReplaceMember{}, about: "the first of STORES that is up"}},
+	forms: []form{{text: "replace-member {Nodes}", is: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
 }
 
 // ReplaceMember removes a member, wipes its disk, and adds it back as a new member. No system
@@ -31,17 +31,17 @@ func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("%s", why)
 	}
 	if all := len(storesOf(t)); all < replaceMemberMin {
-		return skipped("%s can't be spared: it is one of %d", nameOf(t, nodes[0]), all)
+		return skipped("cannot replace %s: the cluster size is only %d", nameOf(t, nodes[0]), all)
 	}
 	if n := notServing(p, t); n != 0 {
-		return skipped("%s can't be spared: %s does not serve", nameOf(t, nodes[0]), nameOf(t, n))
+		return skipped("cannot replace %s: %s is not serving", nameOf(t, nodes[0]), nameOf(t, n))
 	}
 	if err := capability[Renewals](t).ReplaceMember(p, nodes[0]); err != nil {
-		return Evidence{}, fmt.Errorf("replace %s by an empty member: %w", nameOf(t, nodes[0]), err)
+		return Evidence{}, fmt.Errorf("replace %s with an empty member: %w", nameOf(t, nodes[0]), err)
 	}
 	r := withEffect("%s lost its disk and is a new member", nameOf(t, nodes[0]))
 	if !awaitServing(p, t, nodes[0]) {
-		r.Text += fmt.Sprintf(", which does not serve after %v", servesMax)
+		r.Text += fmt.Sprintf(", which is not serving after %v", servesMax)
 	}
 	return r, nil
 }

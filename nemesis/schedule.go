@@ -96,7 +96,7 @@ func (s *scanner) entry() (e Entry, err error) {
 			return e, s.missing()
 		}
 		if e.For == 0 {
-			return e, s.errorAt(forAt, "a fault that lasts no time does nothing: want for 0.800s or the like")
+			return e, s.errorAt(forAt, "duration must be positive, such as for 0.800s")
 		}
 	}
 	var ok bool
@@ -104,10 +104,10 @@ func (s *scanner) entry() (e Entry, err error) {
 		return e, s.missing()
 	}
 	if !lasts(e.Fault) && e.For > 0 {
-		return e, s.errorAt(forAt, "%s is done in an instant and takes no for", FamilyOf(e.Fault))
+		return e, s.errorAt(forAt, "%s is instantaneous and takes no duration", FamilyOf(e.Fault))
 	}
 	if lasts(e.Fault) && e.For == 0 {
-		return e, s.errorAt(forAt, "%s lasts: say for how long, such as for 0.800s", FamilyOf(e.Fault))
+		return e, s.errorAt(forAt, "%s needs a duration, such as for 0.800s", FamilyOf(e.Fault))
 	}
 	return e, nil
 }

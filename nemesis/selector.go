@@ -120,7 +120,7 @@ func (w Selector) staying(t Target) (on world.NodeID, why string) {
 	}
 	staying := without(nodes, leavingOf(t))
 	if len(staying) == 0 {
-		return 0, names(t, nodes) + " was told to leave already"
+		return 0, names(t, nodes) + " is already being decommissioned"
 	}
 	return staying[0], ""
 }
@@ -135,7 +135,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 				return []world.NodeID{n}, ""
 			}
 		}
-		return nil, fmt.Sprintf("there is no store %d", w.N)
+		return nil, fmt.Sprintf("store %d does not exist", w.N)
 	case SelectAny:
 		up := upOnly(t, storesOf(t))
 		if len(up) == 0 {
@@ -150,7 +150,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	case SelectMajority:
 		r, ok := regionAt(t, w.N)
 		if !ok || len(r.Peers) == 0 {
-			return nil, "no region is known"
+			return nil, "no known region"
 		}
 		others := without(r.stores(), []world.NodeID{r.Leader})
 		if quorum := len(r.Peers)/2 + 1; len(others) > quorum {
@@ -162,7 +162,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 		return others, ""
 	case SelectStores:
 		if nodes, _ = splitByMask(w.N, storesOf(t)); len(nodes) == 0 {
-			return nil, fmt.Sprintf("mask %#x names no store", w.N)
+			return nil, fmt.Sprintf("mask %#x selects no store", w.N)
 		}
 		return nodes, ""
 	case SelectAll:
@@ -173,7 +173,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
 		return w.resolveSeen(t)
 	default:
-		return nil, fmt.Sprintf("%v names no store here", w)
+		return nil, fmt.Sprintf("%v selects no store here", w)
 	}
 }
 
@@ -259,7 +259,7 @@ func (w Selector) up(t Target) (nodes []world.NodeID, why string) {
 
 func upOf(t Target, nodes []world.NodeID, names func(Target, []world.NodeID) string) (up []world.NodeID, why string) {
 	if up = upOnly(t, nodes); len(up) == 0 {
-		return nil, names(t, nodes) + " down already"
+		return nil, names(t, nodes) + " already down"
 	}
 	return up, ""
 }

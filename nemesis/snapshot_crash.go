@@ -10,12 +10,12 @@ import (
 )
 
 var snapshotCrashes = Family{
-	Name: "snapshot-crash", About: "a store is left behind, and loses power in the middle of a snapshot", Weight: 2,
+	Name: "snapshot-crash", About: "a store falls behind, and loses power while receiving a snapshot", Weight: 2,
 	storesMin: 3, takes: takesLinks | takesPoint | asksRoom, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, draw: drawSnapshotCrash,
 	forms: []form{{text: "snapshot-crash {Nodes} {Point}", is: SnapshotCrash{},
-		about: "the store is cut off from the others. When the fault ends it hears them again, and the first store at the failpoint loses power"}},
+		about: "isolates the store from the others. When the fault ends it is reconnected, and the first store to reach the failpoint loses power"}},
 	in:    func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
-	lacks: "crash points of snapshots",
+	lacks: "crash points in the snapshot path",
 }
 
 // SnapshotCrash isolates a store until it needs snapshots to catch up. After it is reconnected, it

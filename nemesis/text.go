@@ -171,7 +171,7 @@ func limit(text string) uint64 {
 	}
 	n, err := strconv.ParseUint(text, 0, 64)
 	if err != nil {
-		panic(fmt.Sprintf("nemesis: %q is no limit: %v", text, err))
+		panic(fmt.Sprintf("nemesis: invalid limit %q: %v", text, err))
 	}
 	return n
 }

@@ -41,7 +41,7 @@ func TestSchedulesFollowThePace(t *testing.T) {
 	quick, short := measure(ElectionUsual / 2)
 	usual, _ := measure(ElectionUsual)
 	slower, long := measure(2 * time.Second)
-	require.Equal(t, usual, quick, "no system has a quicker pace than the usual one")
+	require.Equal(t, usual, quick, "the time scale is never below the default")
 	require.Less(t, slower, usual/3)
 	require.Greater(t, slower, 50*3)
 	require.Greater(t, long, 3*short)

@@ -7,10 +7,10 @@ import (
 )
 
 var leaderTransfers = Family{
-	Name: "transfer-leader", About: "leaders hand over to another replica", Weight: 4,
+	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
 	storesMin: 2, needs: []Capability{needLeader, needTransfers}, draw: drawTransferLeader,
 	forms: []form{{text: "transfer-leader region({Region}) to({To})", is: TransferLeader{},
-		about: "the leader hands over to the TO-th other replica that is up"}},
+		about: "transfers leadership to the TO-th running follower"}},
 }
 
 // TransferLeader transfers a region's leadership to another of its replicas.

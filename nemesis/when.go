@@ -10,12 +10,12 @@ import (
 )
 
 var awaitingFaults = Family{
-	Name: "when", About: "faults that wait for a state of a region, or for a failpoint", Weight: 4,
+	Name: "when", About: "faults triggered by a region's state or by a failpoint", Weight: 4,
 	storesMin: 3, takes: asksRoom, needs: []Capability{needStates}, draw: drawWhen, cause: causeOfState,
 	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), is: When{},
-		about: "the fault strikes when a store comes to a state with a region, such as merging, or, with at, to a failpoint. Behind the state region(N) may stand: then only that region counts"}},
+		about: "injects FAULT when a store reaches a state in some region, such as merging, or with at, a failpoint. Appending region(N) to the state restricts it to that region"}},
 	in:    func(o Options) bool { return len(o.States) > 0 },
-	lacks: "states that can be seen: there are none",
+	lacks: "observable states, but there are none",
 }
 
 // Condition is the trigger of a conditional fault: a state that a store reaches in one of its
@@ -124,9 +124,9 @@ func (c Condition) Unknown(t Target) string {
 	case len(names) == 0 && c.At:
 		return "this system has no failpoints"
 	case len(names) == 0:
-		return "states are seen in the simulated world only"
+		return "states can only be observed in simulation"
 	}
-	return fmt.Sprintf("there is no %s %s, only %s", what, c.State, strings.Join(names, ", "))
+	return fmt.Sprintf("unknown %s %s (valid: %s)", what, c.State, strings.Join(names, ", "))
 }
 
 // matchTarget wraps the target of a conditional fault. It carries the match, and lists regions
@@ -153,11 +153,11 @@ func (t matchTarget) Regions() []Region {
 func (w Selector) resolveSeen(t Target) (nodes []world.NodeID, why string) {
 	s, ok := As[matchTarget](t)
 	if !ok {
-		return nil, fmt.Sprintf("%v names no store: the fault did not wait for anything", w)
+		return nil, fmt.Sprintf("%v selects no store: the fault has no condition", w)
 	}
 	if w.Kind == SelectMatchedStore {
 		if s.seen.Store == 0 {
-			return nil, "it was seen on no store"
+			return nil, "the match has no store"
 		}
 		return []world.NodeID{s.seen.Store}, ""
 	}
@@ -166,7 +166,7 @@ func (w Selector) resolveSeen(t Target) (nodes []world.NodeID, why string) {
 		id = s.seen.Other
 	}
 	if id == 0 {
-		return nil, fmt.Sprintf("what was seen has no %v", w)
+		return nil, fmt.Sprintf("the match has no %v", w)
 	}
 	for _, r := range regionsOf(t) {
 		if r.ID == id && r.Leader != 0 && t.Up(r.Leader) {

@@ -18,13 +18,13 @@ func TestWipe(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(3)\n")
 	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "s3 lost its disk with 3 replicas; s4 joined; s3 is given up with 3 replicas", records[0].Text)
+	require.Equal(t, "s3 lost its disk with 3 replicas; s4 joined; decommissioning lost store s3 with 3 replicas", records[0].Text)
 	require.Equal(t, []world.NodeID{1, 2, 4}, f.stores)
 
 	r, err := HealAll(f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, "s3 is lost, and not all its replicas are replaced yet", r.Text)
-	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls[:3], "all was done before")
+	require.Equal(t, []string{"lose 3", "join 4", "leave 3"}, f.calls[:3], "HealAll has nothing left to do")
 }
 
 // TestWipeBlank checks that the store restarts empty and is destroyed when the fault ends.
@@ -34,8 +34,8 @@ func TestWipeBlank(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(2) blank\n")
 	require.Equal(t, []string{"blank 2", "crash 2", "restart 2", "lose 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "s2 lost its disk with 2 replicas; it was refused, and started once more; s2 came up empty and was refused: another disk; s5 joined; "+
-		"s2 is given up with 2 replicas", records[0].Text)
+	require.Equal(t, "s2 lost its disk with 2 replicas; it was rejected and restarted; s2 started empty and was rejected: another disk; s5 joined; "+
+		"decommissioning lost store s2 with 2 replicas", records[0].Text)
 }
 
 // TestWipeDead checks the evidence for a store that exits and cannot restart, and for one that
@@ -46,13 +46,13 @@ func TestWipeDead(t *testing.T) {
 	records := run(t, f, "+1s for 1s wipe store(2) dead\n")
 	require.Equal(t, []string{"fail disk 2", "restart failed 2", "join 5", "leave 2"}, f.calls)
 	require.True(t, records[0].TookEffect)
-	require.Equal(t, "the disk of s2 failed for good (2 replicas), it went down within 0s; s5 joined; s2 is given up with 2 replicas", records[0].Text)
+	require.Equal(t, "the disk of s2 failed permanently (2 replicas), the store exited within 0s; s5 joined; decommissioning lost store s2 with 2 replicas", records[0].Text)
 
 	f = newFake(4)
 	f.inert = true
 	records = run(t, f, "+1s for 1s wipe store(2) dead\n")
 	require.Equal(t, []string{"fail disk 2", "restart failed 2"}, f.calls)
-	require.Equal(t, "the disk of s2 failed for good (2 replicas), of which it asked nothing for 1s, and it runs all the same", records[0].Text)
+	require.Equal(t, "the disk of s2 failed permanently (2 replicas), but was not accessed for 1s, and the store is still running", records[0].Text)
 }
 
 // TestLostAndLeaving checks that a replacement joins for each lost and each decommissioned store.
@@ -72,19 +72,19 @@ func TestRotLog(t *testing.T) {
 	f := newFake(3)
 	records := run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
 	require.Equal(t, []string{"rot log 3", "join 4", "leave 3"}, f.calls)
-	require.Equal(t, "s3: record 7, and did not start with its 3 replicas; s4 joined; s3 is lost, and not all its replicas are "+
-		"replaced yet; s3 is given up with 3 replicas", records[0].Text)
+	require.Equal(t, "s3: record 7, and refused to start with its 3 replicas; s4 joined; s3 is lost, and not all its replicas are "+
+		"replaced yet; decommissioning lost store s3 with 3 replicas", records[0].Text)
 	require.True(t, records[0].TookEffect)
 
 	f = newFake(3)
 	f.inert = true
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.Equal(t, "s3: record 7, and did not notice it at its start", records[0].Text)
+	require.Equal(t, "s3: record 7, and did not detect it at startup", records[0].Text)
 
 	f = newFake(3)
 	f.inert, f.adminErr = true, errors.New("no power")
 	records = run(t, f, "+1s for 1s bit-rot store(3) log(7)\n")
-	require.ErrorContains(t, records[0].Err, "damage the log of s3: no power")
+	require.ErrorContains(t, records[0].Err, "corrupt the log of s3: no power")
 }
 
 // TestPDHearsOfLostStores checks that reporting a lost store to an unresponsive PD is retried for a
@@ -96,11 +96,11 @@ func TestPDHearsOfLostStores(t *testing.T) {
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
 	before := f.p.now
 	_, err := giveUpLost(f.p, f, giveUpWithin)
-	require.EqualError(t, err, "tell the placement driver that s3 is lost: no leader")
+	require.EqualError(t, err, "report lost store s3 to the placement driver: no leader")
 	require.Less(t, f.p.now.Sub(before), giveUpWithin+2*f.adminTime)
 	require.Equal(t, []string{"join 4", "leave 3", "leave 3", "leave 3"}, f.calls)
 	f.adminErr = nil
 	r, err := giveUpLost(f.p, f, giveUpWithin)
 	require.NoError(t, err)
-	require.Equal(t, "s3 is given up with 3 replicas", r.Text)
+	require.Equal(t, "decommissioning lost store s3 with 3 replicas", r.Text)
 }
