@@ -132,8 +132,8 @@ const (
 // healRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
 func healRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
-	told, err := giveUpLost(p, t, giveUpWithin)
-	return repair(p, t, repairWithin).and(told), err
+	reported, err := giveUpLost(p, t, giveUpWithin)
+	return repair(p, t, repairWithin).and(reported), err
 }
 
 // unrepaired returns the corruptions that have not been repaired.

@@ -116,11 +116,11 @@ func disarm(f Fault, _ world.Proc, t Target) (Evidence, error) {
 	hits := capability[FailpointControl](t).Disarm()
 	r, err := restartStores(t)
 	r.Hits = hits
-	return f.(CrashAt).judge(r), err
+	return f.(CrashAt).ownEvidence(r), err
 }
 
-// judge derives this fault's evidence from the result of disarming all failpoints.
-func (f CrashAt) judge(healed Evidence) Evidence {
+// ownEvidence derives this fault's evidence from the result of disarming all failpoints.
+func (f CrashAt) ownEvidence(healed Evidence) Evidence {
 	verdict := Evidence{TookEffect: slices.Contains(healed.Hits, f.Point), Text: "not reached"}
 	if verdict.TookEffect {
 		verdict.Text = "hit"

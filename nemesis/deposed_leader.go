@@ -275,12 +275,12 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 		return skipped("region %d (joint: %v) has %s running besides its leader, and %s available for a new one", r.ID, r.Joint,
 			Plural(uint64(len(others)), "voter"), Plural(uint64(len(free)), "store"))
 	}
-	behind, goes, comes := others[:quorum-1], others[quorum-1], free[0]
-	if why := endangers(t, r, append(without(r.voters(), []world.NodeID{goes}), comes)); why != "" {
+	behind, leaving, joining := others[:quorum-1], others[quorum-1], free[0]
+	if why := endangers(t, r, append(without(r.voters(), []world.NodeID{leaving}), joining)); why != "" {
 		return skipped("%s", why)
 	}
 	cutAll(t, behind, storesOf(t))
-	if err := (Joint{}).enter(p, t, r.ID, []PeerChange{{MakeVoter, comes}, {MakeLearner, goes}}); err != nil {
+	if err := (Joint{}).enter(p, t, r.ID, []PeerChange{{MakeVoter, joining}, {MakeLearner, leaving}}); err != nil {
 		return Evidence{Text: names(t, behind) + " cut off"}, err
 	}
 	now, changed := awaitRegion(p, t, r.ID, true, func(r Region) bool { return !r.Joint && r.Leader != 0 })
@@ -288,9 +288,9 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 		return Evidence{Text: names(t, behind) + fmt.Sprintf(" cut off, and region %d has not left its joint configuration", r.ID)}, nil
 	}
 	p.Sleep(deposedQuiet) // until the new peer learns that it is a voter
-	left := append(behind, comes)
+	left := append(behind, joining)
 	uncutAll(t, left, storesOf(t))
 	cutAll(t, left, without(now.stores(), left))
 	return withoutEffect("region %d is left with %s, and %s did not know of s%d", r.ID, names(t, left), names(t, behind),
-		comes), nil
+		joining), nil
 }

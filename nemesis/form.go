@@ -20,7 +20,7 @@ import (
 // fields equal those of the prototype. A lone word in brackets names a boolean field.
 type form struct {
 	text string
-	// is holds the prototype, which supplies the fields that text does not mention.
+	// is supplies the fields that text does not mention.
 	is Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.

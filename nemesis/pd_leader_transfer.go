@@ -162,9 +162,9 @@ const (
 
 // pdRemovals generates removals of PD members, mostly while another member is unavailable. They are
 // added on top of the other faults, of which there are others.
-func (d *generator) pdRemovals(asked []Family, others int) (s Schedule) {
+func (d *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 	for _, name := range []string{pdKills.Name, pdTransfers.Name} {
-		if !slices.ContainsFunc(asked, func(f Family) bool { return f.Name == name }) {
+		if !slices.ContainsFunc(enabled, func(f Family) bool { return f.Name == name }) {
 			return nil
 		}
 	}

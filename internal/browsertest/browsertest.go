@@ -134,9 +134,9 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 // awaited.
 func Ask[T any](t *testing.T, ctx context.Context, expression string) T {
 	t.Helper()
-	answer, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
+	result, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	require.NoError(t, err, expression)
-	return answer
+	return result
 }
 
 // Await waits until a JavaScript expression is true, or until Timeout expires.

@@ -7,8 +7,8 @@ import (
 )
 
 var (
-	some = []State{{Name: "up", About: "it went up"}, {Name: "down", About: "it came down"}}
-	more = []State{{Name: "out", About: "it was never seen again"}}
+	some = []State{{Name: "up", About: "the node started"}, {Name: "down", About: "the node stopped"}}
+	more = []State{{Name: "out", About: "the node was removed"}}
 )
 
 func TestCountsKnowTheirStates(t *testing.T) {

@@ -6,7 +6,7 @@ import "slices"
 const chunkBytes = 32 << 10
 
 // chunks is the content of a file in memory. All chunks but the last are full, so a growing file
-// never copies what it already holds. The zero value is an empty file.
+// never copies its existing content. The zero value is an empty file.
 type chunks [][]byte
 
 // size returns the length of the file in bytes.

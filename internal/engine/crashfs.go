@@ -7,7 +7,7 @@ import (
 	"os"
 	"path"
 	"slices"
-	"sync" //tidy:sync Pebble calls its file system from goroutines of its own
+	"sync" //tidy:sync Pebble calls its file system from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 )
@@ -59,7 +59,7 @@ func (fs *crashFS) thaw() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	fs.names = make(map[string]*inode, len(fs.durable))
-	//tidy:maporder it fills a map
+	//tidy:maporder only fills another map
 	for name, n := range fs.durable {
 		n.data.truncate(n.synced)
 		n.remember()

@@ -5,7 +5,7 @@ import (
 	"context"
 	"path/filepath"
 	"slices"
-	"sync" //tidy:sync Pebble tells of its compactions from goroutines of its own
+	"sync" //tidy:sync Pebble reports compactions from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/sstable"

@@ -200,10 +200,10 @@ func TestFullDirDisk(t *testing.T) {
 	fs := &fullFS{FS: vfs.Default}
 	d := NewDirDisk(path)
 	d.under = fs
-	told := make(chan struct{}, 100)
+	reported := make(chan struct{}, 100)
 	d.full = func() {
 		select {
-		case told <- struct{}{}:
+		case reported <- struct{}{}:
 		default:
 		}
 	}
@@ -216,7 +216,7 @@ func TestFullDirDisk(t *testing.T) {
 	fs.full.Store(true)
 	_, err := d.db.(*pebble.DB).AsyncFlush()
 	require.NoError(t, err)
-	<-told // Pebble keeps retrying
+	<-reported // Pebble keeps retrying
 	fs.full.Store(false)
 	require.NoError(t, d.db.Flush())
 	require.NoError(t, d.Close())

@@ -6,7 +6,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"slices"
-	"sync"        //tidy:sync commits, reads and syncs run concurrently in the real world
+	"sync"        //tidy:sync commits, reads and syncs run concurrently on a real disk
 	"sync/atomic" //tidy:sync see engine.go
 
 	"github.com/cockroachdb/pebble/v2"
@@ -33,7 +33,7 @@ type engineLog struct {
 	applying []uint64
 
 	// flushed is set after a Pebble flush, when parts of the log may have become obsolete. grown is
-	// the number of unflushed bytes in the log, and the other flag is set once a flush of them has
+	// the number of unflushed bytes in the log, and flushRequested is set once a flush of them has
 	// been requested.
 	flushed, asked atomic.Bool
 	grown          atomic.Int64

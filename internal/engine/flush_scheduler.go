@@ -4,7 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	// tidy:sync see engine.go; and Pebble tells of its flushes from goroutines of its own
+	// tidy:sync see engine.go; and Pebble reports flushes from its own goroutines
 	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"

@@ -3,7 +3,7 @@ package engine
 import (
 	"errors"
 	"strings"
-	"sync/atomic" //tidy:sync Pebble calls its file system from goroutines of its own
+	"sync/atomic" //tidy:sync Pebble calls its file system from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math"
-	"sync/atomic" //tidy:sync Pebble tells of its flushes from goroutines of its own
+	"sync/atomic" //tidy:sync Pebble reports flushes from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/bloom"

@@ -1,7 +1,7 @@
 package engine
 
 import (
-	"sync/atomic" //tidy:sync Pebble tells of its flushes from goroutines of its own
+	"sync/atomic" //tidy:sync Pebble reports flushes from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 )

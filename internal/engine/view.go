@@ -5,7 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
-	"sync" //tidy:sync actors of one node share its engine, and each has views of its own
+	"sync" //tidy:sync actors of one node share its engine, and each has its own views
 
 	"github.com/cockroachdb/pebble/v2"
 )

@@ -13,9 +13,9 @@ import (
 // its own directory and those in may, which must appear earlier in the list, so there are no
 // cycles. Tests are exempt, except from the rules in foreign.
 var layers = []struct {
-	folder string
-	may    []string
-	why    string
+	dir string
+	may []string
+	why string
 }{
 	{"world", nil, "clocks, networks and disks must not depend on the code that uses them"},
 	{"internal", []string{"world"}, "storage, messages and events depend on neither the store nor the harness"},
@@ -72,25 +72,25 @@ func TestImportsPointDown(t *testing.T) {
 	for _, layer := range layers {
 		for _, lower := range layer.may {
 			if may[lower] == "" {
-				t.Errorf("%s may import %s, which does not precede it in layers", layer.folder, lower)
+				t.Errorf("%s may import %s, which does not precede it in layers", layer.dir, lower)
 			}
 		}
-		may[layer.folder] = " " + strings.Join(append(layer.may, layer.folder), " ") + " "
+		may[layer.dir] = " " + strings.Join(append(layer.may, layer.dir), " ") + " "
 	}
 	for _, file := range load(t).sources {
 		if file.nested || file.test {
 			continue
 		}
-		folder, _, _ := strings.Cut(file.pkg(), "/")
-		if may[folder] == "" {
-			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, folder)
+		dir, _, _ := strings.Cut(file.pkg(), "/")
+		if may[dir] == "" {
+			t.Errorf("%s: add %s to layers, with its allowed imports and the reason", file.path, dir)
 			continue
 		}
 		for _, imported := range importsOf(file) {
 			name, own := strings.CutPrefix(imported, module+"/")
 			lower, _, _ := strings.Cut(name, "/")
-			if own && !strings.Contains(may[folder], " "+lower+" ") {
-				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, folder)
+			if own && !strings.Contains(may[dir], " "+lower+" ") {
+				t.Errorf("%s imports %s, which is not allowed in %s: see layers", file.path, name, dir)
 			}
 		}
 	}
@@ -120,7 +120,7 @@ func TestModuleNameIsOnlyInImports(t *testing.T) {
 	t.Parallel()
 	dirs := []string{"examples", "tools"}
 	for _, layer := range layers {
-		dirs = append(dirs, layer.folder)
+		dirs = append(dirs, layer.dir)
 	}
 	name := regexp.QuoteMeta(module)
 	packagePath := regexp.MustCompile(`(^|[^\w/.-]|\\[nt])` + name + `/(` + strings.Join(dirs, "|") + `)\b`)

@@ -31,9 +31,9 @@ type PlantedProgram string
 
 // Run runs the binary with the bug at the given index enabled, or with none for -1, and returns its
 // combined output.
-func (p PlantedProgram) Run(mistake int, args ...string) (string, error) {
+func (p PlantedProgram) Run(bug int, args ...string) (string, error) {
 	cmd := exec.Command(string(p), args...)
-	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", chosen, mistake))
+	cmd.Env = append(os.Environ(), fmt.Sprintf("%s=%d", chosen, bug))
 	out, err := cmd.CombinedOutput()
 	return string(out), err
 }
@@ -41,13 +41,13 @@ func (p PlantedProgram) Run(mistake int, args ...string) (string, error) {
 // BuildPlanted builds the tests of the package in the working directory with the given bugs.
 // packages maps the relative directory of each mutated package ("" or ending in a slash) to its
 // name.
-func BuildPlanted(t *testing.T, mistakes []PlantedMistake, packages map[string]string) PlantedProgram {
+func BuildPlanted(t *testing.T, bugs []PlantedMistake, packages map[string]string) PlantedProgram {
 	t.Helper()
 	dir := t.TempDir()
 	here, err := os.Getwd()
 	require.NoError(t, err)
 	texts, replace := map[string]string{}, map[string]string{}
-	for n, m := range mistakes {
+	for n, m := range bugs {
 		if texts[m.File] == "" {
 			source, err := os.ReadFile(m.File)
 			require.NoError(t, err)
@@ -56,8 +56,8 @@ func BuildPlanted(t *testing.T, mistakes []PlantedMistake, packages map[string]s
 		require.Equal(t, 1, strings.Count(texts[m.File], m.Is), "bug %d: %q must occur exactly once in %s", n, m.Is, m.File)
 		texts[m.File] = strings.Replace(texts[m.File], m.Is, strings.ReplaceAll(m.Planted, "(N,", fmt.Sprintf("(%d,", n)), 1)
 	}
-	for folder, name := range packages {
-		texts[folder+"planted_choice.go"] = fmt.Sprintf(choice, name, chosen)
+	for pkgDir, name := range packages {
+		texts[pkgDir+"planted_choice.go"] = fmt.Sprintf(choice, name, chosen)
 	}
 	for file, text := range texts {
 		copied := filepath.Join(dir, strings.ReplaceAll(file, "/", "_"))
@@ -83,9 +83,9 @@ import (
 
 var plantedNumber, _ = strconv.Atoi(os.Getenv(%q))
 
-func planted[T any](n int, is, mistake T) T {
+func planted[T any](n int, is, bug T) T {
 	if n == plantedNumber {
-		return mistake
+		return bug
 	}
 	return is
 }

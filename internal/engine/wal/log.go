@@ -3,7 +3,7 @@ package wal
 import (
 	"fmt"
 	"slices"
-	"sync" //tidy:sync in the real world some goroutines append while others wait for the disk
+	"sync" //tidy:sync on a real disk, some goroutines append while others sync
 )
 
 // Options configures a log.

@@ -9,7 +9,7 @@ import (
 
 // DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
-	// File is readable up to offset At. Why is the evidence that more was synced.
+	// File is readable up to offset At. Reason is the evidence that more was synced.
 	File string
 	At   int64
 	Why  string

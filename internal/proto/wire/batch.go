@@ -27,9 +27,9 @@ func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikv
 	if f := m.WhichOneof(m.Descriptor().Oneofs().Get(0)); f != nil {
 		number = f.Number()
 	}
-	answer := &tikvpb.BatchCommandsResponse_Response{}
+	resp := &tikvpb.BatchCommandsResponse_Response{}
 	if number < protowire.MinValidNumber {
-		return answer // the request is empty
+		return resp // the request is empty
 	}
 	field := protowire.Number(regionError)
 	if number == coprocessor {
@@ -37,8 +37,8 @@ func Refuse(call *tikvpb.BatchCommandsRequest_Request, why *errorpb.Error) *tikv
 	}
 	refusal := protowire.AppendBytes(protowire.AppendTag(nil, field, protowire.BytesType), Marshal(why))
 	b := protowire.AppendBytes(protowire.AppendTag(nil, number, protowire.BytesType), refusal)
-	if err := proto.Unmarshal(b, answer); err != nil {
+	if err := proto.Unmarshal(b, resp); err != nil {
 		panic(fmt.Sprintf("wire: build error response for call %d: %v", number, err))
 	}
-	return answer
+	return resp
 }
