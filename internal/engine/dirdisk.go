@@ -3,9 +3,7 @@ package engine
 import (
 	"errors"
 	"fmt"
-	// tidy:sync the real world syncs and closes a disk from other goroutines than the one that
-	// commits
-	"sync"
+	"sync"        //tidy:sync a real disk is synced and closed concurrently with commits
 	"sync/atomic" //tidy:sync see engine.go
 	"syscall"
 

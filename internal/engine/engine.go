@@ -34,8 +34,7 @@ package engine
 import (
 	"fmt"
 	"math"
-	// tidy:sync the world counts commits from another goroutine than the one that makes them
-	"sync/atomic"
+	"sync/atomic" //tidy:sync the commit count is read from other goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"

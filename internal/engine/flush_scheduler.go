@@ -4,8 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	// tidy:sync see engine.go; and Pebble reports flushes from its own goroutines
-	"sync/atomic"
+	"sync/atomic" //tidy:sync Pebble reports flushes from its own goroutines
 
 	"github.com/cockroachdb/pebble/v2"
 )
