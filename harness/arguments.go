@@ -11,17 +11,18 @@ import (
 	"strings"
 )
 
-// ParseArgs parses flags with one or two dashes, wherever they stand among the arguments, and returns the others. Negative
-// numbers are arguments, and so is all behind "--". An error is flag.ErrHelp, or one line that says what is allowed.
+// ParseArgs parses flags with one or two dashes at any position and returns the positional
+// arguments. Negative numbers and everything after "--" are positional. The error is either
+// flag.ErrHelp or a single line that lists the valid flags or values.
 func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 	fs.SetOutput(io.Discard)
 	for {
 		err := fs.Parse(args)
-		last := "" // that was read
+		last := "" // the last argument consumed
 		if read := len(args) - fs.NArg(); read > 0 {
 			last = args[read-1]
 		}
-		// Package flag stops at the first argument that is no flag; those behind it are flags all the same.
+		// Package flag stops at the first positional argument, but more flags may follow it.
 		args = fs.Args()
 		switch {
 		case err != nil && strings.HasPrefix(err.Error(), undefinedFlag) && negative.MatchString(last):
@@ -39,13 +40,13 @@ func ParseArgs(fs *flag.FlagSet, args []string) (rest []string, err error) {
 	}
 }
 
-// undefinedFlag is how package flag begins to say that there is no such flag.
+// undefinedFlag is the prefix of package flag's error for an unknown flag.
 const undefinedFlag = "flag provided but not defined: "
 
-// negative is how a negative number begins, and no flag.
+// negative matches the start of a negative number, which is not a flag.
 var negative = regexp.MustCompile(`^-\.?[0-9]`)
 
-// flagError turns an error of package flag into one that names the allowed flags.
+// flagError rewrites an error from package flag. For an unknown flag it lists the valid ones.
 func flagError(fs *flag.FlagSet, err error) error {
 	if errors.Is(err, flag.ErrHelp) {
 		return err
@@ -59,10 +60,10 @@ func flagError(fs *flag.FlagSet, err error) error {
 	return errors.New(wrongValue.ReplaceAllString(text, "-$2=$1: "))
 }
 
-// wrongValue is how package flag begins to say that a flag's value is not right.
+// wrongValue matches the prefix of package flag's error for an invalid value.
 var wrongValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
 
-// checkedFlag is a flag whose text is checked and kept by set.
+// checkedFlag is a flag.Value that validates and stores its text by calling set.
 type checkedFlag struct {
 	text string
 	set  func(text string) error
@@ -75,15 +76,15 @@ func (v *checkedFlag) Set(text string) error {
 	return v.set(text)
 }
 
-// DefineFlag adds a flag whose text is checked and kept by set. The default is given to set at once; it is not checked,
-// since what uses the value does that.
+// DefineFlag defines a flag whose text is validated and stored by set. It calls set with the
+// default immediately and ignores the error, because the default is validated where it is used.
 func DefineFlag(fs *flag.FlagSet, name string, value any, usage string, set func(text string) error) {
 	v := &checkedFlag{set: set}
 	_ = v.Set(fmt.Sprint(value))
 	fs.Var(v, name, usage)
 }
 
-// Number is the set function of a flag that is a whole number.
+// Number returns a set function for DefineFlag that parses an integer in [lo, hi] into *to.
 func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 	return func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 64)
@@ -95,7 +96,7 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 	}
 }
 
-// IsSet says whether a flag was given.
+// IsSet reports whether the named flag was set on the command line.
 func IsSet(fs *flag.FlagSet, name string) (is bool) {
 	fs.Visit(func(f *flag.Flag) { is = is || f.Name == name })
 	return is

@@ -7,8 +7,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// powers are those that a System may well have. A method of another form than a power wants would be passed over
-// silently.
+// powers lists the optional capabilities that a System commonly implements. A method with the wrong
+// signature would silently disable its capability.
 var powers = []reflect.Type{
 	reflect.TypeFor[nemesis.Leaders](), reflect.TypeFor[nemesis.RegionMap](), reflect.TypeFor[nemesis.Transfers](),
 	reflect.TypeFor[nemesis.Members](), reflect.TypeFor[nemesis.JointMembers](), reflect.TypeFor[nemesis.Splits](),
@@ -16,7 +16,8 @@ var powers = []reflect.Type{
 	reflect.TypeFor[nemesis.Disks](), reflect.TypeFor[nemesis.Clocks](), reflect.TypeFor[nemesis.PDMembers](),
 }
 
-// checkPowers returns an error for a system that has a part of a power, or a method that only has the name of one.
+// checkPowers returns an error if s implements only part of a capability or has a capability's
+// method with the wrong signature.
 func checkPowers(s System) error {
 	is := reflect.TypeOf(s)
 	for _, power := range powers {

@@ -19,7 +19,8 @@ type halfMember struct{ toy }
 
 func (halfMember) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
 
-// A power that is nearly there would be passed over, and its faults with it.
+// TestPowersOfAnotherForm checks that a nearly implemented capability is an error instead of
+// silently disabling its faults.
 func TestPowersOfAnotherForm(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: numbersLeader{}})

@@ -8,7 +8,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// Clients that write and clients that only read are on every node of a real system, if there are enough.
+// TestReaders checks that every node of a real system gets both writers and read-only clients, if
+// there are enough clients.
 func TestReaders(t *testing.T) {
 	t.Parallel()
 	system := struct {

@@ -17,10 +17,10 @@ import (
 // Config describes one run. Only System is required. Its JSON form, which summary.json contains,
 // determines a simulated run.
 type Config struct {
-	// System is started anew by each run.
+	// System is restarted from scratch by each run.
 	System System `json:"-"`
-	// Options holds those of the system's own flags that differ from their defaults, as text by
-	// name. A Driver fills it in, and sets the flags from it to replay a run.
+	// Options maps the names of the system's non-default flags to their values. A Driver fills it
+	// in, and sets the flags from it to replay a run.
 	Options map[string]string `json:"options,omitempty"`
 	// Workload is the name of one of workloads.All. The default is register.
 	Workload string `json:"workload"`
@@ -44,10 +44,10 @@ type Config struct {
 	Consistency string `json:"consistency,omitempty"`
 	// Schedule is the text of the faults to inject; "" generates them from the seed.
 	Schedule string `json:"schedule,omitempty"`
-	// Unhealed ends the run with its faults, without healing and without final reads.
+	// Unhealed ends the run after the fault phase, without healing or final reads.
 	Unhealed bool `json:"unhealed,omitempty"`
 
-	// Wall selects real time, which is not deterministic. System must then bring its own nodes,
+	// Wall selects real time, which is not deterministic. System must then provide its own nodes,
 	// such as processes, and implement nemesis.Target.
 	Wall bool `json:"-"`
 	// Net and Disk configure the simulated world; the zero values select its defaults.
@@ -73,7 +73,7 @@ const (
 	DefaultNemesis  = "all"
 	DefaultDuration = 10 * time.Second
 	DefaultClients  = 5
-	// DefaultOut is where commands put the directories of runs.
+	// DefaultOut is the parent directory of the run directories that commands write.
 	DefaultOut = "out"
 )
 

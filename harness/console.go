@@ -16,12 +16,12 @@ const (
 	statusWidth = 78
 	// lineWidth is the width to which results and help are wrapped.
 	lineWidth = 100
-	// statusEvery is how often a status is printed where lines stay.
+	// statusEvery is the interval between status lines if the output is not a terminal.
 	statusEvery = 10 * time.Second
 )
 
-// Console shows people how far something is: on a terminal in a line that is overwritten, elsewhere in a new one now and
-// then.
+// Console displays progress. On a terminal it overwrites one status line; otherwise it prints a new
+// line periodically. It is safe for concurrent use.
 type Console struct {
 	mu       sync.Mutex
 	w        io.Writer
@@ -35,7 +35,7 @@ func NewConsole(w io.Writer) *Console {
 	return &Console{w: w, terminal: IsTerminal(w), last: time.Now()}
 }
 
-// IsTerminal says whether w is a terminal on which a line can be overwritten.
+// IsTerminal reports whether w is a terminal that supports overwriting a line.
 func IsTerminal(w io.Writer) bool {
 	f, isFile := w.(*os.File)
 	if !isFile || os.Getenv("TERM") == "dumb" {
@@ -45,7 +45,8 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// Coloured returns a verdict, in bold red if it is FAIL and w is a terminal. NO_COLOR switches that off.
+// Coloured returns the verdict as text, in bold red if it is FAIL and w is a terminal. Setting
+// NO_COLOR disables the color.
 func Coloured(w io.Writer, v checker.Verdict) string {
 	if v != checker.FAIL || !IsTerminal(w) || os.Getenv("NO_COLOR") != "" {
 		return string(v)
@@ -53,7 +54,7 @@ func Coloured(w io.Writer, v checker.Verdict) string {
 	return "\x1b[31;1m" + string(v) + "\x1b[0m"
 }
 
-// Line prints a line that stays.
+// Line prints a permanent line.
 func (c *Console) Line(format string, args ...any) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -61,7 +62,7 @@ func (c *Console) Line(format string, args ...any) {
 	fmt.Fprintf(c.w, format+"\n", args...)
 }
 
-// Status shows where things are now.
+// Status displays the current status. It does nothing if c is nil.
 func (c *Console) Status(text string) {
 	if c == nil {
 		return

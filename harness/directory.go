@@ -18,7 +18,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// Directories below that of a run.
+// Subdirectories of a run's directory.
 const (
 	// SmallDir holds the shrunk run.
 	SmallDir = "small"
@@ -26,7 +26,7 @@ const (
 	ReplayDir = "replay"
 )
 
-// partSuffix ends the name of a file that is being written.
+// partSuffix is the suffix of a file that is still being written.
 const partSuffix = ".part"
 
 // runFiles are the names that a run writes, in addition to logs.
@@ -141,7 +141,7 @@ func (s *Session) write(sum *Summary) (err error) {
 		ReplaceFile(filepath.Join(s.Out, ReportFile), func(w io.Writer) error { return report.Write(w, page) }))
 }
 
-// Page is what a report shows of any system. Who knows more fills in the rest.
+// Page returns the system-independent report data. A Reporter fills in the rest.
 func (s *Session) Page() report.Data {
 	d := report.Data{
 		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Looked: s.Looked(),
@@ -159,7 +159,7 @@ func linkSmaller(dir, size string) error {
 	name := filepath.Join(dir, ReportFile)
 	page, err := os.ReadFile(name)
 	if errors.Is(err, fs.ErrNotExist) {
-		return nil // the run's process died before it wrote a report
+		return nil // the process exited before writing a report
 	} else if err != nil {
 		return err
 	}

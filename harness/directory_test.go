@@ -14,7 +14,8 @@ import (
 	"ordeal/harness"
 )
 
-// The files of a trial that failed go when the next one in the same folder is OK, but not what somebody else has there.
+// TestFolderHasOneTrial checks that a passing run removes the files of an earlier failed run in the
+// same directory, but keeps the user's files.
 func TestFolderHasOneTrial(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
@@ -34,7 +35,8 @@ func TestFolderHasOneTrial(t *testing.T) {
 	require.Equal(t, "notes.txt", left[0].Name())
 }
 
-// Main leaves the folders of the first trial and of those that are not OK, where the trial says unless a flag does.
+// TestMainLeavesFolders checks that Main keeps the directories of the first run and of all runs
+// that are not OK, under Config.Out by default.
 func TestMainLeavesFolders(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []bool{false, true} {

@@ -8,17 +8,20 @@ import (
 	"ordeal/checker"
 )
 
-// Documenter is a System that knows which failures its authors have documented.
+// Documenter is implemented by a System that can identify failures that its authors have
+// documented.
 type Documenter interface {
-	// Documented returns what is documented about a failure, where, and which setting prevents it; "" if nothing is.
-	// name is the failure's name in lower case, such as "lost write".
+	// Documented returns a note on the documented behavior, its source and the setting that
+	// prevents it, or "" if the failure is undocumented. name is the failure's name in lower case,
+	// such as "lost write".
 	Documented(name, message string) string
 }
 
-// documentedPrefix begins a reason that quotes the system's documentation.
+// documentedPrefix is the prefix of a reason that cites the system's documentation.
 const documentedPrefix = "documented ("
 
-// noteDocumented adds a reason for each note that the system has on the trial's failures. The verdict stays.
+// noteDocumented adds a reason for each documented failure of the run. It does not change the
+// verdict.
 func (s *Session) noteDocumented(system System) {
 	d, ok := system.(Documenter)
 	if !ok {
@@ -41,7 +44,7 @@ func (s *Session) noteDocumented(system System) {
 	}
 }
 
-// failureName is the name of a failure without Elle's, which follows in brackets.
+// failureName returns the name of a failure without the parenthesized Elle name.
 func failureName(v checker.Violation) string {
 	if v.Anomaly != "" {
 		return v.Anomaly

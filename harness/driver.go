@@ -36,9 +36,9 @@ type Driver struct {
 	Config
 	Flags
 
-	// Name is the command in front of the flags, such as "ordeal test etcd". Summaries record it.
+	// Name is the command without flags, such as "ordeal test etcd". Summaries record it.
 	Name string
-	// Usage is printed by -h in front of the flags.
+	// Usage is printed by -h before the flags.
 	Usage string
 	// Stdout receives the results, and Console the progress and errors.
 	Stdout  io.Writer
@@ -95,8 +95,8 @@ func (d *Driver) ConfigFor(workload string, seed uint64) Config {
 	return c
 }
 
-// Configs yields the runs that the flags select, until the time of -for is up. It interleaves the
-// workloads, so that a bug that only one of them finds is found early.
+// Configs yields the runs that the flags select, until the -for duration has elapsed. It
+// interleaves the workloads, so that a bug that only one of them finds is found early.
 func (d *Driver) Configs(yield func(Config) bool) {
 	began := time.Now()
 	for i := range uint64(d.Seeds) {
@@ -143,8 +143,8 @@ func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
 	return s, errors.Join(err, d.record(c, s))
 }
 
-// execute performs a run. One in this process cannot be canceled: after a signal it is abandoned,
-// with the history that it has written, so that the program can report the other runs and exit.
+// execute performs a run. An in-process run cannot be canceled, so after a signal it is abandoned
+// with the history written so far. This lets the program report the other runs and exit.
 func (d *Driver) execute(ctx context.Context, c Config) (*Summary, error) {
 	if d.Executor != nil {
 		return d.Executor.Run(ctx, c)
@@ -175,7 +175,7 @@ func (d *Driver) record(c Config, s *Summary) error {
 	if c.Out == "" {
 		return nil
 	}
-	if s.Schedule == "" { // the run's process may have died after writing the file
+	if s.Schedule == "" { // the process may have exited after writing the file
 		text, _ := os.ReadFile(filepath.Join(c.Out, ScheduleFile))
 		s.Schedule = string(text)
 	}

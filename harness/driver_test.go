@@ -51,7 +51,7 @@ func (f fake) Run(ctx context.Context, c harness.Config) (*harness.Summary, erro
 	return s, nil
 }
 
-// main runs a program with one worker in a new directory, which the output calls "out".
+// main runs a program with one worker in a new directory, which appears as "out" in the output.
 func (f fake) main(t *testing.T, args ...string) (code int, text, dir string) {
 	d, out := newDriver(harness.Config{Out: t.TempDir()})
 	d.Executor, d.Workers, d.States = f, 1, map[string]string{"merging": "a region is frozen"}
@@ -170,7 +170,8 @@ func TestErrorKeepsWhatIsDone(t *testing.T) {
 	require.DirExists(t, filepath.Join(dir, "register-1"))
 }
 
-// Each cancels the runs in progress when it has enough, and when its context ends.
+// TestEachCancelsRunsInProgress checks that Each cancels running runs when take returns false and
+// when its context ends.
 func TestEachCancelsRunsInProgress(t *testing.T) {
 	t.Parallel()
 	for _, interrupt := range []bool{false, true} {
@@ -216,7 +217,7 @@ func TestReplay(t *testing.T) {
 	require.Equal(t, harness.ExitOK, code, text)
 	require.Contains(t, text, "the traces agree")
 
-	// If the seed generates other faults than it did, the recorded ones are used.
+	// If the seed now generates different faults, the recorded ones are used.
 	s, err := harness.ReadSummary(dir)
 	require.NoError(t, err)
 	s.Config.Nemesis = "kill"
@@ -231,7 +232,8 @@ func TestReplay(t *testing.T) {
 	require.Contains(t, text, "replay diverged")
 }
 
-// In real time a failure may need several attempts.
+// TestReplayInRealTime checks that a real-time replay makes several attempts to reproduce a
+// failure.
 func TestReplayInRealTime(t *testing.T) {
 	t.Parallel()
 	dir, attempts := t.TempDir(), 0

@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// operationsMax is how many operations of a run are compared.
+	// operationsMax is the maximum number of operations per run that are compared.
 	operationsMax = 500_000
 	// beforeMax and afterMax are how many events are shown before and after the first difference.
 	beforeMax, afterMax = 8, 4
@@ -26,7 +26,7 @@ func sortEvents(all []nodelog.Line) {
 	slices.SortStableFunc(all, func(a, b nodelog.Line) int { return cmp.Compare(a.At, b.At) })
 }
 
-// ReadLogs returns what the logs in a trial's folder have, by time.
+// ReadLogs returns the lines of all logs in a run's directory, ordered by time.
 func ReadLogs(dir fs.FS) (all []nodelog.Line, err error) {
 	files, err := fs.Glob(dir, "*.log")
 	if err != nil {

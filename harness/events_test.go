@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// folderOf is a trial's folder with these files.
+// folderOf returns a run directory with the given files.
 func folderOf(files map[string]string) fstest.MapFS {
 	dir := fstest.MapFS{SummaryFile: {Data: []byte(`{"faults":[{"fault":"kill s1","at_s":2}]}`)}}
 	for name, text := range files {
@@ -18,7 +18,8 @@ func folderOf(files map[string]string) fstest.MapFS {
 	return dir
 }
 
-// TestFirstDifference: logs, operations and faults are compared by time, whatever file they are in.
+// TestFirstDifference checks that log lines, operations and faults are compared in time order
+// across files.
 func TestFirstDifference(t *testing.T) {
 	t.Parallel()
 	const get = `{"id":1,"client":3,"kind":"get","key":"x","invoke_ns":1000000000,"return_ns":%d,"outcome":"ok"}` + "\n"

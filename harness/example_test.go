@@ -7,7 +7,7 @@ import (
 	"ordeal/harness"
 )
 
-// Three servers, of which any answers reads: a client may get an old value after it has got a new one.
+// Any of the three servers serves reads, so a client can read a stale value after a newer one.
 func ExampleRun() {
 	result, err := harness.Run(harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: 2 * time.Second})
 	if err != nil {

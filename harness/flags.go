@@ -27,7 +27,8 @@ const (
 	searchMax, againMax = 1000 * time.Hour, 1000
 	// defaultKeep limits the directories of passing runs, which take about 2 MB each.
 	defaultKeep = 100
-	// defaultShrink is the time to shrink a simulated run; a run in real time gets twice as much.
+	// defaultShrink is the time limit for shrinking a simulated run. It is doubled for real-time
+	// runs.
 	defaultShrink = 30 * time.Second
 )
 
@@ -47,7 +48,7 @@ type Flags struct {
 	ReplayOf string
 	// Keep is the number of seeds, the first ones, whose passing runs keep their directories.
 	Keep int
-	// JUnit names the file for a JUnit report, "" for none.
+	// JUnit names the file for a JUnit report; "" writes none.
 	JUnit         string
 	JSON, Verbose bool
 }
@@ -159,7 +160,7 @@ func commonExcept(except ...string) (names []string) {
 	return slices.DeleteFunc(names, func(name string) bool { return slices.Contains(except, name) })
 }
 
-// checkFlags checks the combination of the flags. A search without -seeds gets SeedsMax of them.
+// checkFlags validates the combination of flags. A search without -seeds uses SeedsMax seeds.
 func (d *Driver) checkFlags() error {
 	fs := d.FlagSet
 	if (d.UntilFail || d.For > 0) && !IsSet(fs, "seeds") {
@@ -174,7 +175,8 @@ func (d *Driver) checkFlags() error {
 	if r := d.Knobs.Readers; r < -1 || r > d.Clients && IsSet(fs, "readers") {
 		return fmt.Errorf("-readers=%d: want -1 to %d, the number of clients", r, d.Clients)
 	}
-	transactions, keyValue := d.Workload == "all", false // "all" includes txn if the system supports it
+	// "all" includes txn if the system supports it
+	transactions, keyValue := d.Workload == "all", false
 	for i, name := range d.Workloads() {
 		load, err := workloads.ByName(name)
 		if err == nil && slices.Contains(d.Workloads()[:i], name) {

@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-// hasty answers at once, without any call that lets others have their turn.
+// hasty is a client that returns immediately and never yields to other procs.
 type hasty struct{ err error }
 
 func (h hasty) Get(context.Context, string) (workloads.Value, error) { return workloads.Value{}, h.err }
@@ -24,7 +24,7 @@ func (h hasty) CompareAndSwap(context.Context, string, workloads.Value, string) 
 	return workloads.Swap{}, workloads.NoEffect(h.err)
 }
 
-// Clients that never wait end like all others.
+// TestHastyClientsEnd checks that clients that never block still stop.
 func TestHastyClientsEnd(t *testing.T) {
 	t.Parallel()
 	system := wild{client: func(world.Proc) workloads.KV { return hasty{errors.New("out of order")} }}

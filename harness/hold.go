@@ -31,6 +31,6 @@ func (h clientHolds) Release() (reads uint64) {
 	return reads
 }
 
-// AsksNode says which node of so many a client asks in a system whose clients are bound to one each: the clients that
-// write and those that only read are both spread over all nodes.
+// AsksNode returns the index of the node that a client uses if clients are bound to nodes. Both
+// writers and read-only clients are spread over all nodes.
 func AsksNode(client, nodes int) int { return client % nodes }

@@ -11,23 +11,25 @@ import (
 	"ordeal/world"
 )
 
-// journal writes the history of a trial in wall time while it is made, so that a process that is killed leaves it. Each
-// operation has one line. One that was still open when it was written stays so in the journal, as if its client had
-// never heard of it: that is less than is known, but not wrong. At the end the whole history takes its place.
+// journal writes the history of a real-time run incrementally, so that it survives if the process
+// is killed. Each operation is one line. An operation that is still open when written stays
+// indeterminate in the journal, which is imprecise but sound. The complete history replaces the
+// journal when the run ends.
 type journal struct {
 	file *os.File
 	out  *checker.Writer
-	// written is how many operations of each client are in the file, given how many of all, at when they came there.
+	// written counts each client's operations in the file, and given is the total. at is the time
+	// of the last write.
 	written []int
 	given   int
 	at      world.Time
 	err     error
 }
 
-// journalEvery is how often a journal is written.
+// journalEvery is the interval between journal writes.
 const journalEvery = 250 * time.Millisecond
 
-// openJournal begins one in the trial's folder.
+// openJournal creates the journal in the run's directory, if there is one.
 func (s *Session) openJournal() error {
 	if s.Out == "" {
 		return nil
@@ -40,7 +42,8 @@ func (s *Session) openJournal() error {
 	return nil
 }
 
-// keep writes what was recorded since the last time. It has its turn, and gives it away while it writes.
+// keep writes the operations recorded since the last call. The caller holds the scheduler's lock,
+// which is released during the write.
 func (j *journal) keep(s *Session, now world.Time) {
 	if j == nil || j.err != nil || now.Sub(j.at) < journalEvery {
 		return
@@ -62,7 +65,7 @@ func (j *journal) keep(s *Session, now world.Time) {
 	write()
 }
 
-// write writes some operations in an order in which none comes before the write that it saw.
+// write writes operations in an order in which no read precedes the write that it observed.
 func (j *journal) write(ops []checker.Op) {
 	visible := func(o checker.Op) world.Time {
 		if changes(&o) {
@@ -82,15 +85,15 @@ func (j *journal) write(ops []checker.Op) {
 	}
 }
 
-// changes says whether others may see something of an operation.
+// changes reports whether an operation may have an effect that others can observe.
 func changes(o *checker.Op) bool {
 	refused := (o.Kind == checker.CAS || o.Kind == checker.CAD) && o.Outcome == checker.Ok && !o.Swapped
 	return o.Kind.Writes() && !refused
 }
 
-// close gives the file back, which stays.
+// close closes the file without removing it.
 func (j *journal) close() {
 	if j != nil {
-		_ = j.file.Close() // the whole history takes its place, or nobody is left who would hear of an error
+		_ = j.file.Close() // the complete history replaces the file
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// The exit codes of every command.
+// Exit codes, common to all commands.
 const (
 	ExitOK = iota
 	ExitFail
@@ -65,8 +65,8 @@ func (c *Console) Report(err error) int {
 	return ExitUnknown
 }
 
-// Main is the main function of a program that tests a system. c has the system and the defaults of
-// the flags. The program may define flags of its own beforehand. Main does not return.
+// Main is the main function of a program that tests a system. c specifies the system and the flag
+// defaults. The program may define its own flags beforehand. Main does not return.
 func Main(c Config) { os.Exit(NewDriver(ProgramName(), flag.CommandLine, c).Main(os.Args[1:])) }
 
 // Main parses the arguments, performs the runs, prints the results and returns the exit code.
@@ -140,8 +140,8 @@ func (d *Driver) listFamilies(ctx context.Context) (_ checker.Verdict, err error
 	return checker.OK, nil
 }
 
-// ProgramName returns the command that started this program. `go run` builds the program in a
-// temporary directory, so its path is of no use afterwards.
+// ProgramName returns the command that started this program. For `go run` it returns "go run .",
+// because the temporary executable is deleted on exit.
 func ProgramName() string {
 	if strings.Contains(os.Args[0], "go-build") {
 		return "go run ."

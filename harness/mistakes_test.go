@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// rangesOnly has clients that know ranges, but no batches.
+// rangesOnly is a system whose clients support ranges but not batches.
 type rangesOnly struct{ instant }
 
 type rangesKV struct {
@@ -23,7 +23,8 @@ func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
 	return rangesKV{KV: r.instant.Client(p, i)}
 }
 
-// A mistake of the call is an error, and no verdict on the system.
+// TestMistakesAreNoVerdicts checks that an invalid Config yields a usage error instead of a
+// verdict.
 func TestMistakesAreNoVerdicts(t *testing.T) {
 	t.Parallel()
 	for want, trial := range map[string]harness.Config{
@@ -78,7 +79,7 @@ func TestSeveralWorkloads(t *testing.T) {
 	require.Contains(t, run("-workload=all", "-nemesis=list"), "-workload does not apply")
 }
 
-// -seed=0 is a seed like any other: these are two seeds, and not one of them twice.
+// TestSeedsFromZero checks that -seed=0 is an ordinary seed, distinct from seed 1.
 func TestSeedsFromZero(t *testing.T) {
 	t.Parallel()
 	_, text := runMain(harness.Config{System: toy{}}, "-out=", "-seed=0", "-seeds=2", "-duration=100ms", "-nemesis=none", "-v")

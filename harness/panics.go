@@ -25,11 +25,10 @@ func RecoverInternal(err *error) {
 // modulePrefix precedes the directory in the import path of each of Ordeal's packages.
 var modulePrefix = path.Dir(reflect.TypeFor[Session]().PkgPath()) + "/"
 
-// systemPanicked reports whether the system under test, rather than the harness, is responsible for
-// the panic with the given stack. The innermost function decides, not counting libraries and the
-// packages that only pass calls on. The innermost function alone is not enough for the code of a
-// server: outside of a node's turn it runs only because the harness inspects the node, and it
-// panics there if the harness passes it a nil receiver.
+// systemPanicked reports whether the system under test, rather than the harness, caused the panic
+// with the given stack. The innermost frame decides, ignoring libraries and packages that only
+// forward calls. Server code counts only within a node's step or boot. Outside of those, it runs
+// because the harness inspects the node, and may panic because the harness passed a nil receiver.
 func systemPanicked(stack string) bool {
 	inTurn := strings.Contains(stack, ").stepGuarded(") || strings.Contains(stack, ").bootGuarded(")
 	external := false // whether the panic came through code outside Ordeal and the standard library

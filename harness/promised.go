@@ -8,10 +8,11 @@ import (
 	"ordeal/workloads"
 )
 
-// Isolated is what a System has that promises less of transactions than that they are strictly serializable.
+// Isolated is implemented by a System whose transactions guarantee less than strict
+// serializability.
 type Isolated interface{ Isolation() txn.Level }
 
-// promised completes what is demanded of reads, and returns the isolation that is demanded of transactions.
+// promised normalizes t.Reads and returns the isolation level to check for transactions.
 func (t *Config) promised(load workloads.Workload) (level txn.Level, err error) {
 	if t.Reads, err = checker.ParseReads(string(t.Reads)); err != nil {
 		return level, fmt.Errorf("reads: %w", err)

@@ -14,7 +14,8 @@ import (
 	"ordeal/world"
 )
 
-// snapshots is a system with snapshot isolation: a transaction fails only if another one has written the same key.
+// snapshots is a system with snapshot isolation. A transaction aborts only on a write-write
+// conflict.
 type snapshots struct{ data map[string]string }
 
 func (s *snapshots) Start(*harness.Testbed) error {
@@ -69,7 +70,7 @@ func (c snapshotClient) Transact(ctx context.Context, keys []string, change func
 	return seen, nil
 }
 
-// TestConsistency: transactions are held to the isolation that the system promises.
+// TestConsistency checks that transactions are checked against the configured isolation level.
 func TestConsistency(t *testing.T) {
 	t.Parallel()
 	for level, want := range map[string]checker.Verdict{

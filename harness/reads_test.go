@@ -10,8 +10,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestLessIsDemandedOfReads: a system whose reads go to any replica is broken for who wants them to be linearizable, and for who wants a
-// client not to go back; but all that it returns was there.
+// TestLessIsDemandedOfReads checks that a system that reads from any replica violates
+// linearizability and the session guarantees, but passes if stale reads are allowed.
 func TestLessIsDemandedOfReads(t *testing.T) {
 	t.Parallel()
 	for reads, want := range map[checker.Reads]checker.Verdict{

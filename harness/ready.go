@@ -7,7 +7,8 @@ import (
 	"ordeal/world"
 )
 
-// notStarted begins the reason of a trial whose system never served. No fault had struck, so the system isn't blamed.
+// notStarted is the prefix of the reason for a system that never became ready. The verdict is not
+// FAIL, because no fault was injected.
 const notStarted = "the system did not start: "
 
 func (r *Session) awaitReady() error {

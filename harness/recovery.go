@@ -6,22 +6,25 @@ import (
 	"ordeal/world"
 )
 
-// Supervised is a System whose nodes can end by themselves, as processes do.
+// Supervised is implemented by a System whose nodes can exit on their own, as processes do.
 type Supervised interface {
-	// Supervise starts the nodes that have ended. It reports whether one has ended so often in a row that it won't recover.
+	// Supervise restarts the nodes that have exited. It reports whether any node is in a crash
+	// loop.
 	Supervise() (crashLoop bool)
-	// Diagnose names the nodes that don't serve, each with its cause; "" if all serve.
+	// Diagnose lists the nodes that are not serving, each with its cause. It returns "" if all
+	// nodes are serving.
 	Diagnose() string
 }
 
 const (
-	// superviseEvery is how often nodes that have ended are started, from the heal to the end of a trial.
+	// superviseEvery is the interval for restarting exited nodes, from healing until the end of the
+	// run.
 	superviseEvery = 250 * time.Millisecond
-	// crashLoopWait is how long the final reads may go on once a node is in a crash loop.
+	// crashLoopWait is how long the final reads may continue once a node is in a crash loop.
 	crashLoopWait = 3 * time.Second
 )
 
-// supervise keeps starting the nodes of a healed system until the trial ends.
+// supervise restarts the exited nodes of a healed system until the run ends.
 func (s *Session) supervise(system System) {
 	var ok bool
 	if s.supervised, ok = system.(Supervised); !ok {
@@ -39,7 +42,7 @@ func (s *Session) supervise(system System) {
 	})
 }
 
-// diagnosis is the cause of a failure to recover, with a colon in front; "" if the system knows none.
+// diagnosis returns ": " and the cause of a failure to recover, or "" if the cause is unknown.
 func (s *Session) diagnosis() string {
 	if s.supervised != nil {
 		if cause := s.supervised.Diagnose(); cause != "" {

@@ -42,7 +42,8 @@ func (d *Driver) loadRecorded() (err error) {
 }
 
 // builtinSystem returns the name of an ordeal command without the version of its system, so that a
-// run can be repeated with a newer server. It returns "" for a user's program, which has many names.
+// run can be repeated with a newer server. It returns "" for a user's program, which has many
+// names.
 func builtinSystem(program string) string {
 	name, _, _ := strings.Cut(program, "@")
 	if !strings.HasPrefix(name, "ordeal ") || strings.ContainsAny(name, "./") {
@@ -96,7 +97,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 	if err := d.printComparison(result); err != nil {
 		return "", err
 	}
-	s.RunDir = d.ReplayOf // the shrunk run belongs below the recorded one
+	s.RunDir = d.ReplayOf // store the shrunk run under the recorded one
 	d.ShrinkAndPrint(ctx, s)
 	return verdict, nil
 }

@@ -97,7 +97,8 @@ func (s *Session) openSimulation() error {
 	s.Sim = sim.New(cfg)
 	s.Stage, s.room = Simulated(s.Sim), newRoom(s.Sim, s.Seed, s.Clients)
 	s.close = func() error {
-		defer s.Sim.Close() // errors of simulated disks do not matter, since nothing reads them again
+		// errors of simulated disks do not matter, since nothing reads them again
+		defer s.Sim.Close()
 		return closeTrace()
 	}
 	return nil
@@ -140,7 +141,7 @@ func (s *Session) generate(families []nemesis.Family) error {
 	return nil
 }
 
-// NewSession returns a run that has not begun.
+// NewSession returns a run that has not started.
 func NewSession(c Config) *Session {
 	return &Session{
 		Config: c, asked: c, Places: usual, Keys: workloads.NewKeySet(), verdict: checker.OK, began: startWall(),
@@ -158,7 +159,7 @@ func (s *Session) recoverPanic() {
 	}
 }
 
-// reach tells a Verifier that the run has reached a phase, and reports whether the run continues.
+// reach notifies a Verifier of a phase, and reports whether the run continues.
 func (s *Session) reach(p Phase) bool {
 	v, ok := s.System.(Verifier)
 	return !ok || v.Verify(p)

@@ -16,8 +16,9 @@ import (
 	"ordeal/world"
 )
 
-// toy is three servers, of which the first takes all writes and tells the others. Whoever is asked answers reads: with
-// stale ones if anyReads, else the first one answers them too.
+// toy is a system of three servers. The first accepts all writes and replicates them
+// asynchronously. It also serves all reads, unless anyReads is set, in which case any server may
+// return a stale value.
 type toy struct{ anyReads bool }
 
 type ask struct {

@@ -7,33 +7,35 @@ import (
 	"ordeal/world/sim"
 )
 
-// Runtime is where a trial takes place: a world with a clock, simulated or real.
+// Runtime provides the clock and the scheduler of a run, in simulated or real time.
 type Runtime interface {
-	// Now is the time since the world began.
+	// Now returns the time since the start of the run.
 	Now() world.Time
-	// RunWhile lets time pass while cond holds, up to limit at the latest, and says whether cond stopped holding.
+	// RunWhile advances time while cond holds, until limit at the latest. It reports whether cond
+	// stopped holding.
 	RunWhile(cond func() bool, limit world.Time) bool
-	// Go starts a proc. Procs take turns: between two calls of its Proc no other one runs, so they may share memory,
-	// with each other and with cond of RunWhile.
+	// Go starts a proc. Procs are scheduled cooperatively: no other proc runs between two calls to
+	// its Proc, so procs may share memory with each other and with the cond of RunWhile.
 	Go(node world.NodeID, name string, f func(world.Proc))
-	// GoBlocking starts a proc that takes no turns, for what may block the thread that it runs on, such as starting a
-	// process. What it shares with others it touches in turn.
+	// GoBlocking starts a proc that runs concurrently with the others, for work that may block,
+	// such as starting a process. It must access shared state only in functions that it passes to
+	// turn.
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, turn func(func())))
 }
 
-// Simulated is the stage of a simulated world.
+// Simulated returns the Runtime of a simulated world.
 func Simulated(w *sim.World) Runtime { return simStage{w} }
 
 type simStage struct{ *sim.World }
 
-// GoBlocking implements Stage. In a simulated world nothing blocks.
+// GoBlocking implements Runtime. Nothing blocks in a simulated world.
 func (s simStage) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
 	s.Go(node, name, func(p world.Proc) { f(p, func(do func()) { do() }) })
 }
 
-// Outside runs f, which waits for something that is not of the world, such as a socket, on behalf of a proc: in wall
-// time the other procs go on meanwhile. Package process wraps the requests of clients in it. Simulated worlds know no
-// outside: f then simply runs, and should not wait.
+// Outside runs f, which blocks on an external resource such as a socket, on behalf of a proc. In
+// real time, other procs run meanwhile. Package process wraps client requests in it. In a simulated
+// world, Outside simply calls f, which must not block.
 func Outside(p world.Proc, f func()) {
 	if o, ok := p.(interface{ outside(func()) }); ok {
 		o.outside(f)
@@ -42,5 +44,5 @@ func Outside(p world.Proc, f func()) {
 	f()
 }
 
-// pollEvery is how often RunWhile of a real world looks.
+// pollEvery is the interval at which RunWhile polls in real time.
 const pollEvery = 2 * time.Millisecond

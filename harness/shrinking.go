@@ -14,7 +14,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// wallTries is how often a smaller run is attempted in real time. One failure is enough to accept it.
+// wallTries is how often a smaller run is attempted in real time. One failure is enough to accept
+// it.
 const wallTries = 3
 
 // Shrink searches for the smallest run that fails in the same way as s, which Run must have
@@ -71,7 +72,8 @@ func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summ
 }
 
 // runInTime returns runUntil for real time, where a run cannot be canceled. It skips the runs that
-// cannot be performed and confirmed before the deadline, if each takes overhead beyond its duration.
+// cannot be performed and confirmed before the deadline, if each takes overhead beyond its
+// duration.
 func (d *Driver) runInTime(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
 	return func(ctx context.Context, configs []Config, fits func(*Summary) bool) (int, *Summary, error) {
 		for i, c := range configs {
@@ -104,9 +106,9 @@ func (d *Driver) confirm(ctx, budget context.Context, c Config, best *Summary) (
 	return best, errors.Join(RemoveRun(c.Out), os.MkdirAll(c.Out, 0o755), c.writeFile(ScheduleFile, c.Schedule), d.record(c, best))
 }
 
-// ShrinkAndPrint shrinks a failed run for the time of -shrink, and prints the result. It does
-// nothing if that time is 0 or the run has not failed. A failure to shrink is printed too: it must
-// not hide the verdict.
+// ShrinkAndPrint shrinks a failed run for the duration of -shrink and prints the result. It does
+// nothing if that duration is 0 or the run has not failed. Errors are printed instead of returned,
+// so that they do not hide the verdict.
 func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	if d.ShrinkFor == 0 || s.Verdict != checker.FAIL || ctx.Err() != nil {
 		return
@@ -133,7 +135,7 @@ func (c Config) with(common shrink.Common) Config {
 	return c.WithSchedule(common.Schedule.String())
 }
 
-// outcome returns what the shrinker needs to know about a run.
+// outcome returns the results of a run that the shrinker needs.
 func (s *Summary) outcome() shrink.Outcome {
 	return shrink.Outcome{
 		Failed: s.Verdict == checker.FAIL, Kinds: append([]string{s.Kind}, s.Also...),

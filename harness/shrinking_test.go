@@ -16,7 +16,7 @@ import (
 	"ordeal/harness"
 )
 
-// Stale reads take no fault at all. That the toy loses what it knows in a crash takes one.
+// TestShrink shrinks a stale read, which needs no fault, and a data loss, which needs a crash.
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	for name, large := range map[string]harness.Config{
@@ -54,7 +54,7 @@ func TestShrinkWantsAFailure(t *testing.T) {
 	require.EqualError(t, err, "the run ended OK, and only a failed run can be shrunk")
 }
 
-// A system that remembers earlier trials fails once and never again.
+// forgetful keeps state across runs: it fails in its first two runs and never again.
 type forgetful struct {
 	toy
 	trials *int
@@ -81,7 +81,8 @@ var (
 	again     = regexp.MustCompile(`replay: (.*)`)
 )
 
-// What is printed makes the small trial again, word for word.
+// TestMainMakesTheFirstFailureSmaller checks that the printed command replays the shrunk run
+// exactly.
 func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
@@ -106,7 +107,7 @@ func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
 	require.NotContains(t, replayed, "shrunk to")
 }
 
-// TestLosesData fails, so it is left to another test.
+// TestLosesData fails on purpose and only runs as a subprocess of another test.
 func TestLosesData(t *testing.T) {
 	if os.Getenv("TOY_LOSES_DATA") == "" {
 		t.Skip("TestTestMakesTheFirstFailureSmaller runs it")

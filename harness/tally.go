@@ -18,7 +18,8 @@ import (
 const (
 	// failuresPrinted bounds the kinds of failure that are printed.
 	failuresPrinted = 20
-	// headlineMax bounds the description of a failure, and evidenceMax a cell of a table, in characters.
+	// headlineMax bounds the description of a failure, and evidenceMax a cell of a table, in
+	// characters.
 	headlineMax, evidenceMax = 4 * lineWidth, 50
 )
 
@@ -34,7 +35,7 @@ type FaultCount struct {
 	Example string `json:"example,omitempty"`
 }
 
-// Tally sums up runs. Its size does not grow with their number. The zero value is empty.
+// Tally aggregates runs. Its size does not grow with their number. The zero value is empty.
 type Tally struct {
 	// Runs counts the runs by workload and verdict.
 	Runs     map[string]map[checker.Verdict]int `json:"runs"`
@@ -125,7 +126,8 @@ func (t *Tally) Headline(elapsed time.Duration) string {
 	return strings.TrimSuffix(fmt.Sprintf("%s in %v: %s", plural(t.Count(), "run"), elapsed.Round(time.Second), strings.Join(counts, ", ")), ": ")
 }
 
-// RarestStates returns the names of the declared states, those that the fewest runs reached first.
+// RarestStates returns the names of the declared states, ordered by the number of runs that reached
+// them.
 func (t *Tally) RarestStates() []string {
 	return slices.SortedFunc(maps.Keys(t.Reached), func(a, b string) int { return cmp.Or(t.Reached[a]-t.Reached[b], cmp.Compare(a, b)) })
 }
@@ -158,7 +160,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 		}
 	}
 	fmt.Fprintln(tables)
-	_ = tables.Flush() // like the other writes to the terminal
+	_ = tables.Flush() // terminal write errors are ignored
 	fmt.Fprintf(w, "%s\noperations: %d ok, %d failed, %d unknown, in %.0f s on the runs' clocks\n",
 		t.Headline(elapsed), t.Ops.OK, t.Ops.Failed, t.Ops.Unknown, t.VirtualS)
 	withNames := func(line, label string, names []string) {
@@ -227,7 +229,7 @@ func (all Failures) Print(w io.Writer) {
 		label, file := "report:", filepath.Join(first.RunDir, ReportFile)
 		if _, err := os.Stat(file); err != nil {
 			if _, err := os.Stat(filepath.Join(first.RunDir, CrashFile)); err == nil {
-				label, file = "stacks:", filepath.Join(first.RunDir, CrashFile) // the run's process died
+				label, file = "stacks:", filepath.Join(first.RunDir, CrashFile) // the run's process crashed
 			}
 		}
 		fmt.Fprintln(w, label, file)

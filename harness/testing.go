@@ -41,7 +41,7 @@ func Test(t *testing.T, c Config, seeds int) {
 	d.Job = func(ctx context.Context) (checker.Verdict, error) {
 		for c := range d.Configs {
 			name := fmt.Sprintf("seed=%d", c.Seed)
-			if c.Workload != d.Workload { // there are several
+			if c.Workload != d.Workload { // several workloads are selected
 				name += "," + c.Workload
 			}
 			if !t.Run(name, func(t *testing.T) { d.test(t, c) }) && (d.UntilFail || ctx.Err() != nil) {

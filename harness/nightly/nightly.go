@@ -1,11 +1,11 @@
 // Package nightly runs fresh seeds for hours, on one machine or on many, and keeps the fastest run
 // of each kind of failure.
 //
-// Shard i of n takes every n-th seed and writes only to the directory shard-i below -out, where it
-// holds a lock and saves its state. An interrupted shard resumes from that state; a finished one
-// begins the next night with the seeds that follow. Each shard also refreshes the page and the
-// JUnit file of all the shards that it can see, and -merge does so once at the end, with one exit
-// code for all shards. Package results reads and merges the states.
+// Shard i of n takes every n-th seed and writes only to the directory shard-i under -out, where it
+// holds a lock and saves its state. An interrupted shard resumes from that state. A finished one
+// starts the next nightly session with the following seeds. Each shard also refreshes the page and
+// the JUnit file of all visible shards, and -merge does so once at the end, with one exit code for
+// all shards. Package results reads and merges the states.
 package nightly
 
 import (
@@ -33,28 +33,28 @@ const (
 	defaultLength = 8 * time.Hour
 	// seedsPerDay is the distance between the default first seeds of two days.
 	seedsPerDay = 1_000_000_000
-	// staleAfter is the age at which -merge no longer takes a shard's results for those of tonight.
+	// staleAfter is the age at which -merge treats a shard's results as stale.
 	staleAfter = 24 * time.Hour
-	// lockTries and lockPause bound the wait for a shard's lock, which readers take for a moment.
+	// lockTries and lockPause bound the wait for a shard's lock, which readers hold briefly.
 	lockTries, lockPause = 20, 50 * time.Millisecond
 )
 
-// command is one invocation.
+// command holds the state of one invocation.
 type command struct {
 	*harness.Driver
 	index, count int
 	runs         int
 	notify       string
 	merge        bool
-	// root is the directory above the shards, and name that of this shard.
+	// root is the parent directory of the shards, and name is this shard's directory.
 	root, name string
 	// release stops the notifications and releases the lock.
 	release func()
 }
 
-// Main turns the driver of any system into a nightly run, and returns the exit code. inner must be
-// set if the driver's Prepare has started this process: the lock and the notifications stay with
-// the process that the user started, which has access to the network.
+// Main performs a nightly run with the driver of any system and returns the exit code. inner must
+// be set if the driver's Prepare started this process. The lock and the notifications then stay
+// with the outer process, which has network access.
 func Main(d *harness.Driver, args []string, inner bool) int {
 	c := &command{Driver: d, release: func() {}}
 	defer func() { c.release() }()
@@ -131,7 +131,7 @@ func (c *command) open(inner bool) error {
 	c.release = func() {
 		stop()
 		dir := filepath.Dir(lock.Name())
-		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard was refused, and has only its lock
+		if entries, _ := os.ReadDir(dir); len(entries) == 1 { // the shard never started
 			_ = os.RemoveAll(dir)
 		}
 		lock.Close()
@@ -191,7 +191,8 @@ func (c *command) publish(p *results.Page) error {
 	return err
 }
 
-// mergeShards publishes and prints the result of all shards. It writes nothing if a state is unusable.
+// mergeShards publishes and prints the result of all shards. It writes nothing if a state is
+// unusable.
 func (c *command) mergeShards() error {
 	p := c.page()
 	if len(p.Problems) > 0 {

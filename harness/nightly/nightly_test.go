@@ -33,11 +33,11 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// site is a directory of shards whose runs only pretend.
+// site is a directory of shards with a fake executor.
 type site struct {
 	t   *testing.T
 	dir string
-	// kinds has the kind of failure of each seed that fails.
+	// kinds maps each failing seed to its kind of failure.
 	kinds map[uint64]string
 	// hook, if not nil, is called during each run.
 	hook func(harness.Config, *harness.Summary) error
@@ -142,7 +142,8 @@ func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
 	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "-seed is not used")
 }
 
-// Machines that keep their own directories may count their nights differently.
+// TestMergeMatchesNightsByTime checks that sessions are matched by time, since machines with
+// separate directories may number them differently.
 func TestMergeMatchesNightsByTime(t *testing.T) {
 	t.Parallel()
 	all, a, b := newSite(t, nil), newSite(t, nil), newSite(t, nil)
@@ -153,7 +154,7 @@ func TestMergeMatchesNightsByTime(t *testing.T) {
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
 	require.Contains(t, all.main(harness.ExitOK, "-merge"), "night 2: 2 runs; 2 of 2 shards finished\n")
 
-	// If no shard has started tonight, old results must not pass for new ones.
+	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
 	require.Contains(t, a.main(harness.ExitUnknown, "-merge"), "shard 0: stale")
 }
@@ -208,7 +209,7 @@ func TestNightIsResumed(t *testing.T) {
 	}
 	s.main(harness.ExitUnknown, "-runs=6")
 	require.Equal(t, results.Interrupted, s.report().Shards[0].Status)
-	// Runs end out of order: pretend that the fourth has ended and the third has not.
+	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
 	s.hook, s.performed = nil, nil
 	require.Contains(t, s.main(harness.ExitOK, "-runs=6"), "night 1: 6 runs")
@@ -223,7 +224,8 @@ func TestNightIsResumed(t *testing.T) {
 	require.Equal(t, 1, r.Tonight().States)
 }
 
-// A failure stays open for as long as its run fails, however rarely it occurs.
+// TestFailuresBecomeKnownAndFixed checks that a failure stays open as long as its saved run fails,
+// however rarely it recurs.
 func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[uint64]string{100: "stale read", 102: "stale read"})
@@ -247,8 +249,9 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	night(harness.ExitFail, 1, "new", 2)
 }
 
-// In real time a kept run proves nothing. A failure that took 40 runs to find then counts as fixed
-// after 120 runs without it, but not in the night in which it occurred.
+// TestFailuresExpireInRealTime checks expiry for runs that cannot be replayed exactly. A failure
+// that took 40 runs to find counts as fixed after 120 runs without it, but not in the session in
+// which it occurred.
 func TestFailuresExpireInRealTime(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[uint64]string{139: "stale read"})
@@ -278,7 +281,7 @@ func TestStateIsBounded(t *testing.T) {
 	require.Equal(t, uint64(kindsMax+12), s.Next)
 }
 
-// Shards that ran on machines of their own are copied into one directory.
+// TestMergeCountsEachFailureOnce merges shards that were copied from separate machines.
 func TestMergeCountsEachFailureOnce(t *testing.T) {
 	t.Parallel()
 	kinds := map[uint64]string{100: "stale read", 101: "stale read", 104: "panic"}
@@ -320,12 +323,12 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	s.main(harness.ExitOK, "-shard=2/3 -runs=1")
 	s.main(harness.ExitOK, "-merge")
 
-	// A shard that does not start on the second night is missing, although its first night finished.
+	// A shard that skips the second session is missing, although it finished the first.
 	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
 	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
 	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "night 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
-	// A day later it happens to start first, and the others join the night that it begins.
+	// A day later that shard starts first, and the others join its session.
 	for _, dir := range []string{"shard-0", "shard-1"} {
 		s.edit(dir, func(state *results.Shard) { state.Tonight().Begun = time.Now().Add(-24 * time.Hour) })
 	}
@@ -381,8 +384,8 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 	refused("", "so it is not used")
 }
 
-// One click on a failure of the page shows its report, which opens at the violation, with the logs
-// of its region.
+// TestBrowserLeadsFromNightToViolation checks that clicking a failure opens its report at the
+// violation, with the logs of its region.
 func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
@@ -411,7 +414,7 @@ func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 	})
 }
 
-// failureReport is the page of a run in which region 7 had two leaders after 5 s.
+// failureReport returns the report of a run in which region 7 had two leaders after 5 s.
 func failureReport(t *testing.T) []byte {
 	const at = 5e9 // nanoseconds
 	v := checker.Violation{Check: "two leaders in one term", At: at,

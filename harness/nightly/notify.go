@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// notifyEvery is how often the state is checked for new failures, and notifyMax how long the
-	// command may take.
+	// notifyEvery is the interval for checking the state for new failures, and notifyMax is the
+	// command's timeout.
 	notifyEvery, notifyMax = 2 * time.Second, 30 * time.Second
-	// outputMax bounds the output that is shown of a command that failed, in characters.
+	// outputMax is the maximum number of characters shown of a failed command's output.
 	outputMax = 300
 )
 
-// startNotifier runs the command of -notify for each failure that appears in the shard's saved
-// state, unless another shard found it earlier. stop checks a last time and waits.
+// startNotifier runs the -notify command for each failure that appears in the shard's saved state,
+// unless another shard found it earlier. stop performs a final check and waits for it.
 func (c *command) startNotifier() (stop func()) {
 	if c.notify == "" {
 		return func() {}
@@ -41,12 +41,13 @@ func (c *command) startNotifier() (stop func()) {
 	return func() { close(stopped); <-done }
 }
 
-// notifyAfter announces the failures that were found after since, and returns the time of the latest.
+// notifyAfter announces the failures that were found after since, and returns the time of the
+// latest.
 func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	latest = since
 	s, err := results.ReadShard(os.DirFS(c.root), c.name)
 	if err != nil {
-		return latest // the run reports a damaged state, or has not saved one yet
+		return latest // the state is missing, or corrupt and reported elsewhere
 	}
 	for _, f := range s.Failures {
 		if !f.Found.After(since) {
@@ -65,10 +66,10 @@ func (c *command) notifyAfter(since time.Time) (latest time.Time) {
 	return latest
 }
 
-// announce runs the command. Its failure is printed, and does not end the night.
+// announce runs the -notify command. A failure is printed and does not end the session.
 func (c *command) announce(f *results.Failure) {
 	dir := filepath.Join(c.name, f.Run.Dir)
-	input, _ := json.Marshal(map[string]any{ // plain data
+	input, _ := json.Marshal(map[string]any{ // cannot fail
 		"verdict": f.Verdict, "kind": f.Kind, "reason": f.Run.Reason, "workload": f.Run.Workload, "seed": f.Run.Seed,
 		"replay": c.replay(dir), "report": filepath.Join(c.root, dir, harness.ReportFile),
 	})

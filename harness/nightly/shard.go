@@ -24,14 +24,14 @@ const (
 	// saveEvery is how often the state is saved; after a crash, later runs are repeated.
 	// publishEvery is how often the page is refreshed, which reads the states of all shards.
 	saveEvery, publishEvery = 10 * time.Second, time.Minute
-	// nightGap is the age at which an unfinished night is no longer resumed or joined.
+	// nightGap is the age at which an unfinished session is no longer resumed or joined.
 	nightGap = 12 * time.Hour
 	// kindsMax bounds the kinds of failure of a shard; further ones are only counted.
 	kindsMax = 500
-	// retriesMax bounds the known failures that are repeated when a night begins.
+	// retriesMax bounds the number of known failures that are rerun when a session starts.
 	retriesMax = 50
-	// A failure counts as fixed after fixedAfter times the number of runs that it took to find,
-	// which is taken to be at least gapMin, because a failure may be found at once by luck.
+	// A failure counts as fixed after fixedAfter times the number of runs that it took to find.
+	// That number is at least gapMin, because a failure may be found early by luck.
 	fixedAfter, gapMin = 3, 30
 )
 
@@ -39,13 +39,13 @@ const (
 type shard struct {
 	*results.Shard
 	c *command
-	// resumed is when the night would have begun if it had not been interrupted.
+	// resumed is the session's start time, shifted to exclude interruptions.
 	resumed time.Time
 	// saved and published are the times of the latest writes.
 	saved, published time.Time
 }
 
-// load reads the shard's state or creates it, and decides which night it runs.
+// load reads or creates the shard's state, and decides which session to run.
 func (c *command) load(now time.Time) (*shard, error) {
 	cfg, root := c.Config, os.DirFS(c.root)
 	cfg.Seed = 0
@@ -70,7 +70,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 	if err != nil {
 		return nil, harness.Usagef("in %s: %v; nothing was changed: move it away, or choose another -out", c.root, err)
 	}
-	for _, err := range damaged { // of other shards, which must not stop this one
+	for _, err := range damaged { // errors in other shards must not stop this one
 		c.Console.Line("ordeal: in %s: %v; %s and %s are not updated until it is moved away", c.root, err, results.IndexFile, results.JUnitFile)
 	}
 	if harness.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
@@ -92,7 +92,7 @@ func (s *shard) begin(number int, now time.Time) {
 	s.Seen = map[string]bool{}
 }
 
-// run performs the shard's runs until the night is over or ctx ends.
+// run performs the shard's runs until the session is over or ctx ends.
 func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	s, err := c.load(time.Now())
 	if err != nil {
@@ -131,7 +131,8 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 	return verdict, nil
 }
 
-// configs yields the runs that have not finished, until the night is over, and notes their numbers.
+// configs yields the unfinished runs until the session is over, and records their numbers in
+// pending.
 func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) {
 	return func(yield func(harness.Config) bool) {
 		left := cmp.Or(s.c.runs, 1<<62)
@@ -154,7 +155,8 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 func (s *shard) config(number uint64) harness.Config {
 	names := s.c.Workloads()
 	round := number / uint64(len(names))
-	// The remainder of a seed decides its shard, so shards with different first seeds do not overlap.
+	// The remainder of a seed decides its shard, so shards with different first seeds do not
+	// overlap.
 	count := uint64(s.Count)
 	first := s.Base + (count+uint64(s.Index)-s.Base%count)%count
 	cfg := s.c.ConfigFor(names[number%uint64(len(names))], first+round*count)
@@ -212,7 +214,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		s.Others++
 		return sum.RunDir
 	} else if f == nil {
-		// The failure may have been introduced today, so the runs of earlier nights do not count.
+		// The bug may have been introduced today, so runs of earlier sessions do not count.
 		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, ByNight: map[int]int{}, Last: runs - 1 - n.Runs}
 		s.Failures = append(s.Failures, f)
 	}
@@ -253,8 +255,8 @@ func (s *shard) keep(ctx context.Context, sum *harness.Summary) results.Kept {
 	return k
 }
 
-// retry repeats the kept runs of known failures with today's code when a night begins. A simulated
-// run that is now OK has been fixed.
+// retry reruns the saved runs of known failures with the current code when a session starts. A
+// failure whose simulated run now passes is marked as fixed.
 func (s *shard) retry(ctx context.Context) error {
 	var failures []*results.Failure
 	var configs []harness.Config

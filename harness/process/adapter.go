@@ -12,15 +12,17 @@ import (
 	"ordeal/world"
 )
 
-// Adapter is what has to be known of a system to try it.
+// Adapter describes how to start the nodes of a system and connect to them.
 //
-// More that an adapter can tell or do are methods of the interfaces below: Leads, Ready, Reads, Transfer, Members and
-// Maintenance. They are found when they are there. All calls have a deadline in their context and must keep it.
+// An adapter enables further features by implementing optional interfaces such as Leads, Ready,
+// Reads, Transfer, Members and Maintenance. Every call has a context with a deadline and must
+// respect it.
 type Adapter interface {
-	// Command returns the command that starts a node: the first time and after every crash. The node's files belong in
-	// n.Dir, which is empty at first and is kept over crashes. It listens on n.Listen, and tells others n.Addr.
+	// Command returns the command that starts a node, initially and after every crash. The node
+	// must keep its files in n.Dir, which starts empty and persists across crashes. It must listen
+	// on n.Listen and advertise n.Addr.
 	Command(n *Node) (*exec.Cmd, error)
-	// Dial returns a client that asks this node, whatever the others do. It need not connect yet.
+	// Dial returns a client that sends its requests to this node. It may connect lazily.
 	Dial(ctx context.Context, n *Node) (Client, error)
 }
 
@@ -32,96 +34,108 @@ type Client interface {
 	Close()
 }
 
-// Leads is an adapter that can tell whether a node leads. Faults then go for the leader.
+// Leads is implemented by an adapter that can report whether a node is the leader. Faults can then
+// target the leader.
 type Leads interface {
 	Leads(ctx context.Context, n *Node) (bool, error)
 }
 
-// Ready is an adapter of a system that answers reads before it is ready. Without it a node is ready when a get succeeds.
+// Ready is implemented by the adapter of a system that serves reads before it is ready. By default,
+// a node is ready once a get succeeds.
 type Ready interface {
 	Ready(ctx context.Context, n *Node) error
 }
 
-// Setup is an adapter of a system that needs a table, a topic or a user before clients start.
+// Setup is implemented by the adapter of a system that needs a table, topic or user before clients
+// start.
 type Setup interface {
-	// Setup makes it by asking the first node. It is called from the start of the nodes until it succeeds, and before Ready.
+	// Setup performs the setup through the first node. It is retried from the start of the nodes
+	// until it succeeds, and precedes Ready.
 	Setup(ctx context.Context, n *Node) error
 }
 
-// Flags is an adapter with flags of its own. They don't reach it in simulated time.
+// Flags is implemented by an adapter that defines its own flags. They are not supported in
+// simulated time.
 type Flags interface {
 	Flags(fs *flag.FlagSet)
 }
 
-// FlagChecker is an adapter that finds mistakes in its flags before anything starts.
+// FlagChecker is implemented by an adapter that validates its flags before any node starts.
 type FlagChecker interface{ CheckFlags() error }
 
-// Reads is an adapter of a system with several ways to read. Settings.Read has the name of one, or "" for the usual one.
+// Reads is implemented by the adapter of a system with several read modes. Settings.Read holds the
+// selected mode, or "" for the default.
 type Reads interface {
-	// Reads returns the names, each with a line that says what it promises.
+	// Reads returns the read modes.
 	Reads() []Read
 }
 
-// Read is a way to read.
+// Read is a read mode, with its name and a one-line description of its guarantee.
 type Read struct{ Name, About string }
 
-// Transfer is an adapter that can have a leader hand over.
+// Transfer is implemented by an adapter that can transfer leadership.
 type Transfer interface {
 	Transfer(ctx context.Context, from, to *Node) error
 }
 
-// Helpers is an adapter of a system with nodes that keep no data, such as those that decide where data are kept.
+// Helpers is implemented by the adapter of a system with nodes that store no data, such as a
+// placement driver.
 type Helpers interface {
-	// Helpers returns those that a cluster with so many stores has.
+	// Helpers returns the helper nodes of a cluster with the given number of stores.
 	Helpers(stores int) []Helper
 }
 
-// Helper is such a node.
+// Helper describes a node that stores no data.
 type Helper struct {
 	Name string
 	Role nemesis.Role
 }
 
-// Native is an adapter of a system whose nodes speak the messages of package world. Its clients are procs that call them,
-// beside those of Dial, which must succeed without a connection and may ask any node.
+// Native is implemented by the adapter of a system whose nodes exchange the messages of package
+// world. Its clients are procs that call the nodes directly. Dial is still used; it must succeed
+// without a connection, and its client may use any node.
 type Native interface {
-	// Reach says where each is called, by Room.Reach, before any has started.
+	// Reach registers the address of each node with Testbed.Reach. It is called before any node
+	// starts.
 	Reach(nodes []*Node, room *harness.Testbed)
 	Client(p world.Proc, i int) workloads.KV
 }
 
-// Capabilities is an adapter with powers of package nemesis that this one has no word for, such as splits. What it shares with
-// the trial needs a lock.
+// Capabilities is implemented by an adapter that provides further capabilities of package nemesis,
+// such as splits. State that they share with the run must be protected by a lock.
 type Capabilities interface {
 	Powers() []any
 }
 
-// Pace is an adapter that says how long it usually takes at most until a system without its leader serves again. Faults
-// last and follow each other to match. Without it that is 2 s.
+// Pace is implemented by an adapter that specifies the usual maximum time to recover from the loss
+// of the leader. Fault durations and intervals are scaled to match. The default is 2 s.
 type Pace interface {
 	ElectionMax() time.Duration
 }
 
-// Members is an adapter that can change who belongs to the cluster, by asking the node via.
+// Members is implemented by an adapter that can change the cluster's membership through the node
+// via.
 type Members interface {
-	// Remove takes n out for good.
+	// Remove permanently removes n from the cluster.
 	Remove(ctx context.Context, via, n *Node) error
-	// Add lets n in as a new member. It is started after that, with an empty folder and n.Joins set. After an error Add is
-	// called again, although the member may be there: a second one for the same node would never start.
+	// Add adds n as a new member. The node is then started with an empty directory and n.Joins set.
+	// Add is retried after an error and must be idempotent, because a duplicate member for the same
+	// node would never start.
 	Add(ctx context.Context, via, n *Node) error
 }
 
-// Maintenance is an adapter whose nodes take commands that operators give now and then, such as compact or snapshot.
+// Maintenance is implemented by an adapter whose nodes accept administrative commands, such as
+// compact or snapshot.
 type Maintenance interface {
 	AdminCommands() []string
 	Do(ctx context.Context, n *Node, command string) error
 }
 
-// Versions is an adapter of a system that is written in Go, whose program can be fetched and built: `ordeal test
-// etcd@v3.5.4`. It can run in simulated time, too, where a seed is a run.
+// Versions is implemented by the adapter of a Go system that can be fetched and built, as in
+// `ordeal test etcd@v3.5.4`. Such a system can also run deterministically in simulated time.
 type Versions interface {
-	// Newest is the version that is taken if none is named.
+	// Newest returns the default version.
 	Newest() string
-	// Program says where the program of a version comes from.
+	// Program describes how to build the given version.
 	Program(version string) (GoProgram, error)
 }

@@ -15,7 +15,8 @@ import (
 	"ordeal/world"
 )
 
-// aimedCrashes implements nemesis.AimedCrashes for processes in wall time, whose disks see their system calls.
+// aimedCrashes implements nemesis.AimedCrashes for real-time processes whose system calls are
+// intercepted.
 type aimedCrashes struct {
 	sys *System
 
@@ -26,22 +27,25 @@ type aimedCrashes struct {
 }
 
 const (
-	// Syncs pass for a time between these bounds, drawn log-uniformly.
+	// The delay before a sync is trapped is sampled log-uniformly between these bounds.
 	aimAfterMin, aimAfterMax = 300 * time.Millisecond, 900 * time.Millisecond
-	// One crash in recoveryOdds doesn't wait until the node serves, which it is asked every servesEvery.
+	// One crash in recoveryOdds does not wait until the node serves, which is polled every
+	// servesEvery.
 	recoveryOdds = 5
 	servesEvery  = 50 * time.Millisecond
-	// provokeEvery is the pause between admin commands while a crash waits for a rename or a snapshot.
+	// provokeEvery is the pause between admin commands while a crash waits for a rename or a
+	// snapshot.
 	provokeEvery = 200 * time.Millisecond
-	// A throttled node stands still for fallBehind at first and for throttleStop later, and runs for a time between the bounds.
+	// A throttled node is stopped for fallBehind at first and for throttleStop afterward. In
+	// between, it runs for a time within these bounds.
 	fallBehind, throttleStop       = 500 * time.Millisecond, 100 * time.Millisecond
 	throttleRunMin, throttleRunMax = 100 * time.Microsecond, 2 * time.Millisecond
 )
 
-// newLeaderEvery is how often nodes are asked whether they lead while a crash waits for that.
+// newLeaderEvery is the polling interval while a crash waits for a node to become leader.
 const newLeaderEvery = 10 * time.Millisecond
 
-// snapshotName matches the names that servers give to files with snapshots.
+// snapshotName matches common names of snapshot files.
 var snapshotName = regexp.MustCompile(`(?i)snap|\.rdb|checkpoint`)
 
 // AimCrashes implements nemesis.AimedCrashes.
@@ -66,7 +70,7 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 			a.sys.powerLost.Store(true)
 		}
 		if err := m.bounce(powerLoss); err != nil {
-			m.log.note(err.Error()) // the heal starts the node again, and reports what fails then
+			m.log.note(err.Error()) // healing restarts the node and reports any error
 		}
 		a.mu.Lock()
 		a.crashes, a.last = a.crashes+1, m.Name+" "+where
@@ -74,8 +78,8 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 	}
 }
 
-// provoke gives a node its admin commands in turn. Most servers rename files and take snapshots only once in minutes,
-// unless they are told to compact, defragment or save.
+// provoke repeatedly runs a node's admin commands. Without a request to compact, defragment or
+// save, most servers rename files and take snapshots only every few minutes.
 func provoke(ctx context.Context, admin Maintenance, n *Node) {
 	for names := admin.AdminCommands(); len(names) > 0 && sleep(ctx, provokeEvery); names = append(names[1:], names[0]) {
 		call, cancel := context.WithTimeout(ctx, adminCommandMax)
@@ -84,8 +88,10 @@ func provoke(ctx context.Context, admin Maintenance, n *Node) {
 	}
 }
 
-// aim awaits an event. It mostly waits until the node serves; the other crashes hit its recovery. Syncs are frequent, so
-// some of them pass first, and a node that serves is throttled. That would keep a rename or a snapshot from ever coming.
+// aim waits for an event and describes it, or returns "" if ctx ends. It usually waits until the
+// node serves; the remaining crashes hit its recovery. Syncs are frequent, so it skips some and
+// throttles a serving node. It does not throttle for renames and snapshots, which would then never
+// occur.
 func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEvent, powerLoss bool) (where string) {
 	if on == nemesis.OnNewLeader {
 		return a.awaitLeader(ctx, m)
@@ -114,8 +120,9 @@ func (a *aimedCrashes) aim(ctx context.Context, m *machine, on nemesis.CrashEven
 	return ""
 }
 
-// throttle lets the node run in short slices, as on an overloaded machine. Its timers then fire in the middle of its work,
-// so a periodic commit or checkpoint sees what is half done. On a fast machine it sees that once in hundreds of times.
+// throttle runs the node in short time slices, as on an overloaded machine. Its timers then fire in
+// the middle of other work, so a periodic commit or checkpoint observes partial updates. On a fast
+// machine, that happens only once in hundreds of times.
 func (m *machine) throttle(ctx context.Context) {
 	for stop := fallBehind; ctx.Err() == nil; stop = throttleStop {
 		m.stutter(syscall.SIGSTOP)
@@ -132,7 +139,7 @@ func (m *machine) stutter(s syscall.Signal) {
 	}
 }
 
-// background runs f until stop is called, which waits for it.
+// background runs f in a goroutine. stop cancels f's context and waits for f to return.
 func background(ctx context.Context, f func(context.Context)) (stop func()) {
 	ctx, cancel := context.WithCancel(ctx)
 	var done sync.WaitGroup
@@ -144,7 +151,7 @@ func logUniform(low, high time.Duration) time.Duration {
 	return time.Duration(float64(low) * math.Pow(float64(high)/float64(low), rand.Float64()))
 }
 
-// awaitLeader returns "" if ctx ends before the node leads.
+// awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
 func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
 	for sleep(ctx, newLeaderEvery) {
 		if leads, err := askNode(a.sys.leaders.asks.Leads, m.Node); err == nil && leads {
@@ -169,7 +176,7 @@ func (a *aimedCrashes) EndAimedCrashes() (crashes uint64, last string) {
 	return crashes, a.last
 }
 
-// bounce crashes the node and starts it again, with no other fault in between.
+// bounce crashes and restarts the node, atomically with respect to other faults.
 func (m *machine) bounce(powerLoss bool) error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -189,7 +196,7 @@ func (m *machine) bounce(powerLoss bool) error {
 	return m.launch()
 }
 
-// sleep returns false if ctx ends first.
+// sleep waits for d. It returns false if ctx ends first.
 func sleep(ctx context.Context, d time.Duration) bool {
 	select {
 	case <-ctx.Done():

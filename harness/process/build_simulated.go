@@ -15,8 +15,8 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// buildSelf builds this program for simulated time, from the folder with its source, and returns its path. That takes
-// seconds if the source has changed. In a cell it has been done.
+// buildSelf builds this program from source for simulated time and returns its path. That takes
+// seconds if the source has changed. Inside the sandbox, it returns the existing build.
 func buildSelf(status io.Writer) (string, error) {
 	dir, err := mainFolder()
 	if err != nil {
@@ -36,7 +36,7 @@ func buildSelf(status io.Writer) (string, error) {
 	return path, toolchain.Build(context.Background(), toolchain.Options{Dir: dir, Package: ".", Out: path})
 }
 
-// mainFolder is where the source of this program's package main lies.
+// mainFolder returns the source directory of this program's package main.
 func mainFolder() (string, error) {
 	callers := make([]uintptr, 100)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])

@@ -8,7 +8,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 )
 
-// The kinds of networks that can be asked for.
+// Values of the -net flag.
 const (
 	netAuto       = "auto"
 	netNamespaces = "namespaces"
@@ -18,10 +18,11 @@ const (
 
 var netKinds = []string{netAuto, netNamespaces, netProxies, netPlain}
 
-// nodesMax is how many nodes may keep data.
+// nodesMax is the maximum number of data nodes.
 const nodesMax = 15
 
-// choose takes what this machine allows, and says in one line what that is and what is missing.
+// choose enables the fault injection features that this machine supports, and prints a one-line
+// summary.
 func (t *test) choose(a sandbox.Allows) {
 	var has, lacks []string
 	missing := func(what, why string) { lacks = append(lacks, what+" ("+why+")") }

@@ -15,11 +15,12 @@ import (
 	"ordeal/world"
 )
 
-// ShortWait is how long a call should wait for a message, a record or a lock before it returns without one.
+// ShortWait is how long a call should wait for a message, a record or a lock before it returns
+// without one.
 const ShortWait = 100 * time.Millisecond
 
-// errorPause is how long a client waits after an error, so that a node that is down does not fill the history with
-// refusals.
+// errorPause is how long a client waits after an error, so that a down node does not flood the
+// history with failures.
 const errorPause = 20 * time.Millisecond
 
 // client is the workloads.Wrapper around an adapter's Client.
@@ -61,10 +62,10 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 	return err
 }
 
-// Places implements workloads.LogPositions: only the node and the revision are known.
+// Places implements workloads.LogPositions. Only the node and the revision are known.
 func (c *client) Places() []workloads.LogPosition {
 	if _, native := c.sys.cfg.Adapter.(Native); native {
-		return nil // its client finds the leader itself
+		return nil // a native client may use any node
 	}
 	at := workloads.LogPosition{Store: uint64(c.node.ID)}
 	if r, ok := c.Client.(workloads.Revisions); ok {
@@ -73,8 +74,9 @@ func (c *client) Places() []workloads.LogPosition {
 	return []workloads.LogPosition{at}
 }
 
-// chooseWorkloads resolves -workload=all and refuses a workload that the adapter's client can't run, before anything is
-// built or started. If Dial needs a running node, the trial finds out.
+// chooseWorkloads resolves -workload=all and rejects workloads that the adapter's client does not
+// support, before anything is built or started. If Dial requires a running node, the check is left
+// to the run.
 func (t *test) chooseWorkloads(trial *harness.Config) error {
 	if _, native := t.Adapter.(Native); native || trial.Workload == harness.DefaultWorkload {
 		return nil

@@ -1,15 +1,15 @@
-# The code that a process calls in place of its vDSO's clock_gettime, gettimeofday and time. It asks the kernel's own
-# function, and moves the wall clock. clock.bin is made of it, here in the folder:
+# Replacements for the vDSO's clock_gettime, gettimeofday and time. They call the kernel's function
+# and add an offset to the wall clock. To regenerate clock.bin, run in this directory:
 #
 #     as -o clock.o clock.asm && objcopy -O binary -j .text clock.o clock.bin && rm clock.o
 #
-# It may use no register that a C function has to keep, and lies at any address that 8 divides.
+# The code must preserve callee-saved registers and work at any 8-byte-aligned address.
 
 .text
 start:
 
-# What the Go side reads and writes; see type clockHeader.
-use:    .quad 0                 # which of the two settings counts: 0 or 8
+# Header shared with the Go code; see type clockHeader.
+use:    .quad 0                 # offset of the active setting: 0 or 8
 sets:   .quad 0, 0              # nanoseconds ahead
 kernel: .quad 0                 # the address of the kernel's clock_gettime
         .quad clock_gettime - start, gettimeofday - start, time - start
@@ -51,7 +51,7 @@ gettimeofday:                   # (rdi: *timeval or 0, rsi: *timezone or 0)
 3:      test %rdi, %rdi
         je 4f
         push %rdi
-        mov %rdi, %rsi          # a timeval is as long as a timespec
+        mov %rdi, %rsi          # a timeval has the same size as a timespec
         xor %edi, %edi
         call clock_gettime
         pop %rdi

@@ -18,12 +18,13 @@ import (
 	"ordeal/nemesis"
 )
 
-// wallClock is that of one process, whatever it was written in, and of those that it forks without another program. Only
-// the wall clock moves: programs that compute a deadline by one monotonic clock and wait for it by another would hang. It
-// is safe for concurrent use.
+// wallClock is the adjustable wall clock of a process in any language, and of children that it
+// forks without exec. Monotonic clocks are not adjusted, because a program that computes a deadline
+// on one monotonic clock and waits on another would hang. It is safe for concurrent use.
 type wallClock struct {
 	mu sync.Mutex
-	// memory is that of the process, with clockCode at at. It is nil while the process is a shell.
+	// memory is the process's memory, in which clockCode is at offset at. It is nil while the
+	// process is a shell.
 	memory *os.File
 	at     int64
 	ahead  time.Duration
@@ -31,13 +32,14 @@ type wallClock struct {
 	untraced chan struct{}
 }
 
-// startClocked starts a command whose wall clock can be moved. A command often begins with programs that only become another
-// one, such as that of a disk: execs is how many of these to let pass. A shell is followed until it execs its server.
+// startClocked starts a command with an adjustable wall clock. execs is the number of wrapper
+// programs, such as the disk's, that exec before the real program. A shell is followed until it
+// execs its server.
 //
-// If this machine allows no such clock, the command is started all the same, and the error is errors.ErrUnsupported
-// and says why. With any other error it does not run.
+// If this machine does not support such a clock, the command is still started, and the error wraps
+// errors.ErrUnsupported. After any other error, the command is not running.
 //
-// The calling thread becomes the parent of the process, which matters to who has it killed with its parent.
+// The calling thread becomes the parent of the process, which matters for Pdeathsig.
 func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 	why := clockAllowed()
 	if why != nil {
@@ -46,7 +48,7 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 		}
 		return nil, noClock(why)
 	}
-	// Only the thread that traces a process can let it go.
+	// Only the tracing thread can detach.
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
 	if err := trace(c, execs); err != nil {
@@ -67,7 +69,8 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 	return k, nil
 }
 
-// install gives the clock to a traced process that has not run an instruction of its program yet.
+// install installs the clock in a traced process that has not executed any instruction of its
+// program yet.
 func (c *wallClock) install(pid int) (err error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -81,7 +84,7 @@ func noClock(why error) error {
 	return fmt.Errorf("the process has the machine's own clock: %w: %w", why, errors.ErrUnsupported)
 }
 
-// clockAllowed says once what is wrong with a process that never gets to run.
+// clockAllowed probes once, with a process that never runs, whether clocks can be installed.
 var clockAllowed = sync.OnceValue(func() error {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
@@ -98,7 +101,7 @@ var clockAllowed = sync.OnceValue(func() error {
 	return err
 })
 
-// trace starts a command and stops it before the first instruction of the program that it becomes in the end.
+// trace starts a command and stops it before the first instruction of its final program.
 func trace(c *exec.Cmd, execs int) error {
 	if c.SysProcAttr == nil {
 		c.SysProcAttr = &syscall.SysProcAttr{}
@@ -132,7 +135,7 @@ func trace(c *exec.Cmd, execs int) error {
 	return nil
 }
 
-// stopped waits until the process stops. If it ends, that is left for c.Wait to see.
+// stopped waits until the process stops. If the process exits, it is left for c.Wait to reap.
 func stopped(pid int) (syscall.WaitStatus, error) {
 	var info unix.Siginfo
 	var status syscall.WaitStatus
@@ -157,9 +160,10 @@ func stopped(pid int) (syscall.WaitStatus, error) {
 	}
 }
 
-// set makes the wall clock differ by so much from the true one from now on. It may not be sent to before 1970. Those of the
-// relatives that were forked from the process have a copy of the clock, which is set too. The error is
-// nemesis.ErrClockUnreachable if the process has no such clock now: it is a shell, or has become yet another program.
+// set sets the offset of the wall clock from the true time, which must not move it before 1970. It
+// also updates the clock's copies in any relatives that were forked from the process. It returns
+// nemesis.ErrClockUnreachable if the process currently has no such clock, because it is a shell or
+// has executed another program.
 func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -172,31 +176,32 @@ func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
 	err := c.write(c.memory)
 	for _, pid := range relatives {
 		if memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0); err == nil {
-			_ = c.write(memory) // it may run another program, or have ended
+			_ = c.write(memory) // it may have executed another program or exited
 			memory.Close()
 		}
 	}
 	return err
 }
 
-// write puts the setting into the memory of a process, if clockCode is there.
+// write stores the offset in a process's memory, if clockCode is installed there.
 func (c *wallClock) write(memory *os.File) error {
 	found, header := make([]byte, len(clockCode)), binary.Size(clockHeader{})
 	if _, err := memory.ReadAt(found, c.at); err != nil || !bytes.Equal(found[header:], clockCode[header:]) {
 		return nemesis.ErrClockUnreachable
 	}
-	// The process may read at any moment: it gets the other setting at once when that is complete.
+	// The process may read concurrently, so write the inactive slot first and then switch to it.
 	use := settingSize - int64(found[useAt])
 	for _, w := range []struct{ at, value int64 }{{settingsAt + use, int64(c.ahead)}, {useAt, use}} {
 		if _, err := memory.WriteAt(binary.LittleEndian.AppendUint64(nil, uint64(w.value)), c.at+w.at); err != nil {
-			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just ended
+			return fmt.Errorf("%w: %w", nemesis.ErrClockUnreachable, err) // the process has just exited
 		}
 	}
 	return nil
 }
 
-// awaitUntraced must return before the process is waited for: that wait would take a stop of a traced process for its end.
+// awaitUntraced waits until tracing has ended. Call it before Wait, which would treat a ptrace stop
+// as an exit.
 func (c *wallClock) awaitUntraced() { <-c.untraced }
 
-// close lets go of the process, whose clock stays as it is.
+// close releases the process's memory file and leaves its clock unchanged.
 func (c *wallClock) close() error { return c.memory.Close() }

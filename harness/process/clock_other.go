@@ -9,10 +9,11 @@ import (
 	"time"
 )
 
-// wallClock is what other machines than Linux on amd64 do not have.
+// wallClock is a stub. It is only implemented for Linux on amd64.
 type wallClock struct{}
 
-// startClocked starts the command. The error is errors.ErrUnsupported if it runs without a clock of its own.
+// startClocked starts the command without an adjustable clock and returns an error that wraps
+// errors.ErrUnsupported.
 func startClocked(c *exec.Cmd, _ int) (*wallClock, error) {
 	if err := c.Start(); err != nil {
 		return nil, err

@@ -14,7 +14,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 )
 
-// shells are the programs that start a server, and aren't one.
+// shells lists programs that launch a server rather than being one.
 var shells = []string{"sh", "ash", "bash", "busybox", "dash", "ksh", "zsh", "env", "nice", "setpriv", "taskset"}
 
 func isShell(pid int) bool {
@@ -22,8 +22,9 @@ func isShell(pid int) bool {
 	return err == nil && slices.Contains(shells, filepath.Base(program))
 }
 
-// followShell installs the clock when a shell execs its server: each exec brings a new vDSO. That may take long or never
-// happen, so the calling thread, which traces the shell, hands it to another one. SIGSTOP holds the shell in between.
+// followShell installs the clock when a shell execs its server, since each exec maps a new vDSO.
+// That may take long or never happen, so the calling thread hands the tracing over to another
+// thread. SIGSTOP holds the shell during the handover.
 func (c *wallClock) followShell(pid int) error {
 	if err := errors.Join(syscall.Kill(pid, syscall.SIGSTOP), syscall.PtraceDetach(pid)); err != nil {
 		return fmt.Errorf("hold the shell: %w", err)
@@ -35,8 +36,8 @@ func (c *wallClock) followShell(pid int) error {
 		defer runtime.UnlockOSThread()
 		err := ptrace(unix.PTRACE_SEIZE, pid, unix.PTRACE_O_TRACEEXEC)
 		if seized <- err; err == nil && awaitServer(pid) {
-			_ = c.install(pid)            // if it fails, jumps say that they had no effect
-			_ = syscall.PtraceDetach(pid) // it fails if the process was killed
+			_ = c.install(pid)            // on failure, jumps report no effect
+			_ = syscall.PtraceDetach(pid) // fails if the process was killed
 		}
 	}()
 	why := <-seized
@@ -46,7 +47,8 @@ func (c *wallClock) followShell(pid int) error {
 	return noClock(why)
 }
 
-// awaitServer lets a seized shell run until it stops at the exec of another program. It returns false if the shell ends.
+// awaitServer lets a seized shell run until it execs a program that is not a shell. It returns
+// false if the shell exits.
 func awaitServer(pid int) bool {
 	for {
 		status, err := stopped(pid)
@@ -58,11 +60,11 @@ func awaitServer(pid int) bool {
 		case event == unix.PTRACE_EVENT_EXEC && !isShell(pid):
 			return true
 		case event == unix.PTRACE_EVENT_STOP && status.StopSignal() != syscall.SIGTRAP:
-			request = unix.PTRACE_LISTEN // it is paused, and stays so until SIGCONT
+			request = unix.PTRACE_LISTEN // stay paused until SIGCONT
 		case event == 0:
 			signal = int(status.StopSignal())
 		}
-		_ = ptrace(request, pid, signal) // it fails if the shell was killed, which the next wait sees
+		_ = ptrace(request, pid, signal) // if the shell was killed, the next wait reports it
 	}
 }
 

@@ -19,10 +19,10 @@ import (
 	"ordeal/nemesis"
 )
 
-// ClockVariable makes the test's program run TellTime.
+// ClockVariable makes the test binary print its clocks instead of running the tests.
 const ClockVariable = "PROCESS_TEST_CLOCK"
 
-// TellTime is the process whose clock moves: it tells its clocks whenever it is asked.
+// TellTime prints the wall clock and the elapsed monotonic time for each line of input.
 func TellTime() {
 	begin := time.Now()
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
@@ -30,7 +30,7 @@ func TellTime() {
 	}
 }
 
-// clockTeller is a process that tells its clocks.
+// clockTeller is a child process that prints its clocks on request.
 type clockTeller struct {
 	t     *testing.T
 	in    io.Writer
@@ -66,7 +66,7 @@ func self(t *testing.T) string {
 	return path
 }
 
-// ahead returns by how much the process's wall clock is ahead, and what it has measured since it began.
+// ahead returns the offset of the process's wall clock and its elapsed monotonic time.
 func (a *clockTeller) ahead() (ahead, passed time.Duration) {
 	a.t.Helper()
 	fmt.Fprintln(a.in)
@@ -77,7 +77,7 @@ func (a *clockTeller) ahead() (ahead, passed time.Duration) {
 	return time.Duration(wall - time.Now().UnixNano()), passed
 }
 
-// near is how long an answer may take on a busy machine.
+// near is the tolerance for response time on a busy machine.
 const near = float64(5 * time.Second)
 
 func TestWallClockMoves(t *testing.T) {
@@ -94,8 +94,9 @@ func TestWallClockMoves(t *testing.T) {
 	require.Error(t, k.set(-100*365*24*time.Hour))
 }
 
-// A script may run other programs, get signals, be paused and exec another shell before it execs its server. The server
-// begins with the time that was set meanwhile.
+// TestClockBehindShell checks a script that runs other programs, receives signals, is paused and
+// execs another shell before it execs its server. The server starts with the offset that was set in
+// the meantime.
 func TestClockBehindShell(t *testing.T) {
 	t.Parallel()
 	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, self(t))
@@ -113,7 +114,8 @@ func TestClockBehindShell(t *testing.T) {
 	require.InDelta(t, -time.Hour, got, near)
 }
 
-// Programs in C ask by three functions. A forked child, such as a backend of PostgreSQL, sees later jumps too.
+// TestClockOfProgramsInC checks all three libc time functions, and that a forked child, such as a
+// PostgreSQL backend, sees later jumps.
 func TestClockOfProgramsInC(t *testing.T) {
 	t.Parallel()
 	compiler, err := exec.LookPath("cc")

@@ -13,12 +13,13 @@ import (
 	"ordeal/harness/internal/sandbox"
 )
 
-// clockCode is clock.asm, assembled.
+// clockCode is the assembled clock.asm.
 //
 //go:embed clock.bin
 var clockCode []byte
 
-// clockHeader is how clockCode begins. The settings say how far the wall clock is ahead of the true one, in nanoseconds.
+// clockHeader is the header of clockCode. Settings holds the wall clock's offset from the true
+// time, in nanoseconds.
 type clockHeader struct {
 	Use                      uint64
 	Settings                 [2]int64
@@ -32,8 +33,8 @@ const (
 	settingSize = 8
 )
 
-// redirect puts clockCode into the vDSO of a process that has not run an instruction yet. It returns the process's memory,
-// and where clockCode lies in it.
+// redirect installs clockCode in the vDSO of a process that has not executed any instruction yet.
+// It returns the process's memory and the address of clockCode.
 func redirect(pid int) (memory *os.File, at int64, err error) {
 	from, to, err := findVDSO(pid)
 	if err != nil {
@@ -68,7 +69,7 @@ func redirect(pid int) (memory *os.File, at int64, err error) {
 	return memory, from + room, nil
 }
 
-// findVDSO returns where the vDSO begins and ends.
+// findVDSO returns the address range of the vDSO.
 func findVDSO(pid int) (from, to int64, err error) {
 	maps, err := os.ReadFile(sandbox.ProcPath(pid, "maps"))
 	if err != nil {
@@ -83,8 +84,8 @@ func findVDSO(pid int) (from, to int64, err error) {
 	return 0, 0, errors.New("the process has no vDSO")
 }
 
-// patchVDSO returns what to write where in the image of a vDSO that lies at base: clockCode itself at room, and new values for
-// the symbols of its functions.
+// patchVDSO returns the patches, by offset, for the image of a vDSO mapped at base. They write
+// clockCode at the given offset and redirect the symbols of the time functions to it.
 func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
 	file, err := elf.NewFile(bytes.NewReader(image))
 	if err != nil {
@@ -112,7 +113,7 @@ func patchVDSO(image []byte, base, room int64) (map[int64][]byte, error) {
 		default:
 			continue
 		}
-		// DynamicSymbols leaves the first one out. The value is 8 bytes into a symbol.
+		// DynamicSymbols omits the null symbol. The value is at offset 8 of a symbol.
 		at := int64(table.Offset) + int64(i+1)*elf.Sym64Size + 8
 		patches[at] = binary.LittleEndian.AppendUint64(nil, uint64(room)+to)
 	}

@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-// commands are the powers that the adapter has: what can be asked of the system, and what it can be told.
+// commands returns the nemesis capabilities that the adapter's optional interfaces provide.
 func (s *System) commands() (parts []any) {
 	a := s.cfg.Adapter
 	if s.leaders != nil {
@@ -48,7 +48,7 @@ func (s transfers) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error
 	})
 }
 
-// commandMax is how long a node may take to carry out a command.
+// commandMax is the timeout for a command to a node.
 const commandMax = 10 * time.Second
 
 // within calls f with a deadline.
@@ -63,7 +63,8 @@ type commands struct{ sys *System }
 // AdminCommands implements nemesis.AdminCommands.
 func (s commands) AdminCommands() []string { return s.sys.cfg.Adapter.(Maintenance).AdminCommands() }
 
-// adminCommandMax is how long an admin command may take: no other fault can begin or end meanwhile.
+// adminCommandMax is the timeout for an admin command. It is short because no other fault can start
+// or end meanwhile.
 const adminCommandMax = 3 * time.Second
 
 // RunAdminCommand implements nemesis.AdminCommands.
@@ -73,7 +74,7 @@ func (s commands) RunAdminCommand(_ world.Proc, n world.NodeID, name string) err
 	})
 }
 
-// renewFrom is how many members there must be to spare one.
+// renewFrom is the minimum cluster size for replacing a member.
 const renewFrom = 3
 
 type renewals struct{ sys *System }
@@ -98,14 +99,15 @@ func (s renewals) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	return s.sys.rejoin(m)
 }
 
-// letInMax is how long others may take to agree to a new member, and letInTry one try: a leader that is removed leaves
-// the others without one for a while.
+// Timeouts for adding a member, in total and per attempt. Removing the leader leaves the cluster
+// without one for a while.
 const (
 	letInMax = 15 * time.Second
 	letInTry = 3 * time.Second
 )
 
-// rejoin lets a node that was removed come back as a new member. Until that has succeeded, it is tried at each start.
+// rejoin adds a removed node as a new member and starts it. Each restart retries this until it
+// succeeds.
 func (s *System) rejoin(m *machine) error {
 	err := errors.New("no other node serves that could be asked")
 	for end := time.Now().Add(letInMax); err != nil && time.Now().Before(end); time.Sleep(leadersEvery) {
@@ -120,7 +122,7 @@ func (s *System) rejoin(m *machine) error {
 	return m.start()
 }
 
-// other is a store that serves, m aside.
+// other returns a serving store other than m, or nil.
 func (s *System) other(m *machine) *machine {
 	for _, o := range s.stores() {
 		if o != m && o.up() && s.serves(o) == nil {

@@ -17,58 +17,60 @@ import (
 	"ordeal/world"
 )
 
-// computer is what a node's process runs on: a part of this machine, or a simulated one.
+// computer is the environment of a node's process, either local or simulated.
 type computer interface {
 	// start starts a command.
 	start(c *exec.Cmd) (program, error)
-	// cutPower stops a program in its tracks, or none if it is nil: from now on nothing that it does reaches the disk.
-	// acked returns when a client of it last heard that something was written.
+	// cutPower freezes a program, which may be nil, so that none of its further writes reach the
+	// disk. acked returns the time at which a client last received an acknowledgment of a write.
 	cutPower(p program, acked func() time.Time)
-	// settle takes back what was not synced when the power was cut. The program has ended.
+	// settle reverts the writes that were unsynced when the power was cut. The program must have
+	// exited.
 	settle() (nemesis.LostWrites, error)
-	// injectDiskFault sets the fault of the disk, which outlives the program. heal ends the fault and
-	// returns how often the program met it.
+	// injectDiskFault sets the disk's fault, which outlives the program. heal clears the fault and
+	// returns the number of calls that it affected.
 	injectDiskFault(f world.DiskFault)
 	heal() (touched uint64)
-	// wipe takes away all that is on the disk.
+	// wipe deletes all data on the disk.
 	wipe() error
-	// setClock says by how much the clock is ahead of the true one, for p and what is started later.
+	// setClock sets the clock's offset from the true time, for p and for later programs.
 	setClock(p program, ahead time.Duration) error
 	close()
 }
 
-// program is a process under way.
+// program is a running process.
 type program interface {
 	signal(s syscall.Signal)
-	// wait returns how the process has ended, once it and its descendants have.
+	// wait waits for the process and its descendants, and returns a description of its exit status.
 	wait() (how string)
 }
 
-// localComputer is a part of this machine.
+// localComputer runs a node's process on this machine.
 type localComputer struct {
 	id  int
 	dir string
 	net network.Network
 	log *journal
-	// disk is nil where none can be simulated: then the kernel keeps what a killed process has written.
+	// disk is nil if disk faults are unavailable. A killed process then loses no writes.
 	disk *disk.Disk
 	// diskFault is the current fault of the disk.
 	diskFault world.DiskFault
-	// clocks says that the clocks of the node's processes can be moved.
+	// clocks is set if the clocks of the node's processes can be adjusted.
 	clocks bool
 	ahead  time.Duration
 }
 
-// localProgram is a process with all that it starts.
+// localProgram is a process and its descendants.
 type localProgram struct {
 	*exec.Cmd
 	clock  *wallClock
 	family sandbox.Family
-	// drained is closed when all that the processes have printed is in the journal.
+	// drained is closed when all output of the processes is in the journal.
 	drained <-chan struct{}
 }
 
-// drainMax bounds the wait for that: a process outside of the family may hold the pipe.
+// drainMax bounds the wait for the output, because a process outside the family may hold the pipe
+// open.
 const drainMax = time.Second
 
 func (p *localProgram) signal(s syscall.Signal) { p.family.Signal(s) }
@@ -78,7 +80,7 @@ func (p *localProgram) wait() string {
 		p.clock.awaitUntraced()
 	}
 	how := howEnded(p.Wait())
-	p.family.End() // children would keep the ports, and write after a power loss
+	p.family.End() // children would hold ports and write after a power loss
 	select {
 	case <-p.drained:
 	case <-time.After(drainMax):
@@ -119,8 +121,8 @@ func (l *localComputer) start(c *exec.Cmd) (program, error) {
 	return p, err
 }
 
-// OwnTempDir gives the command of a node a TMPDIR beside its folder, unless the command has chosen one. Some servers remove
-// all files there that could be theirs.
+// OwnTempDir sets the TMPDIR of a node's command to dir+".tmp", unless the command sets its own.
+// Some servers delete temporary files that could belong to other instances.
 func OwnTempDir(c *exec.Cmd, dir string) error {
 	if c.Env = c.Environ(); slices.ContainsFunc(c.Env, func(v string) bool {
 		return strings.HasPrefix(v, "TMPDIR=") && v != "TMPDIR="+os.Getenv("TMPDIR")
@@ -151,11 +153,11 @@ func (l *localComputer) launch(p *localProgram) error {
 		}
 		k, err := startClocked(p.Cmd, wrappers)
 		if err != nil && !errors.Is(err, errors.ErrUnsupported) {
-			return 0, errors.Join(err, started()) // which knows why there is no program
+			return 0, errors.Join(err, started()) // started reports why the exec failed
 		}
 		if err == nil {
 			if p.clock, err = k, k.set(l.ahead); errors.Is(err, nemesis.ErrClockUnreachable) {
-				err = nil // a shell's server gets the setting when it starts
+				err = nil // a shell's server gets the offset when it starts
 			}
 		} else {
 			l.log.note(err.Error())
@@ -165,10 +167,10 @@ func (l *localComputer) launch(p *localProgram) error {
 	})
 }
 
-// Before its power is cut, a node's disk takes lastSync longer for each sync, and the power goes as soon as a client hears
-// that something is written while the node waits for its disk; after lastSyncs at the latest. What a node promises without
-// having synced it is lost then. A fast disk would hide that nearly always. The disk does not stand still: a node that
-// waits for all of its files could soon promise nothing more.
+// Before a power cut, each sync of the node's disk is delayed by lastSync. The power is cut as soon
+// as a client receives an acknowledgment while a sync is pending, or after lastSyncs. This loses
+// writes that were acknowledged before being synced, which a fast disk would almost always hide.
+// The disk is not stalled completely, because the node would soon stop acknowledging writes.
 const (
 	lastSync  = 20 * time.Millisecond
 	lastSyncs = 200 * time.Millisecond
@@ -233,16 +235,17 @@ func (l *localComputer) setClock(p program, ahead time.Duration) error {
 	if p, ok := p.(*localProgram); ok && p.clock != nil {
 		return p.clock.set(ahead, p.family.Members()...)
 	}
-	return nemesis.ErrClockUnreachable // no process sees the jump now, and a later one may not either
+	// no process sees the jump now, and a later one might not either
+	return nemesis.ErrClockUnreachable
 }
 
 func (l *localComputer) close() {
 	if l.disk != nil {
-		_ = l.disk.Close() // what still runs ends with the cell, and its disk too
+		_ = l.disk.Close() // remaining processes are killed with the sandbox
 	}
 }
 
-// localComputer returns a part of this machine for a node.
+// localComputer returns a local computer for a node.
 func (s *System) localComputer(n *Node, log *journal) (computer, error) {
 	l := &localComputer{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
 	if !s.cfg.Disks {

@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A node is in a crash loop if it has ended by itself crashLoopFrom times without serving in between, last within
-// crashLoopRecent. One that has run for longer may be recovering.
+// A node is in a crash loop if it has exited unexpectedly crashLoopFrom times without serving in
+// between, most recently within crashLoopRecent. A node that has run for longer may be recovering.
 const crashLoopFrom, crashLoopRecent = 10, 15 * time.Second
 
 // Supervise implements harness.Supervised.
@@ -19,7 +19,7 @@ func (s *System) Supervise() (crashLoop bool) {
 		if m.died() != "" {
 			_ = m.start() // Diagnose reports a node that stays down
 		} else if m.exits().inRow > 0 {
-			_ = s.serves(m) // which ends the row
+			_ = s.serves(m) // success resets the count
 		}
 		e := m.exits()
 		crashLoop = crashLoop || e.inRow >= crashLoopFrom && time.Since(e.at) < crashLoopRecent
@@ -27,7 +27,8 @@ func (s *System) Supervise() (crashLoop bool) {
 	return crashLoop
 }
 
-// Diagnose implements harness.Supervised. If nodes end by themselves only they are named: the others may lack a majority.
+// Diagnose implements harness.Supervised. If any nodes keep exiting, it lists only those, because
+// the others may merely lack a quorum.
 func (s *System) Diagnose() string {
 	var ending, others []string
 	for _, m := range s.nodes {
@@ -46,11 +47,11 @@ func (s *System) Diagnose() string {
 	return strings.Join(ending, "; ")
 }
 
-// exits says how a node's process has ended by itself.
+// exits describes the unexpected exits of a node's process.
 type exits struct {
-	// inRow counts the ends since the node last served.
+	// inRow counts the exits since the node last served.
 	inRow int
-	// at, how and line are the time, the exit status and the most telling line of the last one.
+	// at, how and line are the time, status and most relevant log line of the last exit.
 	at        time.Time
 	how, line string
 }
@@ -70,22 +71,24 @@ func quoted(line string) string {
 	return fmt.Sprintf(", saying %q", line)
 }
 
-// tellingLine returns the node's line that says best what is wrong. Its own log files count for a node in wall time.
+// tellingLine returns the node's log line that most likely explains a failure. In real time, it
+// also searches the server's own log files.
 func (m *machine) tellingLine() string {
 	var lines []string
 	if _, local := m.computer.(*localComputer); local {
 		logs := ownLogs(m.Dir, ownLogEnd)
 		for _, name := range slices.Sorted(maps.Keys(logs)) {
-			lines = append(lines, strings.Split(string(logs[name]), "\n")[1:]...) // the first may be cut
+			// the first line may be truncated
+			lines = append(lines, strings.Split(string(logs[name]), "\n")[1:]...)
 		}
 	}
 	return tellingLine(append(lines, m.log.lastLines()...))
 }
 
-// ownLogEnd is in how many bytes at the end of a log file that line is sought.
+// ownLogEnd is the number of bytes searched at the end of each log file.
 const ownLogEnd = 4 << 10
 
-// telling gives points to the lines of a log that say why a server has ended.
+// telling scores log lines by how likely they are to explain a server's exit.
 var telling = []struct {
 	pattern *regexp.Regexp
 	points  int
@@ -95,13 +98,13 @@ var telling = []struct {
 	{regexp.MustCompile(`(?i)corrupt|\bbad\b|invalid|mismatch|missing|no space|in use|denied|no such|not found|\bno \w+ found`), 2},
 	{regexp.MustCompile(`(?i)fail|unable|cannot|can't|could not|refus`), 1},
 	{regexp.MustCompile(`^Caused by: `), 2},
-	// Warnings, the words with which a server leaves, and frames of stacks name no cause.
+	// Warnings, shutdown messages and stack frames do not name a cause.
 	{regexp.MustCompile(`(?i)\b(warn|warning|info|note|debug)\b|aborting|exiting|shutting down`), -3},
 	{regexp.MustCompile(`^at \S+\(|^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`), -10},
 }
 
-// tellingLine returns the first of the lines with the most points, since later errors follow from earlier ones. If no
-// line has any, it returns the last.
+// tellingLine returns the first line with the highest score, since later errors are usually
+// consequences. If no line has a positive score, it returns the last line.
 func tellingLine(lines []string) (best string) {
 	most := 0
 	for _, line := range lines {

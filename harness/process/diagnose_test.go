@@ -9,7 +9,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// The line that begins with > is the one to show.
+// TestTellingLine checks that the line marked with > is selected.
 func TestTellingLine(t *testing.T) {
 	t.Parallel()
 	for name, log := range map[string]string{

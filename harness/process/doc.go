@@ -1,7 +1,8 @@
-// Package process runs a real system as Linux processes on one machine, for faults to strike: its nodes have a network,
-// disks and clocks of their own, which can be hurt, and nothing of them is left when the trial ends, however it ends. It
-// knows no system. What has to be known of one is an Adapter: the command that starts a node, and a client.
+// Package process runs a real system as Linux processes on one machine and injects faults into each
+// node's network, disk and clock. All processes and their data are cleaned up when the run ends,
+// even if it is killed. The package is independent of any system: an [Adapter] supplies the command
+// that starts a node, and a client.
 //
-// Parts of it are packages below: sandbox is the place where all processes live and end, network joins them, disk loses
-// what was not synced.
+// It builds on three internal packages: sandbox contains and cleans up the processes, network
+// connects them, and disk drops unsynced writes.
 package process

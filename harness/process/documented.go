@@ -6,30 +6,32 @@ import (
 	"ordeal/checker/anomaly"
 )
 
-// Documents is an adapter that knows which failures the system's authors have documented. A run with such a failure is
-// still a FAIL, and says so with the note.
+// Documents is implemented by an adapter that can identify failures that the system's authors have
+// documented. Such a run still has the verdict FAIL, and its reasons include the note.
 type Documents interface {
-	// Documented returns a note: what is documented, on which page or in which issue, and which flag prevents it. It returns
-	// "" for a failure that must not happen with these settings.
+	// Documented returns a note on the documented behavior, its source and the flag that prevents
+	// it. It returns "" for a failure that must not happen with these settings.
 	Documented(f Failure) string
 }
 
-// Failure is one way in which a run has failed.
+// Failure describes one failure of a run.
 type Failure struct {
-	// Name is in lower case, such as "lost write", "stale read" or "long fork". Message tells the case.
+	// Name is in lower case, such as "lost write", "stale read" or "long fork". Message gives the
+	// details.
 	Name, Message string
 	Settings      Settings
-	// Nodes is how many keep data.
+	// Nodes is the number of data nodes.
 	Nodes int
-	// PowerLoss says that a node has lost power in the run.
+	// PowerLoss is set if any node lost power during the run.
 	PowerLoss bool
 }
 
-// IsStaleRead says that reads of old values can explain the failure.
+// IsStaleRead reports whether stale reads can explain the failure.
 func (f Failure) IsStaleRead() bool { return f.Name == anomaly.StaleRead }
 
-// IsLoss says that the loss of acknowledged writes can explain the failure. A loss looks like a stale read if the key is
-// overwritten soon, and like other anomalies in lists and transactions. It can't explain a value that was never written.
+// IsLoss reports whether the loss of acknowledged writes can explain the failure. A lost write
+// appears as a stale read if the key is soon overwritten, and as other anomalies in lists and
+// transactions. It cannot explain a value that was never written.
 func (f Failure) IsLoss() bool {
 	return !strings.Contains(f.Name, "recover") && f.Name != "panic" && f.Name != anomaly.FromNowhere &&
 		f.Name != anomaly.FromFuture && f.Name != anomaly.AbortedRead

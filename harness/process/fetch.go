@@ -14,10 +14,10 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// pathFile is the file, in the folder of a version that was fetched, with the path of its program.
+// pathFile is the file in a version's cache directory that holds the path of its executable.
 const pathFile = "path"
 
-// fetch finds the system's program, and gets it if it is not there.
+// fetch locates the system's executable, and fetches and builds it if necessary.
 func (t *test) fetch() error {
 	if t.Settings.Bin != "" {
 		if t.version != "" {
@@ -35,13 +35,13 @@ func (t *test) fetch() error {
 		if t.version != "" {
 			return errors.New("no version of this system can be fetched: install one, and name its program with -bin")
 		}
-		return nil // the adapter looks in the usual places
+		return nil // the adapter searches the default locations
 	}
 	version := t.version
 	if version == "" || version == "latest" {
 		version = v.Newest()
 	} else if '0' <= version[0] && version[0] <= '9' && strings.Contains(version, ".") {
-		version = "v" + version // as Go's modules have it
+		version = "v" + version // Go module versions start with v
 	}
 	program, err := v.Program(version)
 	if err != nil {
@@ -55,7 +55,7 @@ func (t *test) fetch() error {
 		if _, err := os.Stat(string(path)); err == nil {
 			t.Settings.Bin = string(path)
 			now := time.Now()
-			_ = os.Chtimes(dir, now, now) // for removeOldBuilds; who can't change the folder won't remove it either
+			_ = os.Chtimes(dir, now, now) // best effort, for removeOldBuilds
 			return nil
 		}
 	}
@@ -68,16 +68,16 @@ func (t *test) fetch() error {
 	return os.WriteFile(filepath.Join(dir, pathFile), []byte(t.Settings.Bin), 0o644)
 }
 
-// Each change of Go or of the simulation makes new programs for simulated time. Of each system those are kept that were used
-// last, and those that a trial may still use.
+// Each change to Go or to the simulation produces new simulated builds. For each system, the most
+// recently used builds are kept, along with those that a run may still be using.
 const (
 	buildsKept  = 10
 	buildAgeMin = 24 * time.Hour
 )
 
-// removeOldBuilds removes the others. What can't be removed harms nobody.
+// removeOldBuilds removes a system's old simulated builds, ignoring errors.
 func removeOldBuilds(system string) {
-	builds, _ := filepath.Glob(filepath.Join(system, "*"+simulatedInfix+"*")) // the pattern is right
+	builds, _ := filepath.Glob(filepath.Join(system, "*"+simulatedInfix+"*")) // the pattern is valid
 	age := func(path string) time.Duration {
 		if at, err := os.Stat(path); err == nil {
 			return time.Since(at.ModTime())
@@ -92,12 +92,13 @@ func removeOldBuilds(system string) {
 	}
 }
 
-// simulatedInfix is in the names of folders with programs for simulated time, between the version and the toolchain's ID.
+// simulatedInfix separates the version from the toolchain ID in the directory name of a simulated
+// build.
 const simulatedInfix = "-simulated-"
 
-// cache is the folder of a version, below that for the user's caches.
+// cache returns the directory of a version in the user's cache directory.
 func (t *test) cache(version string) (string, error) {
-	// An adapter is known by its package.
+	// An adapter is identified by its package name.
 	name, _, _ := strings.Cut(strings.TrimLeft(fmt.Sprintf("%T", t.Adapter), "*"), ".")
 	version = filepath.Base(version)
 	if t.simulated {

@@ -13,20 +13,22 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// GoProgram is a program that is built from its public Go module. The go command fetches what it needs, and the result is
-// static: it runs in any container.
+// GoProgram describes a program that is built from a public Go module. The go command fetches the
+// dependencies. The executable is static, so it runs in any container.
 type GoProgram struct {
-	// Name is that of the system, such as etcd. The result is called Name-Version.
+	// Name is the system's name, such as etcd. The executable is named Name-Version.
 	Name string
-	// Module and Version say where it is from: go.etcd.io/etcd/server/v3, v3.5.4. Package is what is fetched of the
-	// module; "" is its root.
+	// Module and Version identify the source, such as go.etcd.io/etcd/server/v3 and v3.5.4. Package
+	// is the package within the module; "" is its root.
 	Module, Version, Package string
-	// Main is the source of a main package that starts the program; "" if Package is one itself.
+	// Main is the source of a main package that starts the program, or "" if Package is a main
+	// package.
 	Main string
 }
 
-// Build puts the program into the folder dir and returns its path. It needs the go command and its module proxy, or a
-// module cache that has all. Nobody sees half a program, even if two build the same.
+// Build builds the program in dir and returns the path of the executable. It requires the go
+// command and either a module proxy or a complete module cache. The executable is installed
+// atomically, so concurrent builds are safe.
 func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
 		return "", fmt.Errorf("%s %s is built from its source, and there is no go command in PATH: install Go from "+
@@ -36,7 +38,7 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 	if err != nil {
 		return "", err
 	}
-	defer func() { _ = os.RemoveAll(work) }() // what stays is in a cache, and harms nobody
+	defer func() { _ = os.RemoveAll(work) }() // leftovers in the cache are harmless
 
 	pkg, target := strings.TrimSuffix(p.Module+"/"+p.Package, "/"), "."
 	if p.Main == "" {
@@ -66,8 +68,8 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 	return path, os.Rename(built, path)
 }
 
-// goEnvironment has the go command work in a module of its own, whatever the caller's settings are. Without cgo a program is
-// static: it runs in a container without any library, too.
+// goEnvironment isolates the go command from the caller's workspace and settings. Disabling cgo
+// makes the executable static.
 var goEnvironment = []string{"GOWORK=off", "GOFLAGS=-mod=mod", "CGO_ENABLED=0", "GOOS=", "GOARCH="}
 
 // goCommand runs the go command.
@@ -82,5 +84,5 @@ func goCommand(dir string, args ...string) error {
 	return errors.New("go " + args[0] + ": " + strings.Join(lines[max(0, len(lines)-linesShown):], "\n"))
 }
 
-// linesShown is how much of what the go command said is worth an error.
+// linesShown is the number of trailing lines of the go command's output that an error includes.
 const linesShown = 8

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// What is missing is said, with what to do.
+// TestGoProgramErrors checks that errors name the missing prerequisite and a remedy.
 func TestGoProgramErrors(t *testing.T) {
 	p := GoProgram{Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: "v3.999.0"}
 	t.Setenv("GOPROXY", "off")

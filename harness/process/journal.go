@@ -13,7 +13,7 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// journal logs what a node prints, over all its incarnations.
+// journal logs a node's output across all its incarnations.
 type journal struct {
 	*nodelog.Writer
 	node string
@@ -29,8 +29,8 @@ const (
 	lastLinesMax = 200
 )
 
-// attach lets a command print here. Once it was started hear is called, whether it has failed or not. drained is closed
-// at the end of its output.
+// attach redirects a command's output to the journal. The first result must be called after
+// starting the command, even if that failed. drained is closed at the end of the output.
 func (j *journal) attach(c *exec.Cmd) (hear func(), drained <-chan struct{}, err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
@@ -47,12 +47,12 @@ func (j *journal) attach(c *exec.Cmd) (hear func(), drained <-chan struct{}, err
 	}, done, nil
 }
 
-// read goes on until all who have the other end are gone.
+// read logs lines until all writers have closed the pipe.
 func (j *journal) read(r io.ReadCloser) {
 	defer r.Close()
 	in := bufio.NewReaderSize(r, 1<<16)
 	for {
-		line, err := in.ReadSlice('\n') // a longer one comes in pieces
+		line, err := in.ReadSlice('\n') // longer lines are split
 		if len(line) > 0 {
 			j.print(string(bytes.TrimRight(line, "\r\n")))
 		}
@@ -64,7 +64,7 @@ func (j *journal) read(r io.ReadCloser) {
 
 const notePrefix = "ordeal: "
 
-// note logs a line of Ordeal's own.
+// note logs a message from Ordeal itself.
 func (j *journal) note(text string) { j.print(notePrefix + text) }
 
 func (j *journal) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }

@@ -9,8 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// leaders knows who leads, because it asks again and again. Faults want an answer at once, and reports want to know who
-// led when.
+// leaders tracks the leader by polling. Faults need the current leader immediately, and reports
+// need the history of leaders.
 type leaders struct {
 	asks  Leads
 	nodes []*machine
@@ -22,19 +22,20 @@ type leaders struct {
 	spans []Leadership
 }
 
-// Leadership says that a node has led since a time; Node 0 says that none was known to.
+// Leadership records that a node has been the leader since a given time. Node 0 means that no
+// leader was known.
 type Leadership struct {
 	Node  int
 	Since world.Time
 }
 
-// leadersEvery is how often nodes are asked whether they lead.
+// leadersEvery is the interval for polling the nodes for leadership.
 const leadersEvery = 200 * time.Millisecond
 
-// leaderMax is how long a fault that goes for the leader waits until there is one.
+// leaderMax is how long a fault that targets the leader waits for one.
 const leaderMax = time.Second
 
-// watchLeaders returns nil for a system that can't tell.
+// watchLeaders starts polling. It returns nil if the adapter does not implement Leads.
 func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 	asks, ok := a.(Leads)
 	if !ok {
@@ -49,13 +50,14 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 	return l
 }
 
-// look asks all nodes at once. Where several believe that they lead, the one that has begun to is right.
+// look polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
 func (l *leaders) look() {
 	says := make([]bool, len(l.nodes))
 	var all sync.WaitGroup
 	for i, m := range l.nodes {
 		if m.up() {
-			all.Go(func() { says[i], _ = askNode(l.asks.Leads, m.Node) }) // a node that fails does not lead
+			// a failing node is not the leader
+			all.Go(func() { says[i], _ = askNode(l.asks.Leads, m.Node) })
 		}
 	}
 	all.Wait()
@@ -72,7 +74,7 @@ func (l *leaders) look() {
 	}
 }
 
-// leader returns the id of the node that leads, 0 if none is known to. The lock is held.
+// leader returns the ID of the leader, or 0 if none is known. l.mu must be held.
 func (l *leaders) leader() int {
 	if len(l.spans) == 0 {
 		return 0
@@ -86,7 +88,7 @@ func (l *leaders) current() int {
 	return l.leader()
 }
 
-// awaited is current, but gives a system that elects a leader a moment to do so.
+// awaited is like current but waits up to leaderMax for an election to finish.
 func (l *leaders) awaited() int {
 	for end := time.Now().Add(leaderMax); ; time.Sleep(leadersEvery / 4) {
 		if leader := l.current(); leader != 0 || time.Now().After(end) {
@@ -95,7 +97,7 @@ func (l *leaders) awaited() int {
 	}
 }
 
-// all returns who has led, by time.
+// all returns the history of leaders in time order.
 func (l *leaders) all() []Leadership {
 	l.mu.Lock()
 	defer l.mu.Unlock()

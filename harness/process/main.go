@@ -18,9 +18,9 @@ import (
 	"ordeal/harness/nightly"
 )
 
-// Main is the main function of a program that tests the system of an adapter, as `ordeal test`
-// does. With "nightly" as its first argument, the program works like `ordeal nightly`. See
-// harness.Main for flags and exit codes. It must be the first call in main.
+// Main is the main function of a program that tests an adapter's system, as `ordeal test` does.
+// With "nightly" as its first argument, the program works like `ordeal nightly`. See harness.Main
+// for flags and exit codes. Main must be the first call in main.
 func Main(a Adapter) {
 	Child()
 	d, args := NewDriver(a, "", harness.ProgramName(), nil), os.Args[1:]
@@ -30,31 +30,31 @@ func Main(a Adapter) {
 	os.Exit(d.Main(args))
 }
 
-// Nightly is nightly.Main for a driver of NewDriver. It selects simulated time by default.
+// Nightly is nightly.Main for a driver from NewDriver. It selects simulated time by default.
 func Nightly(d *harness.Driver, args []string) int {
 	d.SetDefault("simulated", true)
 	return nightly.Main(d, args, sandbox.Inside())
 }
 
-// Child must be the first call in main, and in TestMain, of a program that tries systems: it may have been started as a
-// part of a trial, and does not return then.
+// Child must be the first call in main and TestMain of a program that tests real processes. If the
+// program was re-executed as a helper process of a run, Child does not return.
 func Child() {
 	disk.Child()
 	sandbox.Child()
 }
 
-// Defaults of a trial of processes.
+// Defaults for runs with real processes.
 const (
 	nodesDefault    = 3
 	durationDefault = 60 * time.Second
-	// simulatedDuration is short: many seeds find more than a long run.
+	// simulatedDuration is short because many seeds find more bugs than one long run.
 	simulatedDuration = 10 * time.Second
 	clientsDefault    = 12
 	timeoutDefault    = 2 * time.Second
 	pausesDefault     = 60
 )
 
-// test is what the command line asks for.
+// test holds the settings from the command line.
 type test struct {
 	Config
 	version string
@@ -64,19 +64,21 @@ type test struct {
 	flags   *flag.FlagSet
 	// adapterFlags are the names of the flags that the adapter defines.
 	adapterFlags []string
-	// simulated asks for simulated time, where pauses is how often goroutines of nodes are held up.
+	// simulated selects simulated time. pauses controls how often the nodes' goroutines are
+	// delayed.
 	simulated bool
 	pauses    int
 	// typed are the arguments that make this program call NewDriver for the same system.
 	typed []string
-	// self is this program, built for simulated time.
+	// self is the path of this program's simulated build.
 	self   string
 	status io.Writer
 }
 
-// NewDriver returns the driver for a system, in the given version or "" for the installed one. name
-// is the command in front of the flags. This program, started with the arguments typed, must call
-// NewDriver for the same system; in the process of a simulated run, that call does not return.
+// NewDriver returns the driver for a system in the given version, or for the installed one if
+// version is "". name is the command without flags. When started with the arguments typed, this
+// program must call NewDriver for the same system. In the process of a simulated run, that call
+// does not return.
 func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver {
 	if os.Getenv(simulatedVariable) != "" {
 		switch err := runSimulated(a); {
@@ -116,8 +118,8 @@ func (t *test) define(fs *flag.FlagSet) {
 		"allocations, which shows races inside of it; 0 for never")
 }
 
-// prepare gets the system's program, and a place for processes. It is called twice: by what was started by hand, and
-// again inside of that place.
+// prepare fetches the system's executable and enters the sandbox. It runs twice: in the process
+// that the user started, and again inside the sandbox.
 func (t *test) prepare(d *harness.Driver) (err error) {
 	if err := cmp.Or(t.check(), t.chooseWorkloads(&d.Config)); err != nil {
 		return harness.Usagef("%w", err)
@@ -149,7 +151,8 @@ func (t *test) prepare(d *harness.Driver) (err error) {
 	return t.settle(here, &d.Config)
 }
 
-// settle gives the trial its folders. The nodes' data are on the disk of the report, and go with the cell.
+// settle creates the run's directories. The nodes' data is on the same disk as the report and is
+// removed with the sandbox.
 func (t *test) settle(here *sandbox.Sandbox, trial *harness.Config) error {
 	if trial.Out != "" {
 		if err := os.MkdirAll(trial.Out, 0o755); err != nil {
@@ -192,7 +195,7 @@ func (t *test) check() error {
 	return t.checkRead()
 }
 
-// checkRead holds -read against what the adapter knows.
+// checkRead validates -read against the adapter's read modes.
 func (t *test) checkRead() error {
 	if t.Settings.Read == "" {
 		return nil

@@ -11,18 +11,18 @@ import (
 	"ordeal/nemesis"
 )
 
-// Node is a machine as an adapter sees it.
+// Node describes one node to an adapter.
 type Node struct {
-	// ID counts from 1. Name is for people: n1, or what Helper says.
+	// ID starts at 1. Name is the display name, such as n1 or the name of a Helper.
 	ID   int
 	Name string
-	// Role is nemesis.RoleStore, but for helpers.
+	// Role is nemesis.RoleStore, except for helpers.
 	Role nemesis.Role
-	// Dir is the folder for the node's data, an absolute path.
+	// Dir is the absolute path of the node's data directory.
 	Dir string
-	// All are the nodes that the cluster begins with, by id, this one among them.
+	// All lists the cluster's initial nodes in ID order, including this one.
 	All []*Node
-	// Joins says that the node is not one of those that found the cluster: it was let into one that runs.
+	// Joins is set if the node joins a running cluster instead of bootstrapping a new one.
 	Joins    bool
 	Settings Settings
 
@@ -30,22 +30,23 @@ type Node struct {
 	up  func() bool
 }
 
-// Up says whether the node's process runs.
+// Up reports whether the node's process is running.
 func (n *Node) Up() bool { return n.up == nil || n.up() }
 
-// NodeFor returns the node with a network, for tests of adapters.
+// NodeFor returns a copy of n that is attached to net. It is intended for adapter tests.
 func NodeFor(n Node, net network.Network) *Node {
 	n.net = net
 	return &n
 }
 
-// Settings are what the command line says about the system.
+// Settings holds the system's configuration from the command line.
 type Settings struct {
-	// Bin is the path of the system's program, "" if none was given and the adapter can't fetch one.
+	// Bin is the path of the system's executable, or "" if none was given and the adapter cannot
+	// fetch one.
 	Bin string
-	// Args are more arguments for each node.
+	// Args holds additional arguments for each node.
 	Args []string
-	// Read is one of the adapter's ways to read, or "".
+	// Read is one of the adapter's read modes, or "" for the default.
 	Read string
 }
 
@@ -64,18 +65,18 @@ func (s Settings) Program(name, hint string) (string, error) {
 
 // HostPort splits an address that Listen or Addr returned.
 func HostPort(addr string) (host, port string) {
-	host, port, _ = net.SplitHostPort(addr) // a network's addresses have both
+	host, port, _ = net.SplitHostPort(addr) // addresses of a Network are always valid
 	return host, port
 }
 
-// Listen returns the address, host:port, that the node binds for a port that it usually has under this number.
+// Listen returns the host:port that the node must bind for the port with the given default number.
 func (n *Node) Listen(port int) string { return n.net.Listen(n.ID, port) }
 
-// Addr returns the address, host:port, under which others reach that port: what the node advertises, and what clients
-// dial. It may differ from that of Listen: something that can be cut may stand between them.
+// Addr returns the host:port that the node advertises and clients dial for the given port. It
+// differs from Listen if a fault-injecting proxy is in between.
 func (n *Node) Addr(port int) string { return n.net.Addr(n.ID, port) }
 
-// Stores are the nodes that keep data.
+// Stores returns the nodes that store data.
 func (n *Node) Stores() (all []*Node) {
 	for _, m := range n.All {
 		if m.Role == nemesis.RoleStore {
@@ -85,13 +86,13 @@ func (n *Node) Stores() (all []*Node) {
 	return all
 }
 
-// askMax is how long a node may take to say something about itself, such as whether it leads.
+// askMax is the timeout for a status query, such as whether a node is the leader.
 const askMax = 500 * time.Millisecond
 
-// asked calls f with the deadline of a question.
+// asked calls f with the timeout of a status query.
 func asked(f func(context.Context) error) error { return within(askMax, f) }
 
-// askNode calls a method of an adapter for a node, with the deadline of a question.
+// askNode calls an adapter's method for a node, with the timeout of a status query.
 func askNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {
 	ctx, cancel := context.WithTimeout(context.Background(), askMax)
 	defer cancel()

@@ -10,19 +10,21 @@ import (
 	"strings"
 )
 
-// logName matches the names of files into which servers log. Write-ahead logs have such names too, but aren't text.
+// logName matches the names of server log files. It also matches write-ahead logs, which are
+// excluded for being binary.
 var logName = regexp.MustCompile(`\.(log|err|out)$|^LOG$`)
 
 const (
-	// ownLogsMax is how many of a node's log files are kept, ownLogBytesMax how much of the end of each.
+	// ownLogsMax is the number of log files kept per node, and ownLogBytesMax is the number of
+	// trailing bytes kept of each.
 	ownLogsMax     = 16
 	ownLogBytesMax = 4 << 20
 )
 
-// ownLogs returns the last n bytes of the logs that a server has written into its folder, by their paths in it.
+// ownLogs returns the last n bytes of each log file in a server's directory, by relative path.
 func ownLogs(dir string, n int64) map[string][]byte {
 	logs := map[string][]byte{}
-	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // an unreadable file is left out
+	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // unreadable files are skipped
 		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == ownLogsMax {
 			return nil
 		}
@@ -34,19 +36,19 @@ func ownLogs(dir string, n int64) map[string][]byte {
 	return logs
 }
 
-// fileEnd returns the last n bytes of a file, or what can be read of them.
+// fileEnd returns up to the last n bytes of a file, ignoring errors.
 func fileEnd(path string, n int64) []byte {
 	f, err := os.Open(path)
 	if err != nil {
 		return nil
 	}
 	defer f.Close()
-	_, _ = f.Seek(-n, io.SeekEnd) // it fails for a shorter file, which is then read whole
+	_, _ = f.Seek(-n, io.SeekEnd) // fails for a shorter file, which is read in full
 	text, _ := io.ReadAll(io.LimitReader(f, n))
 	return text
 }
 
-// keepOwnLogs copies a node's own logs to a folder, in place of those of an earlier trial.
+// keepOwnLogs copies a server's log files to a directory, replacing those of an earlier run.
 func keepOwnLogs(dir, to string) error {
 	if err := os.RemoveAll(to); err != nil {
 		return err

@@ -12,7 +12,7 @@ import (
 	"ordeal/world"
 )
 
-// machine is a node with its power switch, disk and clock. Its methods may be called from any goroutine.
+// machine controls a node's process, power, disk and clock. It is safe for concurrent use.
 type machine struct {
 	*Node
 	adapter Adapter
@@ -21,32 +21,34 @@ type machine struct {
 	mu       sync.Mutex
 	computer computer
 	run      *processRun
-	// ahead is by how much the machine's clock is ahead of the true one, in this life and the next.
+	// ahead is the clock's offset from the true time. It persists across restarts.
 	ahead time.Duration
-	// out says that the node is no member now.
+	// out is set while the node is removed from the cluster.
 	out bool
-	// gone says that the trial is over: nothing starts any more.
+	// gone is set when the run is over, and prevents restarts.
 	gone bool
 
-	// ended is nil if the node has served since its process last ended by itself. It is written while mu may be held.
+	// ended is nil if the node has served since its last unexpected exit. It is atomic because it
+	// is written while another goroutine may hold mu.
 	ended atomic.Pointer[exits]
-	// paused says that a fault has stopped the node's processes.
+	// paused is set while a fault has stopped the node's processes.
 	paused atomic.Bool
 }
 
-// processRun is one run of a node's process.
+// processRun is one incarnation of a node's process.
 type processRun struct {
 	program
-	// ended is closed when the process has ended; how then says how.
+	// ended is closed when the process has exited, after how is set to its status.
 	ended  chan struct{}
 	how    string
 	killed atomic.Bool
 }
 
-// killMax is how long a killed process may take to end. One that waits for a disk can't be killed before that answers.
+// killMax is how long a killed process may take to exit. A process that is blocked on disk I/O
+// cannot be killed until the I/O completes.
 const killMax = 10 * time.Second
 
-// start starts the node's process if none runs.
+// start starts the node's process unless it is running.
 func (m *machine) start() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -80,7 +82,7 @@ func (m *machine) launch() error {
 	return nil
 }
 
-// exits says how the process has ended by itself since the node last served.
+// exits returns the unexpected exits since the node last served.
 func (m *machine) exits() exits {
 	if e := m.ended.Load(); e != nil {
 		return *e
@@ -88,7 +90,7 @@ func (m *machine) exits() exits {
 	return exits{}
 }
 
-// runs says whether the process lives. The lock is held.
+// runs reports whether the process is running. m.mu must be held.
 func (m *machine) runs() bool {
 	if m.run == nil {
 		return false
@@ -101,7 +103,7 @@ func (m *machine) runs() bool {
 	}
 }
 
-// running returns the process if it lives. The lock is held.
+// running returns the running process, or nil. m.mu must be held.
 func (m *machine) running() program {
 	if m.runs() {
 		return m.run.program
@@ -109,14 +111,14 @@ func (m *machine) running() program {
 	return nil
 }
 
-// up says whether the process lives.
+// up reports whether the process is running.
 func (m *machine) up() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.runs()
 }
 
-// died says how a process that nobody killed has ended, "" if none has.
+// died returns the exit status if the process exited without being killed, and "" otherwise.
 func (m *machine) died() string {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -135,7 +137,7 @@ func (m *machine) signal(s syscall.Signal) {
 	}
 }
 
-// kill ends the node's processes. What they have written stays, synced or not.
+// kill kills the node's processes. Their writes are preserved, whether synced or not.
 func (m *machine) kill() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -160,8 +162,8 @@ func (m *machine) end() error {
 	}
 }
 
-// cutPower stops the node in its tracks: from now on nothing that it does reaches its disk. acked returns when a client of
-// it last heard that something was written.
+// cutPower freezes the node so that none of its further writes reach the disk. acked returns the
+// time at which a client last received an acknowledgment of a write.
 func (m *machine) cutPower(acked func() time.Time) {
 	m.mu.Lock()
 	p := m.running()
@@ -169,7 +171,7 @@ func (m *machine) cutPower(acked func() time.Time) {
 	m.computer.cutPower(p, acked)
 }
 
-// settle ends a node without power, and takes back what it had not synced.
+// settle kills a node whose power was cut, and reverts its unsynced writes.
 func (m *machine) settle() (nemesis.LostWrites, error) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -186,14 +188,15 @@ func (m *machine) injectDiskFault(f world.DiskFault) {
 	m.computer.injectDiskFault(f)
 }
 
-// healDisk ends the trouble, and says how often processes have met it.
+// healDisk clears the disk fault and returns the number of calls that it affected.
 func (m *machine) healDisk() uint64 {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.computer.heal()
 }
 
-// setRemoved says that the node was removed from the members, or that it comes back as a new one.
+// setRemoved records that the node was removed from the cluster, or that it rejoins as a new
+// member.
 func (m *machine) setRemoved(out bool) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
@@ -206,7 +209,7 @@ func (m *machine) isRemoved() bool {
 	return m.out
 }
 
-// wipe takes away all that the node has stored. It must not run.
+// wipe deletes all of the node's data. The node must not be running.
 func (m *machine) wipe() error { return m.computer.wipe() }
 
 // jump moves the node's clock.
@@ -217,7 +220,7 @@ func (m *machine) jump(by time.Duration) error {
 	return m.computer.setClock(m.running(), m.ahead)
 }
 
-// retire ends the node for good.
+// retire stops the node permanently.
 func (m *machine) retire() error {
 	m.mu.Lock()
 	defer m.mu.Unlock()

@@ -21,8 +21,8 @@ import (
 	"ordeal/workloads"
 )
 
-// The test's program is three things: the test, the command that a person would type, and the system that is tried. The
-// variables say which.
+// The test binary acts as the test, the user's command or the system under test, depending on these
+// environment variables.
 const (
 	serverVariable = "PROCESS_TEST_SERVER"
 	trialVariable  = "PROCESS_TEST_TRIAL"
@@ -44,7 +44,7 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// request and answer are the protocol of a store of one node: one JSON object a line.
+// request is a request to a single-node store. The protocol has one JSON object per line.
 type request struct {
 	Do, Key, Value string
 	Old            workloads.Value
@@ -55,8 +55,8 @@ type answer struct {
 	Swapped bool
 }
 
-// serve runs the store until it is killed. It answers once the operation is in its log and, unless the mode is "hasty",
-// on its disk.
+// serve runs the store until it is killed. It responds after appending the operation to its log
+// and, unless the mode is "hasty", syncing it.
 func serve(mode, listen, path string) {
 	if mode == "broken" {
 		fmt.Println("no licence")
@@ -71,7 +71,7 @@ func serve(mode, listen, path string) {
 	for old := json.NewDecoder(log); ; {
 		var r request
 		if old.Decode(&r) != nil {
-			break // the end, or half a record
+			break // EOF or a torn record
 		}
 		apply(data, r)
 	}
@@ -104,9 +104,9 @@ func serve(mode, listen, path string) {
 				}
 				mu.Unlock()
 				if err != nil {
-					os.Exit(1) // nobody knows what is on the disk now
+					os.Exit(1) // the state of the log is unknown
 				}
-				_ = json.NewEncoder(conn).Encode(a) // who is gone needs no answer
+				_ = json.NewEncoder(conn).Encode(a) // the client may have disconnected
 			}
 		}()
 	}
@@ -134,7 +134,7 @@ func apply(data map[string]workloads.Value, r request) (a answer) {
 	return a
 }
 
-// adapter starts the test's program as the store.
+// adapter starts the test binary as the store.
 type adapter struct{ mode string }
 
 const port = 4000
@@ -186,7 +186,7 @@ func (c *client) ask(ctx context.Context, r request) (a answer, err error) {
 		c.in = json.NewDecoder(c.conn)
 	}
 	due, _ := ctx.Deadline()
-	_ = c.conn.SetDeadline(due) // the call says so
+	_ = c.conn.SetDeadline(due) // the request fails in that case
 	if err = json.NewEncoder(c.conn).Encode(r); err == nil {
 		err = c.in.Decode(&a)
 	}
@@ -216,7 +216,7 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 	return workloads.Swap{Swapped: a.Swapped, Seen: &a.Value}, err
 }
 
-// trial runs the command that a person would type.
+// trial runs the command as a user would.
 func trial(t *testing.T, mode string, arguments ...string) (code int, output, out string) {
 	t.Helper()
 	out = t.TempDir()
@@ -229,7 +229,8 @@ func trial(t *testing.T, mode string, arguments ...string) (code int, output, ou
 	return cmd.ProcessState.ExitCode(), string(text), out
 }
 
-// A store that syncs before it answers keeps its promises through power losses, and one that does not is found out.
+// TestPowerLossesTell checks that a store that syncs before responding survives power losses, and
+// that one that does not sync fails.
 func TestPowerLossesTell(t *testing.T) {
 	t.Parallel()
 	faults := filepath.Join(t.TempDir(), "faults")
@@ -258,7 +259,7 @@ func TestPowerLossesTell(t *testing.T) {
 	}
 }
 
-// evidence runs one fault, and returns what the summary says of it.
+// evidence runs one fault and returns its evidence from the summary.
 func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 	t.Helper()
 	faults := filepath.Join(t.TempDir(), "faults")
@@ -273,8 +274,8 @@ func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 	return s.Faults[0].Evidence
 }
 
-// An aimed crash loses only what was not acknowledged, and the node is started again each time. The store renames and
-// takes snapshots only on an admin command.
+// TestAimedCrashes checks that an aimed crash loses only unacknowledged writes and that the node
+// restarts each time. The store renames files and takes snapshots only on an admin command.
 func TestAimedCrashes(t *testing.T) {
 	t.Parallel()
 	for event, want := range map[string]string{
@@ -288,7 +289,7 @@ func TestAimedCrashes(t *testing.T) {
 	}
 }
 
-// A jump counts only if the server sees it.
+// TestClockJumpBehindShell checks that a jump takes effect only if the server observes it.
 func TestClockJumpBehindShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
@@ -296,7 +297,7 @@ func TestClockJumpBehindShell(t *testing.T) {
 	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server saw the jump")
 }
 
-// What went wrong is said in words that help.
+// TestMistakes checks the messages for invalid flags.
 func TestMistakes(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]string{
@@ -311,7 +312,8 @@ func TestMistakes(t *testing.T) {
 	}
 }
 
-// A system that does not come up is not waited for, and its last words are shown.
+// TestNodeThatDiesAtOnce checks that a node that exits at startup ends the run early and that its
+// last output is shown.
 func TestNodeThatDiesAtOnce(t *testing.T) {
 	t.Parallel()
 	code, text, _ := trial(t, "broken", "-nemesis=none", "-duration=1s")

@@ -10,13 +10,13 @@ import (
 	"ordeal/world"
 )
 
-// Digests is an adapter whose nodes can tell all that they keep, as a hash or a revision: once clients have ended, those of
-// all stores must be the same.
+// Digests is implemented by an adapter whose nodes can summarize their data as a hash or revision.
+// After the clients stop, the digests of all stores must converge.
 type Digests interface {
 	Digest(ctx context.Context, n *Node) (string, error)
 }
 
-// replicasMax is how long replicas may take to be the same at the end.
+// replicasMax is how long the replicas may take to converge.
 const replicasMax = 5 * time.Second
 
 // CompareReplicas implements harness.Replicated.
@@ -38,7 +38,7 @@ func (s *System) CompareReplicas(world.Proc) (differ string) {
 		case failed == nil && len(slices.Compact(digests)) == 1:
 			return ""
 		case failed != nil && late:
-			return "" // a node that can't be read is noticed elsewhere
+			return "" // unreadable nodes are reported elsewhere
 		case late:
 			return strings.Join(named, ", ")
 		}

@@ -5,10 +5,10 @@ import (
 	"ordeal/world"
 )
 
-// theRegion is what a report calls the whole system, which is one group for all that is known.
+// theRegion is the region ID that reports use for the whole system, which is treated as one group.
 const theRegion = 1
 
-// AddToReport implements harness.Teller: it adds who led when, and what the nodes have printed.
+// AddToReport implements harness.Reporter. It adds the history of leaders and the nodes' logs.
 func (s *System) AddToReport(page *report.Data) {
 	if s.leaders != nil {
 		page.Ranges = []report.Range{{Region: theRegion, To: report.Open}}

@@ -24,10 +24,10 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// simulator makes trials in simulated time, each in a world of its own.
+// simulator performs runs in simulated time, each in its own world.
 type simulator struct {
 	Config
-	// program is this one, built for simulated time, and args are what its user typed in front of the flags.
+	// program is this program's simulated build, and args are the arguments that precede the flags.
 	program string
 	args    []string
 	here    *sandbox.Sandbox
@@ -35,22 +35,23 @@ type simulator struct {
 	pauses int
 }
 
-// Files in the folder where a simulated trial starts.
+// Files in the working directory of a simulated run.
 const (
 	trialFile   = "trial.json"
 	trialFolder = "report"
 	dataFolder  = "data"
 )
 
-// trialMax is how much simulated time a trial may take beside that for its faults.
+// trialMax is the simulated time that a run may take in addition to its fault phase.
 const trialMax = 10 * time.Minute
 
-// judgeMax is how much real time the trial may take for one turn: it judges in the last.
+// judgeMax is the real time that the harness process may take for one turn. Its last turn checks
+// the history.
 const judgeMax = 10 * time.Minute
 
-// Run implements harness.Executor. A process can see its folder by its name, and what it
-// allocates for that decides where its memory lies. So the same plan always has the same folder, and nothing in it depends
-// on where its files end up.
+// Run implements harness.Executor. A process can observe the name of its directory, and the
+// resulting allocations affect its memory layout. For determinism, the same plan therefore always
+// runs in the same directory, regardless of the output directory.
 func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary, error) {
 	began, p := time.Now(), s.plan(t)
 	plan, err := json.Marshal(p)
@@ -94,7 +95,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 	return r, errors.Join(os.Rename(filepath.Join(dir, harness.EventsFile), filepath.Join(report, harness.EventsFile)), s.keep(report, t, r))
 }
 
-// play lets the trial run to its end. If the run has no summary, play returns the reason.
+// play runs the simulation to completion. If the run has no summary, play returns the reason.
 func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan, dir string) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
@@ -116,9 +117,10 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 	return "", err
 }
 
-// enter makes the trial's folder, with its plan. It lies in the user's cache, on a disk, and never below that for reports: a
-// process can ask the kernel for its real path. If the same trial is under way, enter waits for its end; what killed ones
-// have left was removed when the cell began.
+// enter creates the run's directory and writes the plan to it. The directory is in the user's cache
+// and never under the output directory, because a process can query its real path. If an identical
+// run is in progress, enter waits for it. Directories of killed runs were removed when the sandbox
+// started.
 func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end func(), err error) {
 	trials, err := toolchain.CacheFolder("trials")
 	if err != nil {
@@ -134,28 +136,28 @@ func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end fun
 		return "", nil, err
 	}
 	end = func() {
-		if os.RemoveAll(dir) == nil { // what is left goes with the cell
-			_ = s.here.Removed(dir) // else the same trial can't be made elsewhere while the cell ends
+		if os.RemoveAll(dir) == nil { // otherwise the sandbox removes it
+			_ = s.here.Removed(dir) // so that another sandbox can reuse the path
 		}
 	}
 	return dir, end, errors.Join(s.here.RemoveAtEnd(dir), os.WriteFile(filepath.Join(dir, trialFile), plan, 0o644),
 		os.Mkdir(filepath.Join(dir, dataFolder), 0o755))
 }
 
-// enterEvery is how often a trial looks whether the same one has ended.
+// enterEvery is the polling interval while an identical run is in progress.
 const enterEvery = 100 * time.Millisecond
 
-// What the process of a run prints: doneLine last if it has written a summary, and usagePrefix in
-// front of a usage error.
+// A run's process prints doneLine last if it has written a summary, and usagePrefix before a usage
+// error.
 const doneLine, usagePrefix = "done\n", "usage: "
 
-// What stands in a simulated trial's report until it has ended.
+// Placeholders in a simulated run's report, which are replaced after the run.
 const (
 	againHere = "ORDEAL-REPLAY-COMMAND"
 	traceHere = "ORDEAL-TRACE-HASH"
 )
 
-// keep moves the trial's files to where they are wanted.
+// keep moves the run's files to the output directory.
 func (s *simulator) keep(dir string, t harness.Config, r *harness.Summary) error {
 	page := filepath.Join(dir, harness.ReportFile)
 	text, err := os.ReadFile(page)
@@ -181,7 +183,7 @@ func (s *simulator) keep(dir string, t harness.Config, r *harness.Summary) error
 	return nil
 }
 
-// move moves a file, also to another disk.
+// move moves a file, copying it if it is on another file system.
 func move(from, to string) error {
 	if os.Rename(from, to) == nil {
 		return nil
@@ -193,15 +195,15 @@ func move(from, to string) error {
 	return os.WriteFile(to, text, 0o644)
 }
 
-// simulationHost does what the trial asks for.
+// simulationHost serves the requests of the harness process.
 type simulationHost struct {
 	*simulator
 	world *simproc.World
-	nodes []*simproc.Node // by id, from 1
+	nodes []*simproc.Node // indexed by ID-1
 	trial *simproc.Node
-	// port is where the trial hears news.
+	// port is the harness process's port for responses and notifications.
 	port int
-	// seed is what the trial draws from.
+	// seed seeds the harness process's random numbers.
 	seed uint64
 }
 
@@ -237,7 +239,7 @@ func (h *simulationHost) tell(r response) {
 	h.trial.Tell(h.port, b)
 }
 
-// node returns a node by its id; that of the clients is the trial's.
+// node returns the node with the given ID. Clients run on the harness's node.
 func (h *simulationHost) node(id int) *simproc.Node {
 	if id == int(clientsNode) {
 		return h.trial
@@ -288,7 +290,7 @@ func (h *simulationHost) do(r request, a *response) error {
 	return nil
 }
 
-// outputOf passes on what a node prints.
+// outputOf forwards a node's output to the harness process.
 type outputOf struct {
 	host *simulationHost
 	node int

@@ -20,7 +20,7 @@ func TestOldBuildsAreRemoved(t *testing.T) {
 		return path
 	}
 	const day = 24 * time.Hour
-	other := build("v1", 100*day) // not for simulated time
+	other := build("v1", 100*day) // not a simulated build
 	for i := range buildsKept - 1 {
 		build(fmt.Sprint("v1-simulated-", i), time.Duration(i)*time.Minute)
 	}
@@ -39,7 +39,7 @@ type versioned struct{ Adapter }
 func (versioned) Newest() string                    { return "v1" }
 func (versioned) Program(string) (GoProgram, error) { return GoProgram{}, nil }
 
-// A build that is in use is no old one, however long ago it was made.
+// TestBuildIsMarkedAsUsed checks that using a cached build updates its modification time.
 func TestBuildIsMarkedAsUsed(t *testing.T) {
 	t.Setenv("XDG_CACHE_HOME", t.TempDir())
 	c := test{Config: Config{Adapter: versioned{}}}

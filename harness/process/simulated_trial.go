@@ -10,10 +10,10 @@ import (
 	"ordeal/harness/internal/network"
 )
 
-// simulatedVariable tells this program that it is a trial in a simulation.
+// simulatedVariable is set if this program runs as the harness process of a simulation.
 const simulatedVariable = "ORDEAL_SIMULATED"
 
-// trialPlan is what a simulated trial is told of the command line. Two that are alike make the same run.
+// trialPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
 type trialPlan struct {
 	harness.Config
 	Settings Settings
@@ -22,11 +22,11 @@ type trialPlan struct {
 	Pauses   int
 }
 
-// worldSeed is what everything but the faults is drawn from.
+// worldSeed returns the seed for all randomness except the fault schedule.
 func (p trialPlan) worldSeed() uint64 { return harness.WorldSeed(p.Seed, p.SecondSeed) }
 
 func (s *simulator) plan(t harness.Config) trialPlan {
-	t.Options = nil // the other fields have their values, however the flags were typed
+	t.Options = nil // the other fields hold the parsed values
 	return trialPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
 }
 

@@ -16,29 +16,29 @@ import (
 	"ordeal/world"
 )
 
-// In a simulated trial the trial itself is one of the simulated processes: its clients, faults and waits live in the same
-// simulated time as the nodes. Where a trial in wall time starts, kills and cuts off processes of this machine, it asks the
-// simulation to, by datagrams to simproc.HostAddr.
+// In a simulated run, the harness is itself a simulated process, so its clients, faults and timers
+// share the nodes' simulated time. Instead of starting, killing and partitioning local processes,
+// it sends requests to the simulation as datagrams to simproc.HostAddr.
 
-// request is what the trial asks for.
+// request is a request from the harness process to the simulation.
 type request struct {
 	ID   uint64
 	Do   string
 	Node int
-	// Start has the command.
+	// Path, Args, Env and Dir specify the command to start.
 	Path      string
 	Args, Env []string
 	Dir       string
 	Signal    int
-	// A link is that from Node to To.
+	// To is the destination of the link from Node.
 	To   int
 	Link world.Link
 	Disk world.DiskFault
-	// Ahead is by how much the wall clock is ahead.
+	// Ahead is the offset of the wall clock.
 	Ahead time.Duration
 }
 
-// What can be asked for.
+// Request types.
 const (
 	doStart    = "start"
 	doSignal   = "signal"
@@ -50,21 +50,22 @@ const (
 	doCount    = "count"
 )
 
-// response answers the request with the same ID. Those without are news of a node: it has printed something, or ended.
+// response is the response to the request with the same ID. Without an ID, it is a notification of
+// a node's output or exit.
 type response struct {
 	ID  uint64 `json:",omitempty"`
 	Err string `json:",omitempty"`
-	// Unsupported says that the simulation can't do this for anybody.
+	// Unsupported is set if the simulation does not support the request.
 	Unsupported bool `json:",omitempty"`
 	Counts      world.LinkEffects
-	// Lost is how many writes a loss of power took.
+	// Lost is the number of writes lost in a power cut.
 	Lost   int    `json:",omitempty"`
 	Node   int    `json:",omitempty"`
 	Output []byte `json:",omitempty"`
 	Ended  string `json:",omitempty"`
 }
 
-// simulation is the trial's connection to the simulation.
+// simulation is the harness process's connection to the simulation.
 type simulation struct {
 	conn net.Conn
 
@@ -118,7 +119,7 @@ func (s *simulation) receive() {
 	}
 }
 
-// ask sends a request and waits for its answer, which takes about a simulated millisecond.
+// ask sends a request and waits for the response, which takes about a simulated millisecond.
 func (s *simulation) ask(r request) (response, error) {
 	answer := make(chan response, 1)
 	s.mu.Lock()
@@ -143,11 +144,11 @@ func (s *simulation) ask(r request) (response, error) {
 	return a, nil
 }
 
-// drawAnew has all chance in this process follow from the seed, whatever was drawn before. So trials that differ in how they
-// end, or in later faults, begin alike.
+// drawAnew resets all randomness in this process from the seed. Runs that differ only in their
+// ending or in later faults therefore start identically.
 func (s *simulation) drawAnew() {
 	if s != nil {
-		_, _ = s.ask(request{Do: doDraw}) // it can't fail
+		_, _ = s.ask(request{Do: doDraw}) // cannot fail
 	}
 }
 
@@ -156,7 +157,8 @@ type simulatedComputer struct {
 	*simulation
 	node *Node
 	log  *journal
-	// diskFault is the current fault of the disk, lost what the last loss of power took.
+	// diskFault is the disk's current fault, and lost is the number of writes lost in the last
+	// power cut.
 	diskFault world.DiskFault
 	lost      int
 }
@@ -186,10 +188,12 @@ func (c *simulatedComputer) start(cmd *exec.Cmd) (program, error) {
 func (p *simulatedProgram) wait() string { return <-p.ended }
 
 func (p *simulatedProgram) signal(s syscall.Signal) {
-	_, _ = p.ask(request{Do: doSignal, Node: p.node, Signal: int(s)}) // a process that has ended gets none
+	// no effect if the process has exited
+	_, _ = p.ask(request{Do: doSignal, Node: p.node, Signal: int(s)})
 }
 
-// cutPower makes syncs slow first, as localComputer does: a write that is acknowledged meanwhile and was not synced is lost.
+// cutPower first slows down syncs, as localComputer does, so that a write that is acknowledged
+// without a sync is lost.
 func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 	c.lost = 0
 	if p == nil {
@@ -199,7 +203,7 @@ func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 	slow := time.Now()
 	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastLook) {
 	}
-	a, _ := c.ask(request{Do: doCutPower, Node: c.node.ID}) // it can't fail
+	a, _ := c.ask(request{Do: doCutPower, Node: c.node.ID}) // cannot fail
 	c.lost = a.Lost
 }
 
@@ -209,7 +213,7 @@ func (c *simulatedComputer) settle() (nemesis.LostWrites, error) {
 }
 
 func (c *simulatedComputer) setDisk(f world.DiskFault) {
-	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID, Disk: f}) // it can't fail
+	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID, Disk: f}) // cannot fail
 }
 
 func (c *simulatedComputer) injectDiskFault(f world.DiskFault) {
@@ -217,7 +221,7 @@ func (c *simulatedComputer) injectDiskFault(f world.DiskFault) {
 	c.setDisk(f)
 }
 
-// heal can't tell what the process met, but that there was trouble.
+// heal returns 1 if the disk had a fault, because the simulation does not count the affected calls.
 func (c *simulatedComputer) heal() (touched uint64) {
 	if c.diskFault != (world.DiskFault{}) {
 		touched = 1
@@ -235,7 +239,7 @@ func (c *simulatedComputer) setClock(_ program, ahead time.Duration) error {
 
 func (*simulatedComputer) close() {}
 
-// simulatedNetwork is that of the simulation.
+// simulatedNetwork implements network.Network in the simulation.
 type simulatedNetwork struct{ *simulation }
 
 func (simulatedNetwork) Listen(node, port int) string {
@@ -257,7 +261,7 @@ func (n simulatedNetwork) Set(from, to int, l world.Link) error {
 func (n simulatedNetwork) Done() world.LinkEffects {
 	a, err := n.ask(request{Do: doCount})
 	if err != nil {
-		panic(err) // there is no way for this to fail
+		panic(err) // cannot fail
 	}
 	return a.Counts
 }

@@ -19,28 +19,29 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// Config says how a system is run.
+// Config specifies how a system is run.
 type Config struct {
 	Adapter  Adapter
 	Settings Settings
-	// Nodes is how many keep data.
+	// Nodes is the number of data nodes.
 	Nodes int
-	// Network makes the network of a trial. Without Disks a power loss takes nothing, without Clocks none jump.
+	// Network creates the network for a run. Disks enables disk faults and the loss of unsynced
+	// writes, and Clocks enables clock jumps.
 	Network func() (network.Network, error)
 	Disks   bool
 	Clocks  bool
-	// simulation is nil in wall time.
+	// simulation is nil in real time.
 	simulation *simulation
-	// Timeout bounds one request of a client.
+	// Timeout bounds each client request.
 	Timeout time.Duration
-	// dry starts no process: the system is only asked which faults it can suffer.
+	// dry starts no processes. It is used to list the supported faults.
 	dry bool
-	// Stopped, if not nil, is called when all nodes have ended.
+	// Stopped, if not nil, is called after all nodes have exited.
 	Stopped func()
 }
 
-// System is a harness.System whose nodes are processes. It is a nemesis.Target itself, with the powers of its machines
-// and of its adapter.
+// System is a harness.System whose nodes are processes. It implements nemesis.Target, with the
+// capabilities of its machines and its adapter.
 type System struct {
 	cfg      Config
 	net      network.Network
@@ -49,14 +50,15 @@ type System struct {
 	links    *links
 	leaders  *leaders
 	ready    atomic.Bool
-	// lastAck is when a client last heard that something was written, as time.Time.UnixNano has it.
+	// lastAck is the time at which a client last received an acknowledgment of a write, in Unix
+	// nanoseconds.
 	lastAck atomic.Int64
-	// powerLost says that a node has lost power in this trial.
+	// powerLost is set once any node has lost power in this run.
 	powerLost atomic.Bool
 	aimed     *aimedCrashes
-	// out is the trial's folder, "" if it has none.
+	// out is the run's directory, or "".
 	out string
-	// isSetUp says that the adapter's Setup has succeeded.
+	// isSetUp is set once the adapter's Setup has succeeded.
 	isSetUp bool
 }
 
@@ -72,12 +74,12 @@ var _ interface {
 	nemesis.Target
 } = (*System)(nil)
 
-// Start implements harness.System: it starts all nodes.
+// Start implements harness.System. It starts all nodes.
 func (s *System) Start(room *harness.Testbed) error {
 	if room.Dir == "" {
 		return fmt.Errorf("processes live in wall time, and have no simulated one: %w", errors.ErrUnsupported)
 	}
-	s.net, s.nodes, s.leaders = nil, nil, nil // those of the trial before have ended
+	s.net, s.nodes, s.leaders = nil, nil, nil // the previous run's nodes have exited
 	net, err := s.cfg.Network()
 	if err != nil {
 		return fmt.Errorf("the nodes' network: %w", err)
@@ -108,7 +110,7 @@ func (s *System) Start(room *harness.Testbed) error {
 	return nil
 }
 
-// plan names the nodes and gives them folders.
+// plan assigns names and directories to the nodes.
 func (s *System) plan(dir string) []*Node {
 	var all []*Node
 	add := func(name string, role nemesis.Role) {
@@ -148,7 +150,7 @@ func (s *System) machine(n *Node, logs string, now func() world.Time) (*machine,
 	return m, err
 }
 
-// Ready implements harness.Ready: every node must answer.
+// Ready implements harness.Ready. It returns nil once every node responds.
 func (s *System) Ready(world.Proc) error {
 	for _, m := range s.nodes {
 		if m.died() != "" && !s.ready.Load() {
@@ -173,14 +175,14 @@ func (s *System) Ready(world.Proc) error {
 	return nil
 }
 
-// readyKey is read to see whether a node answers. No workload writes it.
+// readyKey is read to check that a node responds. No workload writes it.
 const readyKey = "ordeal-ready"
 
-// serves asks a node whether it is ready.
+// serves returns nil if the node is ready.
 func (s *System) serves(m *machine) error {
 	before := m.ended.Load()
 	err := s.askReady(m)
-	if err == nil && m.up() { // its clients may have asked another node
+	if err == nil && m.up() { // the client may have used another node
 		m.ended.CompareAndSwap(before, nil)
 	}
 	return err
@@ -204,8 +206,8 @@ func (s *System) askReady(m *machine) error {
 	})
 }
 
-// Client implements harness.System. Client i asks store i, counted round. Of a Native adapter every second client is one
-// of Dial, if that can run the workload.
+// Client implements harness.System. Clients are assigned to stores round-robin. For a Native
+// adapter, every second client comes from Dial, provided that it supports the workload.
 func (s *System) Client(p world.Proc, i int) workloads.KV {
 	n, native := s.cfg.Adapter.(Native)
 	if native && i%2 == 0 {
@@ -230,7 +232,7 @@ func (s *System) Isolation() txn.Level {
 	return txn.StrictSerializable
 }
 
-// promised is when a client last heard that something was written.
+// promised returns the time at which a client last received an acknowledgment of a write.
 func (s *System) promised() time.Time { return time.Unix(0, s.lastAck.Load()) }
 
 func (s *System) stores() (all []*machine) {
@@ -242,7 +244,7 @@ func (s *System) stores() (all []*machine) {
 	return all
 }
 
-// Stop implements harness.Stopper: it ends all nodes.
+// Stop implements harness.Stopper. It kills all nodes.
 func (s *System) Stop() error {
 	var errs []error
 	if s.leaders != nil {

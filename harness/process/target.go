@@ -13,7 +13,7 @@ import (
 	"ordeal/world"
 )
 
-// clientsNode is the node that stands for all clients: they dial from one place.
+// clientsNode is the node ID that all clients share.
 const clientsNode world.NodeID = network.Clients
 
 // Nodes implements nemesis.Target.
@@ -24,7 +24,7 @@ func (s *System) Nodes() (all []nemesis.Node) {
 	return append(all, nemesis.Node{ID: clientsNode, Name: "clients", Role: nemesis.RoleClient})
 }
 
-// node returns a machine by its id, which must be one of Nodes.
+// node returns the machine with the given ID, which must be valid.
 func (s *System) node(id world.NodeID) *machine {
 	if id < 1 || int(id) > len(s.nodes) {
 		panic(fmt.Sprintf("process: there is no node %d", id))
@@ -32,7 +32,7 @@ func (s *System) node(id world.NodeID) *machine {
 	return s.nodes[id-1]
 }
 
-// Up implements nemesis.Target. A process that has ended by itself is not up.
+// Up implements nemesis.Target. A node whose process has exited is not up.
 func (s *System) Up(id world.NodeID) bool { return id == clientsNode || s.node(id).up() }
 
 // Crash implements nemesis.Target.
@@ -49,8 +49,8 @@ func (s *System) Restart(id world.NodeID) error {
 	return m.start()
 }
 
-// Unwrap says where nemesis.As looks for powers: those of the machines as far as this computer allows them, and those
-// of the adapter.
+// Unwrap returns the values in which nemesis.As searches for capabilities: those that this machine
+// supports, and those of the adapter.
 func (s *System) Unwrap() []any {
 	parts := []any{processes{s}}
 	if _, plain := s.net.(*network.NoFaults); !plain {
@@ -77,7 +77,7 @@ func (manyRuns) ManyRuns() {}
 
 type processes struct{ sys *System }
 
-// Blackout implements nemesis.Blackouts. All have stopped before the first is ended.
+// Blackout implements nemesis.Blackouts. All nodes are frozen before the first is killed.
 func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs error) {
 	s.sys.powerLost.Store(true)
 	var all sync.WaitGroup
@@ -119,7 +119,8 @@ func (s processes) ElectionMax() time.Duration {
 	return electionUsual
 }
 
-// electionUsual is within which time systems elect a leader that do not say.
+// electionUsual is the maximum election time that is assumed if the adapter does not implement
+// Pace.
 const electionUsual = 2 * time.Second
 
 // Pause implements nemesis.Pauses.
@@ -129,7 +130,8 @@ func (s processes) Pause(id world.NodeID) error {
 	return nil
 }
 
-// Resume implements nemesis.Pauses. Nobody knows what waited; clients notice.
+// Resume implements nemesis.Pauses. It returns the number of running nodes, because the number of
+// queued messages is unknown.
 func (s processes) Resume() (waiting uint64) {
 	for _, m := range s.sys.nodes {
 		if m.paused.Store(false); m.up() {

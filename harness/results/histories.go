@@ -11,11 +11,11 @@ import (
 	"ordeal/harness"
 )
 
-// headMax is how much of a page is read for its title, in bytes.
+// headMax is the number of bytes of a page that are searched for its title.
 const headMax = 4 << 10
 
-// readPage returns what the page of a folder says of a history that `ordeal check` has judged. alone is false if it is
-// not that: the pages of our own runs have a summary beside them.
+// readPage describes a history checked by `ordeal check`, based on the report in a directory. alone
+// is false for any other directory, including that of a run, which has a summary.
 func readPage(dir fs.FS, name string) (run Run, alone bool) {
 	if _, err := fs.Stat(dir, path.Join(name, harness.SummaryFile)); err == nil {
 		return Run{}, false
@@ -29,10 +29,10 @@ func readPage(dir fs.FS, name string) (run Run, alone bool) {
 	if err != nil {
 		return Run{}, false
 	}
-	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // a page that can't be read has no title
+	head, _ := io.ReadAll(io.LimitReader(f, headMax)) // an unreadable page has no title
 	_, title, _ := strings.Cut(string(head), "<title>")
 	title, _, _ = strings.Cut(title, "</title>")
-	// The title is: verdict · what it was judged as · the file · Ordeal.
+	// The title has the form: verdict · model · file · Ordeal.
 	parts := strings.Split(html.UnescapeString(title), " · ")
 	if len(parts) < 4 || parts[len(parts)-1] != "Ordeal" {
 		return Run{}, false

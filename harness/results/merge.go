@@ -17,17 +17,18 @@ import (
 	"ordeal/harness"
 )
 
-// shardDepthMax is how many directories may lie above that of a shard. Downloaded artifacts and
-// copies from other machines add one or two.
+// shardDepthMax is the maximum nesting depth of a shard's directory. Downloaded artifacts and
+// copies from other machines add one or two levels.
 const shardDepthMax = 3
 
 // Report is the merged result of the shards of a nightly run.
 type Report struct {
-	// Shards has an entry for each shard, by index. Of a missing shard, only Index and Status may be set.
+	// Shards has an entry for each shard, by index. For a missing shard, only Index and Status may
+	// be set.
 	Shards []*Shard
 	// Flags is the command line of the runs.
 	Flags string
-	// Nights are the latest nights, the current one last, with the runs of all shards.
+	// Nights lists the latest sessions, oldest first, with the runs of all shards.
 	Nights []Night
 	Tally  harness.Tally
 	States map[string]string
@@ -40,7 +41,7 @@ type Report struct {
 func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 	_ = fs.WalkDir(fsys, ".", func(name string, e fs.DirEntry, err error) error {
 		if err != nil || e.Type().IsRegular() {
-			return nil // a directory that cannot be read, such as lost+found, has no shard
+			return nil // skip unreadable directories such as lost+found
 		}
 		_, notShard := fs.Stat(fsys, path.Join(name, StateFile))
 		if notShard == nil {
@@ -58,8 +59,8 @@ func FindShards(fsys fs.FS) (shards []*Shard, problems []error) {
 	return shards, problems
 }
 
-// Merge combines shards. It leaves out, with an error for each, those that belong to another
-// nightly run than the first, and those that repeat an index. The report is nil without shards.
+// Merge combines shards. It skips, with an error for each, those that belong to a different nightly
+// run than the first and those with a duplicate index. The report is nil if there are no shards.
 func Merge(shards ...*Shard) (r *Report, problems []error) {
 	if len(shards) == 0 {
 		return nil, nil
@@ -72,7 +73,8 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		} else if twin := r.Shards[s.Index]; twin != nil {
 			problems = append(problems, fmt.Errorf("%s and %s are both shard %d of %d", twin.Dir, s.Dir, s.Index, s.Count))
 		} else if s.Updated.After(latest.Begun) {
-			// It took part in the latest night, which it numbers differently if it cannot see the others.
+			// The shard took part in the latest session, but may number it differently if it cannot
+			// see the other shards.
 			r.add(s, latest.Number-s.Tonight().Number)
 		} else {
 			r.add(s, 0)
@@ -95,7 +97,7 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 	return r, problems
 }
 
-// add adds a shard, whose night numbers are increased by shift.
+// add adds a shard, increasing its session numbers by shift.
 func (r *Report) add(s *Shard, shift int) {
 	s = new(*s)
 	r.Shards[s.Index], r.Others, s.Nights = s, r.Others+s.Others, slices.Clone(s.Nights)
@@ -135,7 +137,7 @@ func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
 	return nil
 }
 
-// merge adds the same failure of another shard. It is fixed only if it is fixed in both.
+// merge adds the same failure from another shard. The result is fixed only if both are.
 func (f *Failure) merge(o Failure) {
 	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
 		f.Found, f.Night, f.Revision = o.Found, o.Night, o.Revision
@@ -149,10 +151,10 @@ func (f *Failure) merge(o Failure) {
 	}
 }
 
-// Tonight returns the latest night.
+// Tonight returns the latest session.
 func (r *Report) Tonight() Night { return r.Nights[len(r.Nights)-1] }
 
-// Elapsed returns the length of all nights.
+// Elapsed returns the total duration of the sessions.
 func (r *Report) Elapsed() (d time.Duration) {
 	for _, n := range r.Nights {
 		d += n.Elapsed
@@ -160,7 +162,8 @@ func (r *Report) Elapsed() (d time.Duration) {
 	return d
 }
 
-// Status returns "new" for a failure that appeared tonight, and otherwise "known" or "fixed".
+// Status returns "new" for a failure that first appeared in the latest session, and otherwise
+// "known" or "fixed".
 func (r *Report) Status(f *Failure) string {
 	if f.Fixed != "" {
 		return "fixed"
@@ -170,13 +173,13 @@ func (r *Report) Status(f *Failure) string {
 	return "known"
 }
 
-// Incomplete returns the shards that have not finished the latest night.
+// Incomplete returns the shards that have not finished the latest session.
 func (r *Report) Incomplete() []*Shard {
 	return slices.DeleteFunc(slices.Clone(r.Shards), func(s *Shard) bool { return s.Status == Finished })
 }
 
-// Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if there were
-// no runs tonight.
+// Found returns the worst verdict of the failures that are not fixed, or INCONCLUSIVE if the latest
+// session had no runs.
 func (r *Report) Found() checker.Verdict {
 	v := checker.OK
 	if r.Others > 0 {
@@ -194,7 +197,7 @@ func (r *Report) Found() checker.Verdict {
 	return v
 }
 
-// Verdict is Found, but at best INCONCLUSIVE unless all shards have finished.
+// Verdict is like Found, but at best INCONCLUSIVE unless all shards have finished.
 func (r *Report) Verdict() checker.Verdict {
 	if len(r.Incomplete()) > 0 {
 		return checker.Worst(r.Found(), checker.INCONCLUSIVE)

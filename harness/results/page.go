@@ -96,19 +96,19 @@ func (p *Page) Link(dir string) string {
 	return link.String()
 }
 
-// Trend is a bar chart with one value per night.
+// Trend is a bar chart with one value per session.
 type Trend struct {
 	Name string
 	Bars []Bar
 }
 
-// Bar is one night of a Trend. Height is a share of the highest bar, in percent.
+// Bar is one session of a Trend. Height is a percentage of the highest bar.
 type Bar struct {
 	Height    float64
 	Day, Text string
 }
 
-// Last returns the value of the latest night.
+// Last returns the value of the latest session.
 func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 
 // Trends returns the charts of the page.

@@ -17,32 +17,33 @@ import (
 )
 
 const (
-	// rowsMax is how many runs a list shows, summaryMax the size limit of a summary in bytes, and depthMax how deep
-	// below the folder a run may lie: shrunk runs are in folders of their own.
+	// rowsMax is the maximum number of runs in a list, and summaryMax is the size limit of a
+	// summary in bytes. depthMax is the maximum nesting depth of a run, allowing for shrunk runs in
+	// subdirectories.
 	rowsMax, summaryMax, depthMax = 500, 16 << 20, shardDepthMax + 4
 	shownMax                      = 240
 )
 
-// Run is a run of the folder.
+// Run describes a run found in the directory.
 type Run struct {
 	*harness.Summary
-	// Path is its folder, seen from the one that is served.
+	// Path is the run's directory, relative to the root.
 	Path string
 	At   time.Time
-	// HasReport says that there is a page to look at.
+	// HasReport is set if the run has an HTML report.
 	HasReport bool
-	// Recorded says that it is no run of ours but a history that was judged.
+	// Recorded is set for a history checked by `ordeal check` rather than a run.
 	Recorded bool
 }
 
-// findRuns returns the runs below a folder, newest first, and the paths of summaries that could not be read.
+// findRuns returns the runs under a directory, newest first, and the paths of unreadable summaries.
 func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 	err = fs.WalkDir(dir, ".", func(name string, e fs.DirEntry, err error) error {
 		switch {
 		case err != nil && name == ".":
 			return err
 		case err != nil:
-			return nil // gone in the meantime, or not ours to read
+			return nil // removed concurrently or unreadable
 		case e.IsDir() && strings.Count(name, "/") >= depthMax:
 			return fs.SkipDir
 		case !e.IsDir() && e.Name() == harness.ReportFile:
@@ -65,7 +66,7 @@ func findRuns(dir fs.FS) (runs []Run, broken []string, err error) {
 	return runs, broken, err
 }
 
-// readRun reads the run of a folder.
+// readRun reads the run in a directory.
 func readRun(dir fs.FS, name string) (Run, error) {
 	file := path.Join(name, harness.SummaryFile)
 	info, err := fs.Stat(dir, file)
@@ -88,7 +89,7 @@ func readRun(dir fs.FS, name string) (Run, error) {
 	return r, nil
 }
 
-// passes says whether a run matches all filters of a query, and has its search text somewhere.
+// passes reports whether a run matches all filters and the search text of a query.
 func (r Run) passes(q url.Values) bool {
 	text := strings.ToLower(strings.Join(append([]string{r.Path, r.Kind, r.DetectedBy}, r.Reasons...), "\n"))
 	if !strings.Contains(text, strings.ToLower(strings.TrimSpace(q.Get("q")))) {
@@ -102,15 +103,15 @@ func (r Run) passes(q url.Values) bool {
 	return true
 }
 
-// failures is runs that are not OK in the same way.
+// failures is a group of runs with the same verdict and kind.
 type failures struct {
-	// Run is the fastest of them that has a report.
+	// Run is the group's fastest run that has a report.
 	Run
 	Times int
 }
 
-// groupFailures counts the ways in which runs are not OK, the worst first, then the most frequent. A shrunk or
-// replayed run is not counted again.
+// groupFailures groups the runs that are not OK by verdict and kind, ordered by severity and then
+// frequency. Shrunk and replayed runs are not counted.
 func groupFailures(all []Run) (groups []failures) {
 	for _, r := range all {
 		if r.Verdict == checker.OK || r.Recorded || path.Base(r.Path) == harness.SmallDir || path.Base(r.Path) == harness.ReplayDir {
@@ -131,7 +132,7 @@ func groupFailures(all []Run) (groups []failures) {
 	return groups
 }
 
-// Why is the headline of the failure, or the first reason of the verdict, shortened.
+// Why returns the failure's headline or first reason, truncated for display.
 func (r Run) Why() string { return harness.Clip(cmp.Or(r.Headline, r.Reason()), shownMax) }
 
 // filterNames are the properties by which runs can be filtered.

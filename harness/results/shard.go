@@ -18,10 +18,10 @@ import (
 
 // Files and directories of a nightly run.
 const (
-	// StateFile, LockFile and RunsDir are in the directory of a shard. The process of the shard holds
-	// an exclusive flock on LockFile.
+	// StateFile, LockFile and RunsDir are in the directory of a shard. The process of the shard
+	// holds an exclusive flock on LockFile.
 	StateFile, LockFile, RunsDir = "nightly.json", "lock", "runs"
-	// IndexFile and JUnitFile describe all shards. They are in the directory above the shards.
+	// IndexFile and JUnitFile describe all shards. They are in the shards' parent directory.
 	IndexFile, JUnitFile = "index.html", "junit.xml"
 )
 
@@ -41,9 +41,9 @@ const (
 	Finished    = "finished"
 	// Died is the status of a running shard whose lock is not held.
 	Died = "died"
-	// Missing is the status of a shard that has no state, or has not begun the latest night.
+	// Missing is the status of a shard that has no state or has not started the latest session.
 	Missing = "missing"
-	// Stale is the status of a finished shard that is too old for the final merge of a night.
+	// Stale is the status of a finished shard that is too old for the final merge of a session.
 	Stale = "stale"
 )
 
@@ -64,11 +64,12 @@ type Shard struct {
 
 	Status  string    `json:"status"`
 	Updated time.Time `json:"updated"`
-	// Nights are the latest nights, the current one last. Seen has the states that it has reached.
+	// Nights lists the latest sessions, oldest first. Seen is the set of states reached in the
+	// current one.
 	Nights []Night         `json:"nights"`
 	Seen   map[string]bool `json:"seen"`
-	// Tally and Failures cover all nights. Others counts the runs that failed in further ways once
-	// Failures was full. States describes the states in the tally.
+	// Tally and Failures cover all sessions. Others counts the failed runs of new kinds after
+	// Failures became full. States describes the states in the tally.
 	Tally    harness.Tally     `json:"tally"`
 	Failures []*Failure        `json:"failures"`
 	Others   int               `json:"others"`
@@ -78,7 +79,7 @@ type Shard struct {
 	Dir string `json:"-"`
 }
 
-// Night is one period of runs, which may have been interrupted and resumed.
+// Night is one session of a nightly run. It may have been interrupted and resumed.
 type Night struct {
 	// Number counts from 1, and is the same in all shards.
 	Number   int           `json:"number"`
@@ -97,13 +98,13 @@ type Failure struct {
 	Verdict checker.Verdict `json:"verdict"`
 	Kind    string          `json:"kind"`
 	Count   int             `json:"count"`
-	// ByNight counts the runs in each of the latest nights, by number.
+	// ByNight counts the runs in each of the latest sessions, by session number.
 	ByNight map[int]int `json:"by_night"`
-	// Found, Night and Revision tell when the failure first appeared, or returned after a fix.
+	// Found, Night and Revision record when the failure first appeared, or reappeared after a fix.
 	Found    time.Time `json:"found"`
 	Night    int       `json:"night"`
 	Revision string    `json:"revision,omitempty"`
-	// Confirmed is the latest night in which the failure occurred or its kept run still failed.
+	// Confirmed is the latest session in which the failure occurred or its saved run still failed.
 	Confirmed int `json:"confirmed"`
 	// Last is the number of runs that the shard had performed at the latest occurrence, and Gap the
 	// largest number of runs that it took to find one.
@@ -128,7 +129,7 @@ type Kept struct {
 	Differs string `json:"differs,omitempty"`
 }
 
-// Tonight returns the shard's current night.
+// Tonight returns the shard's current session.
 func (s *Shard) Tonight() *Night { return &s.Nights[len(s.Nights)-1] }
 
 // Flags returns the command line that all shards of a directory share.

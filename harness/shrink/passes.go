@@ -7,31 +7,32 @@ import (
 	"ordeal/nemesis"
 )
 
-// Pass makes smaller what only trials of one system have, such as its number of regions.
+// Pass shrinks a system-specific part of a configuration, such as the number of regions.
 type Pass[C any] struct {
-	// Parts is how many things can be taken away at most.
+	// Parts returns the maximum number of parts that can be removed.
 	Parts func(C) int
-	// Smaller returns the trials without n of them. It leaves the one that it is given as it is.
+	// Smaller returns configurations with n parts removed. It must not modify c.
 	Smaller func(c C, n int) []C
 }
 
-// pass makes one kind of thing smaller.
+// pass shrinks one dimension of a run.
 type pass[C any] struct {
 	parts   func() int
 	smaller func(n int) []candidate[C]
-	// seeds is how many second seeds each candidate gets at most.
+	// seeds is the maximum number of second seeds per candidate.
 	seeds int
 }
 
-// usualSeeds is how many second seeds a candidate gets in a round where much depends on it, manySeeds where it costs
-// little as well. All of them together take no longer than seedsTime, of virtual time.
+// Numbers of second seeds per candidate and round: the default for important passes, and manySeeds
+// for those that are also cheap. Together, the seeds take at most seedsTime of virtual time.
 const (
 	usualSeeds = 3
 	manySeeds  = 6
 	seedsTime  = 3 * time.Second
 )
 
-// passes are in the order in which most is gained: few clients and a short time make all that follows quick.
+// passes returns the main passes in order of benefit. Fewer clients and a shorter duration speed up
+// all later runs.
 func (s *Shrinker[C, S]) passes() []pass[C] {
 	one := func() int { return 1 }
 	return []pass[C]{
@@ -43,8 +44,8 @@ func (s *Shrinker[C, S]) passes() []pass[C] {
 	}
 }
 
-// simpler are passes that make a small trial easier to read, but hardly smaller, so one time is enough. The first gives
-// it back the second seed that the trial had in the beginning.
+// simpler returns passes that mainly make a small run easier to read, so they are applied once. The
+// first restores the original second seed.
 func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
 	one := func() int { return 1 }
 	all = append(all, pass[C]{one, func(int) []candidate[C] {
@@ -59,7 +60,7 @@ func (s *Shrinker[C, S]) simpler(secondSeed uint64) (all []pass[C]) {
 	return append(all, pass[C]{func() int { return 2 }, s.shorterFaults, 1})
 }
 
-// special is a pass over what only trials of this system have.
+// special adapts a system-specific Pass.
 func (s *Shrinker[C, S]) special(p Pass[C]) func(n int) []candidate[C] {
 	return func(n int) (all []candidate[C]) {
 		for _, smaller := range p.Smaller(s.best.Config, n) {
@@ -69,10 +70,10 @@ func (s *Shrinker[C, S]) special(p Pass[C]) func(n int) []candidate[C] {
 	}
 }
 
-// timeSteps is into how many parts a time is cut: the largest cut leaves one in so many.
+// timeSteps is the number of parts into which a duration is split. The largest cut leaves one part.
 const timeSteps = 8
 
-// faultMin is the shortest time that a fault is cut to.
+// faultMin is the minimum duration to which a fault is shortened.
 const faultMin = 20 * time.Millisecond
 
 func (s *Shrinker[C, S]) with(change func(*Common)) candidate[C] {
@@ -82,16 +83,17 @@ func (s *Shrinker[C, S]) with(change func(*Common)) candidate[C] {
 	return c
 }
 
-// bare is a trial without faults that has hardly begun when it ends, in its own system, where clients mostly
-// do least then, and in the smallest ones.
+// bare returns very short runs without faults, in the original system and in the smallest systems.
+// Clients usually perform the fewest operations in the original one.
 func (s *Shrinker[C, S]) bare() []candidate[C] {
 	c := s.with(func(c *Common) { c.Schedule, c.Duration = nil, min(c.Duration, bareTime) })
 	c.lean = true
 	return append([]candidate[C]{c}, s.leaner(c)...)
 }
 
-// leaner is a trial in the smallest systems: one that keeps what the first of the passes takes, since that may matter,
-// and then one from which they have taken all that they can. There are none where only the common parts can be made smaller.
+// leaner returns c in the smallest systems: first with all passes except the first applied, since
+// the first may matter, and then with all of them applied. It returns nil if there are no
+// system-specific passes.
 func (s *Shrinker[C, S]) leaner(c candidate[C]) (all []candidate[C]) {
 	for first := min(2, len(s.Passes)) - 1; first >= 0; first-- {
 		small, parts := c, 0
@@ -108,8 +110,9 @@ func (s *Shrinker[C, S]) leaner(c candidate[C]) (all []candidate[C]) {
 	return all
 }
 
-// untilFailed ends the trial right behind its failure, if that is known and spares more than the last of timeSteps, or
-// that the system is healed. Up to there it is the same trial, so this does not miss it.
+// untilFailed ends the run right after its failure, if that time is known and doing so skips
+// healing or saves more than one time step. The run is identical up to that point, so it still
+// fails.
 func (s *Shrinker[C, S]) untilFailed(int) []candidate[C] {
 	failed := s.outcome.FailedAfter
 	d := max(DurationMin, failed.Truncate(time.Millisecond)+time.Millisecond)
@@ -121,7 +124,7 @@ func (s *Shrinker[C, S]) untilFailed(int) []candidate[C] {
 	return []candidate[C]{c}
 }
 
-// withoutIdle leaves out the faults that did nothing.
+// withoutIdle removes the faults that had no effect.
 func (s *Shrinker[C, S]) withoutIdle(int) []candidate[C] {
 	c := s.with(func(c *Common) { c.Schedule = s.effective(c.Schedule) })
 	if len(c.common.Schedule) == len(s.common.Schedule) {
@@ -130,7 +133,7 @@ func (s *Shrinker[C, S]) withoutIdle(int) []candidate[C] {
 	return []candidate[C]{c}
 }
 
-// withoutLate leaves out the last faults, those that had no turn. It is the same trial up to there.
+// withoutLate removes the trailing faults that never started. The run is otherwise identical.
 func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
 	late := 0
 	for _, f := range s.outcome.Faults {
@@ -146,7 +149,7 @@ func (s *Shrinker[C, S]) withoutLate() []candidate[C] {
 	})}
 }
 
-// effective are the faults that did something in the best trial.
+// effective returns the faults that took effect in the best run.
 func (s *Shrinker[C, S]) effective(all nemesis.Schedule) nemesis.Schedule {
 	left := map[string]int{}
 	for _, f := range s.outcome.Faults {
@@ -160,8 +163,8 @@ func (s *Shrinker[C, S]) effective(all nemesis.Schedule) nemesis.Schedule {
 	})
 }
 
-// shorter ends the trial earlier, or leaves out its beginning. With the same second seed it is the same trial up to
-// where it ends, so it is not ended before its failure then.
+// shorter returns runs without the end or without the beginning. With the same second seed, a run
+// is a prefix of the original, so in that case it is not cut off before its failure.
 func (s *Shrinker[C, S]) shorter(n int) (all []candidate[C]) {
 	whole := s.common.Duration
 	d := (whole / timeSteps * time.Duration(timeSteps-n)).Truncate(time.Millisecond)
@@ -177,7 +180,7 @@ func (s *Shrinker[C, S]) shorter(n int) (all []candidate[C]) {
 	return append(all, s.part(whole-d, whole))
 }
 
-// fewerFaults leaves out n faults in a row.
+// fewerFaults returns runs with n consecutive faults removed.
 func (s *Shrinker[C, S]) fewerFaults(n int) (all []candidate[C]) {
 	for at := 0; at < len(s.common.Schedule); at += n {
 		end := min(at+n, len(s.common.Schedule))
@@ -188,7 +191,7 @@ func (s *Shrinker[C, S]) fewerFaults(n int) (all []candidate[C]) {
 	return all
 }
 
-// fewerClients leaves half of the clients, or, with two parts less, one.
+// fewerClients halves the number of clients or, if parts is 2, reduces it to one.
 func (s *Shrinker[C, S]) fewerClients(parts int) []candidate[C] {
 	left := s.common.Clients / 2
 	if parts == 2 {
@@ -200,7 +203,7 @@ func (s *Shrinker[C, S]) fewerClients(parts int) []candidate[C] {
 	return []candidate[C]{s.with(func(c *Common) { c.Clients = left })}
 }
 
-// shorterFaults ends a fault after half its time, or, with two parts less, at once.
+// shorterFaults halves the duration of one fault or, if parts is 2, reduces it to faultMin.
 func (s *Shrinker[C, S]) shorterFaults(parts int) (all []candidate[C]) {
 	for i, e := range s.common.Schedule {
 		less := faultMin

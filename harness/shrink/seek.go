@@ -8,27 +8,27 @@ import (
 	"ordeal/nemesis"
 )
 
-// The shortest trials that are made of parts take sizeMin, and each next size sizeStep times as long.
+// The shortest runs that seek tries last sizeMin, and each further size is sizeStep times longer.
 const (
 	sizeMin  = 300 * time.Millisecond
 	sizeStep = 3
 )
 
-// partsMax is how many parts of one kind are tried of each size at most, seekRounds how often: each time other parts,
-// in other systems, with another second seed.
+// partsMax is the maximum number of candidates of each type and size. Each of the seekRounds rounds
+// uses different parts, systems and second seeds.
 const (
 	partsMax   = 12
 	seekRounds = 3
 )
 
-// Faults that are tried by themselves are packGap apart.
+// packGap is the gap between faults that are packed into a short run.
 const packGap = 60 * time.Millisecond
 
-// seek looks for a short trial that fails alike and is made of what the long one did, the shortest ones first: single
-// faults, faults of one family close together, and parts of the time. None of these is the trial that it was. But ten
-// seconds under faults are mostly waiting for the right few of them to meet, and a trial of a third of a second costs
-// little more than its start. So all trials of one size together cost about what the long one did, and what is found is
-// nearly as small as it can be.
+// seek searches for a short run that fails in the same way and is built from parts of the long one:
+// single faults, closely packed faults of one family, and time windows. It tries the shortest
+// first. These runs are not prefixes of the original. However, a long run mostly waits for the
+// right few faults to coincide, and a 300 ms run costs little more than its startup. All runs of
+// one size together therefore cost about as much as the original, and a hit is nearly minimal.
 func (s *Shrinker[C, S]) seek(ctx context.Context) error {
 	if s.Tries > 0 {
 		return nil
@@ -51,14 +51,15 @@ func (s *Shrinker[C, S]) seek(ctx context.Context) error {
 	return nil
 }
 
-// inSystem is the trial in one of three systems, in turn: the smallest one; that with the first thing that can be taken
-// away left as it is, since that may matter; and its own.
+// inSystem returns c in one of three systems, chosen round-robin: the smallest, the smallest
+// without the first pass applied, and the original.
 func (s *Shrinker[C, S]) inSystem(c candidate[C], turn int) candidate[C] {
 	systems := append(s.leaner(c), c)
 	return systems[turn%len(systems)]
 }
 
-// singles are single faults, of each family the last one that did something; in the next round the one before it.
+// singles returns runs with a single fault. It takes the last effective fault of each family in
+// round 0, the one before it in round 1, and so on.
 func (s *Shrinker[C, S]) singles(d time.Duration, round int) (all []candidate[C]) {
 	for _, family := range s.byFamily() {
 		if round >= len(family) {
@@ -72,8 +73,8 @@ func (s *Shrinker[C, S]) singles(d time.Duration, round int) (all []candidate[C]
 	return all
 }
 
-// families are as many of the last faults of each family, one after another, as there is time for, where that is more
-// than one.
+// families returns a run for each family with as many of its last faults as fit into d, if that is
+// more than one.
 func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
 	for _, family := range s.byFamily() {
 		from, takes := len(family), packGap
@@ -88,7 +89,7 @@ func (s *Shrinker[C, S]) families(d time.Duration, _ int) (all []candidate[C]) {
 	return all
 }
 
-// byFamily are the faults that did something, the family first that struck last.
+// byFamily groups the effective faults by family, starting with the family that was injected last.
 func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 	at := map[string]int{}
 	for _, e := range slices.Backward(s.effective(s.common.Schedule)) {
@@ -106,7 +107,7 @@ func (s *Shrinker[C, S]) byFamily() (all []nemesis.Schedule) {
 	return all
 }
 
-// packed is a trial of length d in which these faults strike one after another.
+// packed returns a run of duration d that injects the given faults one after another.
 func (s *Shrinker[C, S]) packed(d time.Duration, faults ...nemesis.Entry) candidate[C] {
 	part, at := slices.Clone(faults), packGap
 	for i := range part {
@@ -117,7 +118,8 @@ func (s *Shrinker[C, S]) packed(d time.Duration, faults ...nemesis.Entry) candid
 	return s.with(func(c *Common) { c.Schedule, c.Duration = part, d })
 }
 
-// windows are parts of the trial that take d, the last one first: the trial was ended behind its failure.
+// windows returns time windows of duration d, the latest first, because the run ends right after
+// its failure.
 func (s *Shrinker[C, S]) windows(d time.Duration, round int) (all []candidate[C]) {
 	shift := d / seekRounds * time.Duration(round)
 	for to := s.common.Duration - shift; to > 0 && len(all) < partsMax; to -= d {
@@ -128,7 +130,7 @@ func (s *Shrinker[C, S]) windows(d time.Duration, round int) (all []candidate[C]
 	return all
 }
 
-// part leaves the time between from and to.
+// part returns the run restricted to the time between from and to.
 func (s *Shrinker[C, S]) part(from, to time.Duration) candidate[C] {
 	return s.with(func(c *Common) {
 		c.Duration = max(DurationMin, to-from)
@@ -136,7 +138,7 @@ func (s *Shrinker[C, S]) part(from, to time.Duration) candidate[C] {
 	})
 }
 
-// between is what happens of a schedule from one time to another, counted from the first.
+// between returns the part of a schedule between from and to, with times relative to from.
 func between(all nemesis.Schedule, from, to time.Duration) (part nemesis.Schedule) {
 	for _, e := range all {
 		if e.At >= to || e.At < from && e.At+e.For <= from {

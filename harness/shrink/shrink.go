@@ -1,17 +1,17 @@
-// Package shrink makes a failing trial small, whatever system it is of: it tries trials with less of everything, and
-// keeps each that fails in one of the ways in which the first one did. Less is a shorter time under faults, fewer
-// faults and clients, faults that are over sooner, and what else only trials of one system have (Pass).
+// Package shrink minimizes a failing run of any system. It tries smaller runs and keeps each one
+// that fails in the same way as the original. A smaller run has a shorter fault phase, fewer or
+// shorter faults, fewer clients, or less of a system-specific setting (see [Pass]).
 //
-// A smaller trial is another trial, so a failure that needs luck may be missed in it. Each candidate is therefore tried
-// with other second seeds too, which leave its faults as they are. What comes out fails for certain: it has been seen
-// to, and a trial is the same each time.
+// A smaller run behaves differently, so it may miss a timing-dependent failure. Each candidate is
+// therefore also tried with other second seeds, which leave its faults unchanged. The result has
+// been observed to fail, and a simulated run fails again on every replay.
 //
-// What is tried at the end of each trial may be all that it takes, so that comes first. If not, the trial is cut where
-// it failed, and no more time is spent on healing systems. Then small trials are made of its parts, the shortest ones
-// first (seek.go): to take a long trial apart costs its length each time, and it seldom fails the same way without one
-// of its faults. What is found is taken apart by the delta debugging of Zeller and Hildebrandt (Simplifying and
-// Isolating Failure-Inducing Input, 2002) over several kinds of things in turn, until a round gains little or the time
-// is up.
+// The search first tries a run without faults, since the final checks alone may trigger the
+// failure. It then truncates the run at the failure, which avoids healing. Next, it builds short
+// runs from parts of the original, shortest first, because each attempt on a long run is expensive
+// and rarely fails in the same way once a fault is removed. Finally, it applies delta debugging
+// (Zeller and Hildebrandt, "Simplifying and Isolating Failure-Inducing Input", 2002) to each
+// dimension in turn, until a round gains little or time runs out.
 package shrink
 
 import (
@@ -24,93 +24,97 @@ import (
 	"ordeal/world"
 )
 
-// DurationMin is the shortest time under faults that is tried, bareTime that of a trial without any.
+// DurationMin is the shortest fault phase that is tried, and bareTime is the duration of a run
+// without faults.
 const (
 	DurationMin = 20 * time.Millisecond
 	bareTime    = 100 * time.Millisecond
 )
 
-// Common is what trials of every system have, and can have less of.
+// Common holds the shrinkable settings that all systems share.
 type Common struct {
 	Duration time.Duration
 	Clients  int
 	Schedule nemesis.Schedule
-	// SecondSeed draws everything anew but the schedule.
+	// SecondSeed changes all random choices except the schedule.
 	SecondSeed uint64
-	// Unhealed trials end when the faults do.
+	// Unhealed ends the run after the fault phase.
 	Unhealed bool
 }
 
-// Outcome is what has to be known of a trial that was made.
+// Outcome holds the results of a run that the shrinker needs.
 type Outcome struct {
 	Failed bool
-	// Kinds names the ways in which it failed, the most telling one first.
+	// Kinds lists the kinds of failure, the most informative first.
 	Kinds []string
-	// FailedAfter is how long faults had been striking when it failed; 0 if it showed only after that.
+	// FailedAfter is the time from the start of the fault phase to the failure, or 0 if the failure
+	// appeared later.
 	FailedAfter time.Duration
-	// Ops is how many operations clients did.
+	// Ops is the number of client operations.
 	Ops    int
 	Faults []world.FaultRecord
-	// EndS is when the run ended, in seconds on the clock of its world. Later faults had no turn.
+	// EndS is the end time of the run, in seconds on its own clock. Later faults never started.
 	EndS float64
 }
 
-// Shrinker is a search among trials that are made of C, and leave S. Its fields are set before Shrink and not changed
-// afterwards.
+// Shrinker searches runs with configuration type C and summary type S. Its fields must be set
+// before calling Shrink and not modified afterward.
 type Shrinker[C, S any] struct {
-	// Run makes trials until one of them fits, and returns its index and summary; none if none does, or ctx ended
-	// first. It may make several at a time, but asks whether they fit one after another.
+	// Run performs runs until fits returns true, and returns the index and summary of that run. The
+	// summary is nil if no run fits or ctx ends first. Runs may be concurrent, but calls to fits
+	// must not be.
 	Run func(ctx context.Context, trials []C, fits func(*S) bool) (int, *S, error)
-	// With returns a trial with other common parts. Without a schedule it must have no faults.
+	// With returns a configuration with the given common settings. An empty schedule must mean no
+	// faults.
 	With func(C, Common) C
-	// Outcome says what there is to know of a summary.
+	// Outcome extracts the outcome from a summary.
 	Outcome func(*S) Outcome
-	// Alike says whether two kinds of failure may be of one mistake.
+	// Alike reports whether two kinds of failure may be caused by the same bug.
 	Alike func(a, b string) bool
-	// Passes take away what only trials of this system have.
+	// Passes shrink the system-specific settings.
 	Passes []Pass[C]
-	// Tries, if above 0, is how often each candidate is made, for trials that are not the same each time. No trial is then
-	// sought that is made of parts of the one that failed: that takes more of them than there is time for.
+	// Tries, if positive, is the number of attempts per candidate, for nondeterministic runs. It
+	// disables the search among parts of the original run, which would take too long.
 	Tries int
-	// Told, if not nil, is called after each trial that was made, and whenever a smaller one has been found.
+	// Told, if not nil, is called after each run and whenever a smaller failing run is found.
 	Told func(Progress[C, S])
 
-	// kinds are the ways in which the trial has failed that is to be made smaller.
+	// kinds lists the kinds of failure of the original run.
 	kinds []string
 	best  Found[C, S]
-	// common and outcome are those of the best one.
+	// common and outcome describe the best run.
 	common  Common
 	outcome Outcome
 	made    int
-	// round counts how often the trial was taken apart: each time with other second seeds.
+	// round counts the reduction rounds. Each uses different second seeds.
 	round int
 }
 
-// Found is a trial that fails.
+// Found is a failing run.
 type Found[C, S any] struct {
 	Config  C
 	Summary *S
 }
 
-// Progress is how far a search is.
+// Progress describes the progress of a search.
 type Progress[C, S any] struct {
-	// Made is how many trials were made.
+	// Made is the number of runs performed.
 	Made int
 	Best Found[C, S]
 }
 
-// candidate is a smaller trial.
+// candidate is a smaller run to try.
 type candidate[C any] struct {
 	config C
 	common Common
-	// lean trials may have more operations than the best one: they are short.
+	// lean is set for short runs, which may have more operations than the best run.
 	lean  bool
 	place place
 }
 
-// Shrink returns the smallest trial that it has found to fail as the one given does, when nothing can be made smaller
-// or ctx ends. The trial must have failed, and common must be what it has. An error is that of a trial that could not
-// be made.
+// Shrink returns the smallest run found that fails in the same way as from. It returns when no
+// further reduction is possible or ctx ends. from must have failed, and common must hold its
+// settings. An error means that a run could not be performed.
 func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Common) (Found[C, S], error) {
 	s.best, s.common, s.outcome = from, common, s.Outcome(from.Summary)
 	s.kinds = s.outcome.Kinds
@@ -120,7 +124,7 @@ func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Co
 	if err := s.takeApart(ctx); err != nil {
 		return s.best, err
 	}
-	s.round = 0 // what is simpler needs no other second seed
+	s.round = 0 // simplification keeps the second seed
 	for _, pass := range s.simpler(common.SecondSeed) {
 		if err := s.exhaust(ctx, pass); err != nil {
 			return s.best, err
@@ -129,8 +133,9 @@ func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Co
 	return s.best, s.tidy(ctx)
 }
 
-// tidy leaves out the faults that did nothing or had no turn, even if the time has run out: it takes two trials, and a
-// schedule is read by people. In wall time a trial may take minutes, so there it keeps to the time.
+// tidy removes the faults that had no effect or never started. It runs even after the deadline,
+// because it takes only two runs and makes the schedule easier to read. In real time, where a run
+// may take minutes, it respects the deadline.
 func (s *Shrinker[C, S]) tidy(ctx context.Context) error {
 	if errors.Is(ctx.Err(), context.Canceled) {
 		return nil
@@ -145,14 +150,14 @@ func (s *Shrinker[C, S]) tidy(ctx context.Context) error {
 	return err
 }
 
-// takeApart makes the trial smaller in all ways, round after round, each with other second seeds, until a round has
-// gained little.
+// takeApart applies all passes in rounds, each with different second seeds, until a round gains
+// little.
 func (s *Shrinker[C, S]) takeApart(ctx context.Context) error {
 	for gained := true; gained && ctx.Err() == nil; s.round++ {
 		before, ops := s.common, s.outcome.Ops
 		steps := []func(context.Context) error{s.smallerAll, s.seek}
 		if !s.common.Unhealed {
-			// Healing takes longest, however few clients there were. A part of the trial may fail without.
+			// Healing dominates the run time, so first search for a part that fails without it.
 			slices.Reverse(steps)
 		}
 		for _, step := range append(steps, s.withFewerFaults) {
@@ -166,7 +171,7 @@ func (s *Shrinker[C, S]) takeApart(ctx context.Context) error {
 	return nil
 }
 
-// smallerAll makes the trial smaller as a whole.
+// smallerAll applies the passes that shrink the run as a whole.
 func (s *Shrinker[C, S]) smallerAll(ctx context.Context) error {
 	for _, pass := range s.passes() {
 		if err := s.exhaust(ctx, pass); err != nil {
@@ -176,14 +181,14 @@ func (s *Shrinker[C, S]) smallerAll(ctx context.Context) error {
 	return nil
 }
 
-// withFewerFaults takes faults away, of which there may be many, so this comes last.
+// withFewerFaults removes faults. It runs last because there may be many.
 func (s *Shrinker[C, S]) withFewerFaults(ctx context.Context) error {
 	faults := func() int { return len(s.common.Schedule) }
 	return s.exhaust(ctx, pass[C]{faults, s.fewerFaults, usualSeeds})
 }
 
-// begin tries what makes a trial much smaller at once: one that has hardly begun when it ends, and to end it where it
-// failed.
+// begin tries the largest reductions: a minimal run without faults, and truncating the run at its
+// failure.
 func (s *Shrinker[C, S]) begin(ctx context.Context) error {
 	if found, err := s.first(ctx, s.bare(), manySeeds); err != nil || found != nil {
 		return err
@@ -194,9 +199,9 @@ func (s *Shrinker[C, S]) begin(ctx context.Context) error {
 	return s.halve(ctx)
 }
 
-// halve leaves half of the time under faults, again and again, where the failure shows only after them. It may need luck, so
-// a short trial must be made many times, and a trial of processes takes a second even if it is short. Few of half the time
-// have gained most already when the search for a short one begins.
+// halve repeatedly halves the fault phase if the failure appears only afterward. Such a failure may
+// depend on timing, so short runs need many attempts, and even a short run of processes takes a
+// second. A few halvings achieve most of the reduction before that search starts.
 func (s *Shrinker[C, S]) halve(ctx context.Context) error {
 	for s.Tries == 0 && s.outcome.FailedAfter == 0 && s.common.Duration >= 2*sizeMin {
 		half, whole := (s.common.Duration / 2).Truncate(time.Millisecond), s.common.Duration
@@ -208,11 +213,12 @@ func (s *Shrinker[C, S]) halve(ctx context.Context) error {
 	return nil
 }
 
-// place is where a candidate is among those of a pass: the at-th of those that have so many parts less.
+// place is a candidate's position within a pass: index at among the candidates with that number of
+// parts removed.
 type place struct{ parts, at int }
 
-// exhaust takes away all that a pass can: first large parts, then ones of half the size and so on. What could not be
-// taken away is not tried again when something else was.
+// exhaust applies a pass until it can remove nothing more, starting with large parts and halving
+// their size. It does not retry failed removals after a successful one.
 func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 	for from := (place{parts: p.parts()}); ctx.Err() == nil; {
 		var all []candidate[C]
@@ -232,8 +238,8 @@ func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 	return nil
 }
 
-// first tries candidates, each with so many second seeds, and takes the first that fails in the right way: nil if none
-// does.
+// first tries each candidate with the given number of second seeds. It adopts and returns the first
+// that fails in the same way, or returns nil.
 func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds int) (*candidate[C], error) {
 	if len(all) == 0 {
 		return nil, nil
@@ -244,7 +250,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	var tried []candidate[C]
 	var trials []C
 	for more := range seeds {
-		// All candidates with the second seed that they have, then all with another one.
+		// Try all candidates with one second seed before moving on to the next.
 		for _, c := range all {
 			c.common.SecondSeed += uint64(s.round*seeds + more)
 			tried, trials = append(tried, c), append(trials, s.With(c.config, c.common))
@@ -265,13 +271,12 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	return &c, nil
 }
 
-// alike says whether a trial has failed by what is sought: the first, and most telling, way in which each has failed.
+// alike reports whether a run's primary kind of failure matches that of the original.
 func (s *Shrinker[C, S]) alike(o Outcome) bool {
 	return len(o.Kinds) > 0 && len(s.kinds) > 0 && s.Alike(s.kinds[0], o.Kinds[0])
 }
 
-// smaller says whether a trial is no longer than the best one, give or take a tenth. Fewer faults are worth more
-// operations.
+// smaller reports whether a run has fewer faults than the best one, or at most 10% more operations.
 func (s *Shrinker[C, S]) smaller(o Outcome) bool {
 	return len(o.Faults) < len(s.outcome.Faults) || o.Ops*10 <= s.outcome.Ops*11
 }

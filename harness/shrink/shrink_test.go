@@ -16,7 +16,7 @@ import (
 	"ordeal/world"
 )
 
-// config is a trial of a system that has shards, beside what all have.
+// config is the configuration of a system with a number of shards.
 type config struct {
 	shrink.Common
 	shards int
@@ -26,10 +26,10 @@ func (c config) has(fault string) bool {
 	return slices.ContainsFunc(c.Schedule, func(e nemesis.Entry) bool { return nemesis.Text(e.Fault) == fault })
 }
 
-// opsOf is one operation a millisecond for each client.
+// opsOf returns an operation count of one per client and millisecond.
 func opsOf(c shrink.Common) int { return int(c.Duration.Milliseconds()) * c.Clients }
 
-// searchFor pretends to make trials: fails says whether one does.
+// searchFor returns a shrinker with fake runs, which fail if fails returns true.
 func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome] {
 	return &shrink.Shrinker[config, shrink.Outcome]{
 		Run: func(ctx context.Context, trials []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
@@ -68,7 +68,8 @@ func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule s
 	return best.Config
 }
 
-// A bug that needs a partition, two clients and three shards is left with just that.
+// TestShrinkLeavesWhatIsNeeded checks that a bug that requires a partition, two clients and three
+// shards shrinks to exactly that.
 func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	t.Parallel()
 	var shards []int
@@ -89,7 +90,8 @@ func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	require.Subset(t, shards, []int{16, 3}, "progress is reported")
 }
 
-// A trial that fails with some second seeds only keeps the one with which it was seen to.
+// TestShrinkTriesSecondSeeds checks that a run that fails only with some second seeds keeps one of
+// them.
 func TestShrinkTriesSecondSeeds(t *testing.T) {
 	t.Parallel()
 	s := searchFor(func(c config) bool { return c.SecondSeed == 2 })
@@ -98,7 +100,8 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 	require.Empty(t, got.Schedule)
 }
 
-// One fault that lasts longer than a family's faults are given together makes no shorter trial by itself.
+// TestShrinkEndsWithALongFault checks that the search terminates if the failure requires one very
+// long fault.
 func TestShrinkEndsWithALongFault(t *testing.T) {
 	t.Parallel()
 	made := 0
@@ -118,7 +121,8 @@ func TestShrinkEndsWithALongFault(t *testing.T) {
 	require.Less(t, got.Duration, 29*time.Second)
 }
 
-// One culprit among many faults is found by trying them alone, the last of each family first, in short trials.
+// TestShrinkFindsTheCulprit checks that one culprit among many faults is found cheaply by trying
+// single faults in short runs.
 func TestShrinkFindsTheCulprit(t *testing.T) {
 	t.Parallel()
 	var all strings.Builder
@@ -142,7 +146,7 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 	require.Less(t, ops, 3*5*10_000, "no more than in three trials like the first")
 }
 
-// A trial in which no client did anything cannot have fewer operations: the search ends.
+// TestShrinkEndsWithoutOperations checks that the search terminates if the run has no operations.
 func TestShrinkEndsWithoutOperations(t *testing.T) {
 	t.Parallel()
 	made := 0
@@ -153,7 +157,8 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 	require.Less(t, made, 50)
 }
 
-// Even if the time runs out at once, nobody has to read faults that did nothing.
+// TestShrinkLeavesOutIdleFaultsInTheEnd checks that ineffective faults are removed even if the
+// deadline has already passed.
 func TestShrinkLeavesOutIdleFaultsInTheEnd(t *testing.T) {
 	t.Parallel()
 	const struck, idle = "partition isolate(store(1))", "kill all"

@@ -9,20 +9,20 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// core is the one on which a world and all of its processes run: giving turns is a fifth cheaper then. A lock on the core's
-// folder in sysfs says that it is taken, also to other programs and users. Without a free one, the world runs wherever there
-// is room.
+// core is the CPU core to which a world and its processes are pinned, which makes turns about 20%
+// cheaper. A lock on the core's sysfs directory reserves it across programs and users. If no core
+// is free, the world is not pinned.
 type core struct {
 	unix.CPUSet
 	lock *os.File
 }
 
-// coresMax is how many unix.CPUSet has room for.
+// coresMax is the capacity of unix.CPUSet.
 const coresMax = 1024
 
 func newCore() core { return lockCore("/sys/devices/system/cpu") }
 
-// lockCore takes the first free core of those that have a folder in dir.
+// lockCore reserves the first free core that has a directory in dir.
 func lockCore(dir string) (c core) {
 	var allowed unix.CPUSet
 	if unix.SchedGetaffinity(os.Getpid(), &allowed) != nil {
@@ -46,14 +46,14 @@ func lockCore(dir string) (c core) {
 	return c
 }
 
-// release lets another world have it.
+// release makes the core available to other worlds.
 func (c *core) release() {
 	if c.lock != nil {
 		_ = c.lock.Close() // nothing was written
 	}
 }
 
-// enter moves the current thread there. The rest works as well, only slower, if that fails.
+// enter pins the current thread to the core. A failure only costs performance and is ignored.
 func (c *core) enter() (leave func()) {
 	runtime.LockOSThread()
 	var before unix.CPUSet

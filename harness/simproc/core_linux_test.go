@@ -12,7 +12,7 @@ import (
 
 func TestEachWorldHasItsCore(t *testing.T) {
 	t.Parallel()
-	dir := t.TempDir() // others on this machine run simulations too
+	dir := t.TempDir() // other simulations may hold the real locks
 	var allowed, taken unix.CPUSet
 	require.NoError(t, unix.SchedGetaffinity(os.Getpid(), &allowed))
 	for i := range coresMax {

@@ -22,11 +22,11 @@ import (
 // Each case runs with seedsMin seeds, and with up to seedsMax until all its outcomes have occurred.
 var seedsMin, seedsMax = testutil.Size[uint64](8, 40), uint64(200)
 
-// hangMax is far more than the program needs until it spins, also on a busy machine.
+// hangMax is a generous bound on the time until the program starts to spin.
 const hangMax = 5 * time.Second
 
-// TestPowerLoss holds what is left of a file against what ext4 can leave: anything else accuses servers that are right, or
-// acquits wrong ones.
+// TestPowerLoss checks that the files left after a power loss are exactly the outcomes that ext4
+// allows. Any difference would cause false positives or false negatives.
 func TestPowerLoss(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "files")
@@ -43,7 +43,7 @@ func TestPowerLoss(t *testing.T) {
 	})
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
-		runtime.LockOSThread() // the thread ends with the test
+		runtime.LockOSThread() // the thread exits with the test
 		if err := fixAddresses(); err != nil {
 			t.Skip("this machine gives memory random addresses: ", err)
 		}
@@ -96,7 +96,7 @@ func powerLoss(t *testing.T, program string, seed uint64, c *disktest.Case) stri
 	return left
 }
 
-// hang runs a process that never gives its turn back. It returns how it has ended, and what it has printed.
+// hang runs a process that never ends its turn, and returns its exit status and output.
 func hang(t *testing.T, program string) (ended, printed string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir(), TurnMax: hangMax})
@@ -108,7 +108,7 @@ func hang(t *testing.T, program string) (ended, printed string) {
 	return n.Ended(), out.String()
 }
 
-// stoppedLoss cuts the power of a process that was stopped, which does nothing in the time between.
+// stoppedLoss checks that a paused process makes no progress when its power is cut.
 func stoppedLoss(t *testing.T, program string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
@@ -130,8 +130,8 @@ func stoppedLoss(t *testing.T, program string) {
 	require.LessOrEqual(t, size(), before)
 }
 
-// lastOutput runs a process that prints, crashes, and prints why. Printing takes real time, so all of it has to come when the
-// process has ended.
+// lastOutput checks the output of a crashing process. Printing takes real time, so all output must
+// be delivered at once after the process exits.
 func lastOutput(t *testing.T, program, way, why string) {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})
@@ -148,7 +148,7 @@ func lastOutput(t *testing.T, program, way, why string) {
 	require.Len(t, out.times, 1)
 }
 
-// timedOutput remembers when something was printed.
+// timedOutput records the simulated times of writes.
 type timedOutput struct {
 	bytes.Buffer
 	world *World
@@ -160,7 +160,7 @@ func (o *timedOutput) Write(b []byte) (int, error) {
 	return o.Buffer.Write(b)
 }
 
-// mappedAt returns where a process has a file in its memory.
+// mappedAt returns the address at which a process maps a file.
 func mappedAt(t *testing.T, program string) string {
 	t.Helper()
 	w, err := New(Config{Dir: t.TempDir()})

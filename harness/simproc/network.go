@@ -7,17 +7,17 @@ import (
 	"ordeal/world"
 )
 
-// resendMax is how long a sender of TCP takes at most to send again what was lost on a link that is good again.
+// resendMax is the maximum delay of a TCP retransmission after a link heals.
 const resendMax = int64(200 * time.Millisecond)
 
 type path struct{ from, to *Node }
 
-// link is the state of a path that is not only good.
+// link is the state of a path.
 type link struct {
 	world.Link
-	// held is what waits for the end of a cut.
+	// held buffers stream packets while the link is cut.
 	held []packet
-	// last is when the newest packet of a stream arrives: streams keep their order.
+	// last is the arrival time of the newest stream packet. It keeps streams in order.
 	last int64
 }
 
@@ -30,8 +30,8 @@ func (w *World) link(from, to *Node) *link {
 	return l
 }
 
-// SetLink sets how packets pass from now on. A healthy link takes 1 to 2 ms. A stream that loses a
-// packet waits for its retransmission.
+// SetLink sets the behavior of a directed link. A healthy link has a latency of 1 to 2 ms. A stream
+// that loses a packet waits for its retransmission.
 func (w *World) SetLink(from, to *Node, how world.Link) {
 	l := w.link(from, to)
 	if l.Link == how {
@@ -48,10 +48,10 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 	}
 }
 
-// PacketCounts counts what was done to packets so far.
+// PacketCounts returns the cumulative effects of link faults.
 func (w *World) PacketCounts() world.LinkEffects { return w.counts }
 
-// send takes a packet from a process.
+// send routes a packet from a process.
 func (w *World) send(from *Node, b []byte) {
 	ip := [4]byte(b[atIP:])
 	at := int64(binary.LittleEndian.Uint64(b[atTime:]))
@@ -68,14 +68,15 @@ func (w *World) send(from *Node, b []byte) {
 	}
 	if ip[0] != 127 && ip != from.ip {
 		if p.to = w.byIP[ip]; p.to == nil {
-			return // nobody is there
+			return // unknown destination
 		}
 		copy(b[atIP:], from.ip[:])
 	}
 	w.carry(w.link(from, p.to), p, at)
 }
 
-// carry lets a packet arrive that leaves at a time, as the link allows.
+// carry schedules the arrival of a packet that is sent at the given time, applying the link's
+// faults.
 func (w *World) carry(l *link, p packet, at int64) {
 	stream := p.kind() != kindDatagram
 	switch {
@@ -116,7 +117,7 @@ func (w *World) carry(l *link, p packet, at int64) {
 	w.queue.Push(p.at, p.no, p)
 }
 
-// deliver puts a packet that arrives into the next turn of its receiver.
+// deliver queues an arriving packet for the receiver's next turn.
 func (w *World) deliver(p packet) {
 	to := p.to
 	switch {
@@ -126,7 +127,7 @@ func (w *World) deliver(p packet) {
 		binary.LittleEndian.PutUint64(p.b[atTime:], uint64(p.at))
 		to.inbox = append(to.inbox, p.b)
 	case to.off:
-		if p.kind() == kindConnect { // who connects tries again until somebody answers
+		if p.kind() == kindConnect { // the dialer retries until the node has power
 			to.calls = append(to.calls, p)
 		}
 	case p.from.run != nil && p.kind() != kindReset && p.kind() != kindGone && p.kind() != kindDatagram:
@@ -137,7 +138,7 @@ func (w *World) deliver(p packet) {
 	}
 }
 
-// answer has a request served that a process sent to the host.
+// answer handles a request that a process sent to the host.
 func (w *World) answer(p packet) {
 	if w.serve != nil && p.kind() == kindDatagram && p.from.run != nil {
 		w.serve(p.from, int(binary.LittleEndian.Uint16(p.b[atFrom:])), p.b[headerSize:])

@@ -18,7 +18,7 @@ import (
 	"ordeal/world"
 )
 
-// Node is a machine with an address and a folder. It runs one process at a time.
+// Node is a simulated machine with an address and a directory. It runs one process at a time.
 type Node struct {
 	w    *World
 	name string
@@ -28,14 +28,15 @@ type Node struct {
 	run   *process
 	lives int
 	ended string
-	// timer is when the process has something to do again if nothing arrives.
+	// timer is the time of the process's next timer.
 	timer int64
 	inbox [][]byte
-	// paused says that the process gets no turns, off that the machine has no power; calls are connections that wait for it.
+	// paused is set while the process gets no turns, and off while the machine has no power. calls
+	// holds the connection attempts that wait for power.
 	paused, off bool
 	disk        world.DiskFault
 	ahead       time.Duration
-	// lost is how many writes the last loss of power took.
+	// lost is the number of writes lost in the last power cut.
 	lost    int
 	calls   []packet
 	command Command
@@ -43,41 +44,42 @@ type Node struct {
 	out     *os.File
 }
 
-// Command is what a node runs.
+// Command specifies the process that a node runs.
 type Command struct {
-	// Path is a program that package toolchain has built.
+	// Path is an executable built by package toolchain.
 	Path string
 	Args []string
-	// Env is added to the few variables that all nodes have.
+	// Env is added to the minimal default environment.
 	Env []string
-	// Dir is where the process starts; default Node.Dir.
+	// Dir is the working directory. The default is Node.Dir.
 	Dir string
-	// Output, if not nil, gets what the process prints, after the turn in which it did.
+	// Output, if not nil, receives the process's output after each turn.
 	Output io.Writer
-	// Ended, if not nil, hears how the process has ended.
+	// Ended, if not nil, is called with the exit status when the process exits.
 	Ended func(how string)
-	// TurnMax, if not 0, goes before that of Config.
+	// TurnMax, if not 0, overrides Config.TurnMax.
 	TurnMax time.Duration
-	// GoroutinePauses, if not 0, holds up a goroutine at one in so many of its allocations, for up to 2 ms: races inside of
-	// a process show then.
+	// GoroutinePauses, if not 0, delays a goroutine for up to 2 ms at one in this many allocations,
+	// which exposes races within the process.
 	GoroutinePauses int
 }
 
-// hostIP is where a process can ask the simulation itself.
+// hostIP is the address at which a process reaches the simulation itself.
 var hostIP = [4]byte{10, 0, 255, 254}
 
 const hostPort = 1
 
-// HostAddr is where World.Serve gets datagrams.
+// HostAddr is the address at which World.Serve receives datagrams.
 const HostAddr = "10.0.255.254:1"
 
-// IP is the address of the Nth node of a world, counted from 1.
+// IP returns the address of the nth node of a world, counting from 1.
 func IP(n int) string { return fmt.Sprintf("10.0.0.%d", n) }
 
-// nodesMax is how many addresses there are.
+// nodesMax is the number of available addresses.
 const nodesMax = 250
 
-// AddNode adds a machine on which nothing runs yet. Its address is 10.0.0.N for the Nth.
+// AddNode adds an idle machine. The nth node has the address 10.0.0.n. AddNode panics if the world
+// already has 250 nodes.
 func (w *World) AddNode(name string) *Node {
 	if len(w.nodes) == nodesMax {
 		panic(fmt.Sprintf("simproc: there are addresses for %d nodes", nodesMax))
@@ -88,28 +90,30 @@ func (w *World) AddNode(name string) *Node {
 	return n
 }
 
-// Name is what AddNode was given.
+// Name returns the name passed to AddNode.
 func (n *Node) Name() string { return n.name }
 
-// Dir is the node's folder. It exists once a process was started.
+// Dir returns the node's directory, which is created when its first process starts.
 func (n *Node) Dir() string { return n.dir }
 
-// IP is the node's address.
+// IP returns the node's address.
 func (n *Node) IP() string { return IP(int(n.ip[3])) }
 
-// Addr is the node's address with a port.
+// Addr returns the node's host:port for the given port.
 func (n *Node) Addr(port int) string { return net.JoinHostPort(n.IP(), strconv.Itoa(port)) }
 
-// Up says whether a process runs on the node.
+// Up reports whether a process is running on the node.
 func (n *Node) Up() bool { return n.run != nil }
 
-// Ended says how the newest process has ended, "" while it runs.
+// Ended returns the exit status of the latest process, or "" while it is running.
 func (n *Node) Ended() string { return n.ended }
 
-// memoryMax is when a process collects garbage although its simulated second is not over, in MiB.
+// memoryMax is the heap size, in MiB, that triggers garbage collection before the end of a
+// simulated second.
 const memoryMax = 2048
 
-// Start starts a process on the node, on which none runs. It runs on its own up to where it waits.
+// Start starts a process and runs it until it first blocks. It returns an error if the node already
+// has a process.
 func (n *Node) Start(c Command) error {
 	if n.run != nil {
 		return fmt.Errorf("start %s: it runs already", n.name)
@@ -172,7 +176,8 @@ func (n *Node) close() error {
 	return errors.Join(n.out.Close(), os.Remove(n.out.Name()), os.RemoveAll(n.dir+".kept"), os.RemoveAll(n.dir))
 }
 
-// stop ends the process if it still runs. Its machine resets the others' connections, unless it has no power.
+// stop kills the process if it is still running. Its peers' connections are reset unless the
+// machine has lost power.
 func (n *Node) stop(why string) {
 	p := n.run
 	if p == nil {
@@ -196,12 +201,14 @@ func (n *Node) stop(why string) {
 	}
 }
 
-// refusedStatus is how a process ends that has asked for what is not simulated. It prints first what that was.
+// refusedStatus is the exit status of a process that used an unsupported feature. The process
+// prints the feature first.
 const refusedStatus = "exit status 97"
 
-// refusal returns what the process has printed then, or nil if it has ended in this way on its own.
+// refusal returns the unsupported feature that the process printed, or nil if the program itself
+// exited with that status.
 func (n *Node) refusal() error {
-	const most = 1 << 16 // with the stack that follows
+	const most = 1 << 16 // includes the stack trace
 	end, err := n.out.Seek(0, io.SeekEnd)
 	if err != nil {
 		return err
@@ -225,7 +232,8 @@ func (n *Node) resetConnections() {
 	}
 }
 
-// Kill ends the process as SIGKILL does: its files keep what it has written, unless the next one loses its power early.
+// Kill kills the process as SIGKILL does. Its writes are preserved, but unsynced ones can still be
+// lost if the next process loses power soon.
 func (n *Node) Kill() {
 	if n.run != nil {
 		n.giveLastTurn(kindKill)
@@ -233,7 +241,8 @@ func (n *Node) Kill() {
 	}
 }
 
-// Signal sends a signal that the program may handle, such as SIGTERM. It may take its time.
+// Signal sends a signal that the program may handle, such as SIGTERM. It does not wait for the
+// process to react.
 func (n *Node) Signal(s syscall.Signal) {
 	if n.run == nil {
 		return
@@ -243,8 +252,8 @@ func (n *Node) Signal(s syscall.Signal) {
 	n.inbox = append(n.inbox, b)
 }
 
-// CutPower ends the process as a loss of power does, and returns how many writes were lost: of what it had not synced, some
-// or all. The others hear nothing until the next Start.
+// CutPower kills the process as a power failure does, losing some or all unsynced writes, and
+// returns the number of lost writes. Peers are not notified until the next Start.
 func (n *Node) CutPower() (lost int) {
 	if n.run == nil {
 		return 0
@@ -258,7 +267,7 @@ func (n *Node) CutPower() (lost int) {
 // Pause stops the process as SIGSTOP does.
 func (n *Node) Pause() { n.paused = n.run != nil }
 
-// Resume lets a process go on that was stopped. Its clock jumps.
+// Resume continues a paused process. Its clock jumps forward to the current time.
 func (n *Node) Resume() {
 	if !n.paused {
 		return
@@ -284,18 +293,19 @@ func (n *Node) SetDisk(d world.DiskFault) {
 	n.tellMachine()
 }
 
-// SetClock says by how much the node's wall clock is ahead of simulated time, for this process and those to come.
+// SetClock sets the offset of the node's wall clock from simulated time, for this process and later
+// ones.
 func (n *Node) SetClock(ahead time.Duration) {
 	n.ahead = ahead
 	n.tellMachine()
 }
 
-// SetChance has all that the process draws from now on follow from a number, whatever it has drawn before.
+// SetChance resets all randomness of the process from seed.
 func (n *Node) SetChance(seed uint64) {
 	n.inbox = append(n.inbox, newPacket(kindChance, n.w.now, n.ip, binary.LittleEndian.AppendUint64(nil, seed)...))
 }
 
-// tellMachine tells the process of its disk and clock.
+// tellMachine sends the disk and clock settings to the process.
 func (n *Node) tellMachine() {
 	if n.run == nil {
 		return

@@ -12,18 +12,18 @@ import (
 	"time"
 )
 
-// process is one run of a program.
+// process is one incarnation of a program.
 type process struct {
 	cmd  *exec.Cmd
 	to   pipe
 	from *bufio.Reader
-	ours [2]*os.File // what to and from are ends of
+	ours [2]*os.File // the files underlying to and from
 	hung atomic.Bool
 }
 
 func supported() error { return nil }
 
-// pipe waits in the kernel: by way of Go's poller a turn takes twice as many system calls.
+// pipe is a descriptor with blocking I/O. Go's poller would double the system calls per turn.
 type pipe int
 
 func (p pipe) Read(b []byte) (int, error) {
@@ -60,7 +60,7 @@ func newPipe() (r, w *os.File, err error) {
 	return os.NewFile(uintptr(p[0]), "pipe"), os.NewFile(uintptr(p[1]), "pipe"), nil
 }
 
-// startProcess starts a program, which prints to out. It ends with this process, however that ends.
+// startProcess starts a program whose output goes to out. It is killed when this process exits.
 func startProcess(c Command, out *os.File, on *core) (*process, error) {
 	theirIn, toThem, err := newPipe()
 	if err != nil {
@@ -76,10 +76,10 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 	p := &process{cmd: exec.Command(c.Path, c.Args...), ours: [2]*os.File{toThem, fromThem}}
 	p.cmd.Dir, p.cmd.Env, p.cmd.Stdout, p.cmd.Stderr = c.Dir, c.Env, out, out
 	p.cmd.ExtraFiles = []*os.File{theirIn, theirOut}
-	// A Ctrl-C in the terminal is not for it.
+	// Use a new process group so that Ctrl-C does not reach the child.
 	p.cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true, Pdeathsig: syscall.SIGKILL}
 	if err := onStarter(func() error {
-		defer on.enter()() // a process inherits it
+		defer on.enter()() // the child inherits the affinity
 		return p.cmd.Start()
 	}); err != nil {
 		toThem.Close()
@@ -90,25 +90,26 @@ func startProcess(c Command, out *os.File, on *core) (*process, error) {
 	return p, nil
 }
 
-// end kills the process if it runs, and says how it has ended.
+// end kills the process if it is running, and returns its exit status.
 func (p *process) end() string {
 	for _, f := range p.ours {
-		_ = f.Close() // nobody else uses them
+		_ = f.Close() // no longer in use
 	}
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
-	_ = p.cmd.Wait() // the state says more
+	_ = p.cmd.Wait() // ProcessState has the details
 	if p.hung.Load() {
 		return "it did not end its turn: it prints what its goroutines do"
 	}
 	return p.cmd.ProcessState.String()
 }
 
-// starter is a thread that never ends: the kernel kills a process when the thread that started it ends.
+// starter is a thread that never exits, because the kernel kills a child when its parent thread
+// exits.
 var starter = sync.OnceValue(func() chan func() {
 	work := make(chan func())
 	go func() {
 		runtime.LockOSThread()
-		_ = fixAddresses() // few programs can tell
+		_ = fixAddresses() // few programs depend on addresses
 		for f := range work {
 			f()
 		}
@@ -116,8 +117,8 @@ var starter = sync.OnceValue(func() chan func() {
 	return work
 })
 
-// fixAddresses has the kernel map the files of processes that this thread starts at the same addresses in each run. Some
-// containers refuse that.
+// fixAddresses disables address space randomization for processes that this thread starts. Some
+// containers do not permit it.
 func fixAddresses() error {
 	const noRandomAddresses = 0x40000
 	if _, _, err := syscall.RawSyscall(syscall.SYS_PERSONALITY, noRandomAddresses, 0, 0); err != 0 {
@@ -135,7 +136,7 @@ func onStarter(f func() error) error {
 // dumpMax is how long a process may take to print its goroutines.
 const dumpMax = 2 * time.Second
 
-// endHung ends a process that doesn't end its turn. It prints first what its goroutines do.
+// endHung kills a process that does not end its turn, after making it dump its goroutines.
 func (p *process) endHung() {
 	p.hung.Store(true)
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)

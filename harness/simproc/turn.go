@@ -7,10 +7,10 @@ import (
 	"io"
 )
 
-// timerEnds is the timer of a process that sends its last report. In its next turn it is found to have ended.
+// timerEnds is the timer value in a process's last report. Its exit is detected in its next turn.
 const timerEnds = 1
 
-// giveTurn lets the process run until a time, with what has arrived.
+// giveTurn sends the process its inbox and lets it run until the given time.
 func (n *Node) giveTurn(until int64) {
 	size := 0
 	for _, b := range n.inbox {
@@ -24,10 +24,10 @@ func (n *Node) giveTurn(until int64) {
 	clear(n.inbox)
 	n.inbox, n.w.turn = n.inbox[:0], turn
 	n.w.turns++
-	_, _ = n.run.to.Write(turn) // if the process is gone, takeReport notices
+	_, _ = n.run.to.Write(turn) // takeReport detects an exited process
 }
 
-// takeReport waits until the process has ended its turn, and takes what it has sent and printed.
+// takeReport waits for the end of the process's turn and collects its packets and output.
 func (n *Node) takeReport() {
 	w, p := n.w, n.run
 	w.watchdog.watch(p, cmp.Or(n.command.TurnMax, w.cfg.TurnMax))
@@ -53,12 +53,12 @@ func (n *Node) takeReport() {
 		w.send(n, packets[:size:size])
 		packets = packets[size:]
 	}
-	if !ends { // it may be printing why: how much of that is there now depends on real time
+	if !ends { // an exiting process may still be printing, which is not deterministic
 		n.passOutput()
 	}
 }
 
-// passOutput passes on what the process has printed since.
+// passOutput forwards the process's new output.
 func (n *Node) passOutput() {
 	if n.command.Output == nil {
 		return
@@ -68,7 +68,7 @@ func (n *Node) passOutput() {
 		got, err := n.out.ReadAt(buf, n.printed)
 		if got > 0 {
 			n.printed += int64(got)
-			_, _ = n.command.Output.Write(buf[:got]) // who listens may have stopped
+			_, _ = n.command.Output.Write(buf[:got]) // the reader may have stopped
 		}
 		if err != nil || got < len(buf) {
 			return
@@ -76,7 +76,7 @@ func (n *Node) passOutput() {
 	}
 }
 
-// giveLastTurn lets the process end. One that was stopped hears first how late it is.
+// giveLastTurn makes the process exit. A paused process first gets the current time.
 func (n *Node) giveLastTurn(kind byte) {
 	clear(n.inbox)
 	n.inbox = n.inbox[:0]
@@ -88,7 +88,7 @@ func (n *Node) giveLastTurn(kind byte) {
 	n.takeReport()
 }
 
-// readerBytes holds most reports.
+// readerBytes is a buffer size that holds most reports.
 const readerBytes = 1 << 16
 
 func newReader(r io.Reader) *bufio.Reader { return bufio.NewReaderSize(r, readerBytes) }

@@ -5,8 +5,8 @@ import (
 	"time"
 )
 
-// watchdog ends a process that doesn't give its turn back, because it waits for something that is not simulated, or spins
-// until time passes. Before that the process prints what its goroutines do.
+// watchdog kills a process that does not end its turn, because it blocks on something that is not
+// simulated or spins waiting for time to pass. The process dumps its goroutines first.
 type watchdog struct {
 	mu    sync.Mutex
 	timer *time.Timer
@@ -16,7 +16,7 @@ type watchdog struct {
 	done  bool
 }
 
-// watchEvery is how often the watchdog looks.
+// watchEvery is the watchdog's polling interval.
 const watchEvery = time.Second
 
 func newWatchdog() *watchdog {
@@ -25,7 +25,7 @@ func newWatchdog() *watchdog {
 	return d
 }
 
-// watch says whose turn it is now.
+// watch sets the process whose turn is being timed, or nil for none.
 func (d *watchdog) watch(p *process, limit time.Duration) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

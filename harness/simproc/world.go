@@ -18,30 +18,31 @@ import (
 const (
 	// epoch is the Unix time at which each simulation begins, in nanoseconds.
 	epoch = int64(1_800_000_000e9)
-	// latencyMin is the least time that a packet takes: so long processes may run without hearing of each other.
+	// latencyMin is the minimum packet latency, and thus how long processes can run independently.
 	latencyMin = int64(time.Millisecond)
-	// jitterMax is how much longer a packet takes on a good link.
+	// jitterMax is the maximum additional latency on a healthy link.
 	jitterMax = int64(time.Millisecond)
-	// never is a time that does not come.
+	// never is a time that is never reached.
 	never = int64(1 << 62)
 )
 
-// Config says how a World is.
+// Config configures a World.
 type Config struct {
-	// Seed decides everything.
+	// Seed determines all random choices.
 	Seed uint64
-	// Dir is a folder on a disk for nodes' files. Each node has one below it, which goes with the world.
+	// Dir is the parent of the nodes' directories, which are removed by Close. It is required.
 	Dir string
-	// Events, if not nil, hears in words what happens to nodes, with the time since the beginning.
+	// Events, if not nil, is called with a description of each node or link event and its simulated
+	// time.
 	Events func(at time.Duration, text string)
-	// TurnMax is how much real time a process may take for a turn until it is taken for hung; default 30 s.
+	// TurnMax is the real time after which a process's turn counts as hung. The default is 30 s.
 	TurnMax time.Duration
 }
 
-// turnMaxDefault is far more than a turn of a simulated millisecond takes on a busy machine.
+// turnMaxDefault is a generous limit for one turn on a busy machine.
 const turnMaxDefault = 30 * time.Second
 
-// World is a simulated network with the processes on its nodes. Only one goroutine may use it.
+// World is a simulated network of nodes and their processes. It is not safe for concurrent use.
 type World struct {
 	cfg    Config
 	rng    *rand.Rand
@@ -55,16 +56,17 @@ type World struct {
 	serve  func(from *Node, port int, request []byte)
 	trace  *xxhash.Digest
 	turns  uint64
-	// turn and buf are used again and again, for what a process gets and what it has printed.
+	// turn and buf are reusable buffers for a process's input and output.
 	turn     []byte
 	buf      [1 << 14]byte
 	watchdog *watchdog
 	core     core
-	// failed is what made the simulation worthless, such as a process that asked for what is not simulated.
+	// failed is the error that invalidated the simulation, such as the use of an unsupported
+	// feature.
 	failed error
 }
 
-// New returns a world without nodes. It has to be closed.
+// New returns a world without nodes. The caller must close it.
 func New(cfg Config) (*World, error) {
 	if cfg.Dir == "" {
 		return nil, errors.New("a simulated world needs a folder for the files of its nodes")
@@ -72,7 +74,7 @@ func New(cfg Config) (*World, error) {
 	if err := supported(); err != nil {
 		return nil, err
 	}
-	dir, err := filepath.Abs(cfg.Dir) // processes run in folders of their own
+	dir, err := filepath.Abs(cfg.Dir) // processes have other working directories
 	if err == nil {
 		err = os.MkdirAll(dir, 0o700)
 	}
@@ -88,23 +90,23 @@ func New(cfg Config) (*World, error) {
 	return w, nil
 }
 
-// Now is the simulated time since the beginning.
+// Now returns the simulated time since the start.
 func (w *World) Now() time.Duration { return time.Duration(w.now - epoch) }
 
-// TraceHash stands for all that processes have sent, with its times, and for all chance that they have drawn.
+// TraceHash returns a hash of all packets with their times, and of the processes' random state.
 func (w *World) TraceHash() uint64 { return w.trace.Sum64() }
 
-// Turns is how many turns processes have had.
+// Turns returns the total number of turns executed.
 func (w *World) Turns() uint64 { return w.turns }
 
-// Run lets simulated time pass.
+// Run advances simulated time by d.
 func (w *World) Run(d time.Duration) error {
 	_, err := w.RunWhile(func() bool { return true }, d)
 	return err
 }
 
-// RunWhile lets simulated time pass while cond holds, for at most limit, and says whether cond stopped holding. An error
-// says that the simulation can't go on.
+// RunWhile advances simulated time while cond holds, for at most limit, and reports whether cond
+// stopped holding. After an error, the simulation cannot continue.
 func (w *World) RunWhile(cond func() bool, limit time.Duration) (bool, error) {
 	defer w.core.enter()()
 	for end := w.now + int64(limit); w.failed == nil; {
@@ -119,7 +121,7 @@ func (w *World) RunWhile(cond func() bool, limit time.Duration) (bool, error) {
 	return false, w.failed
 }
 
-// Close ends all processes and removes their files.
+// Close kills all processes and removes their files.
 func (w *World) Close() error {
 	w.watchdog.stop()
 	defer w.core.release()
@@ -132,11 +134,11 @@ func (w *World) Close() error {
 	return errors.Join(errs...)
 }
 
-// hosts is the file with the names of all nodes, which they see as /etc/hosts.
+// hosts returns the path of the file that nodes see as /etc/hosts.
 func (w *World) hosts() string { return filepath.Join(w.cfg.Dir, "hosts") }
 
-// window gives a turn to each process that has something to do before a packet sent from now on can arrive. Time that
-// nobody needs is skipped.
+// window runs one turn of every process that has work within the minimum packet latency. It skips
+// idle time.
 func (w *World) window(limit int64) {
 	next := limit
 	for _, n := range w.nodes {
@@ -162,7 +164,7 @@ func (w *World) window(limit int64) {
 			busy = append(busy, n)
 		}
 	}
-	for _, n := range busy { // meanwhile they run at the same time
+	for _, n := range busy { // the turns run in parallel
 		n.takeReport()
 	}
 	w.now = until + 1
@@ -174,7 +176,7 @@ func (w *World) say(format string, args ...any) {
 	}
 }
 
-// Serve hands over the datagrams that processes send to HostAddr: so a program that knows that it is simulated can ask for
-// what only the simulation can do. serve is called between turns. It may use the world but for Run and Close, and answers
-// with Node.Tell.
+// Serve registers a handler for the datagrams that processes send to HostAddr, through which a
+// simulation-aware program can control the simulation. serve is called between turns. It may use
+// the world, except for Run and Close, and responds with Node.Send.
 func (w *World) Serve(serve func(from *Node, port int, request []byte)) { w.serve = serve }

@@ -13,7 +13,8 @@ import (
 	"ordeal/harness/simproc/toolchain"
 )
 
-// greet runs a server that loses power for a while, and its client. It returns what the client has printed.
+// greet runs a server that temporarily loses power, and a client. It returns the client's output
+// and the trace hash.
 func greet(t *testing.T, program string, seed uint64) (string, uint64) {
 	w, err := New(Config{Seed: seed, Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -49,7 +50,8 @@ func TestSeedIsRun(t *testing.T) {
 	require.NotEqual(t, out, other)
 }
 
-// A program that was built as ever would run on the machine itself.
+// TestOtherProgramsAreRefused checks that Start rejects an ordinary executable, which would run
+// outside the simulation.
 func TestOtherProgramsAreRefused(t *testing.T) {
 	t.Parallel()
 	w, err := New(Config{Dir: t.TempDir()})

@@ -13,8 +13,8 @@ import (
 	"ordeal/workloads"
 )
 
-// abilities tries the optional interfaces that two clients of different nodes have. After an error it begins anew with
-// another name.
+// abilities tests the optional workload interfaces, using clients of two different nodes. After an
+// error it retries with a new name.
 func abilities(t *testing.T, c, other process.Client) {
 	if r, ok := c.(workloads.Ranges); ok {
 		succeedsAnew(t, "ranges-%d", func(ctx context.Context, name string) error { return scans(ctx, t, c, r, name) })
@@ -59,7 +59,7 @@ func scans(ctx context.Context, t *testing.T, c process.Client, r workloads.Rang
 	return err
 }
 
-// redelivers takes a message twice, since it is not acknowledged at first.
+// redelivers checks that a message is delivered again if it is not acknowledged.
 func redelivers(ctx context.Context, t *testing.T, q workloads.Queues, name string) error {
 	err := q.Enqueue(ctx, name, "job")
 	var m workloads.Message
@@ -78,7 +78,7 @@ func redelivers(ctx context.Context, t *testing.T, q workloads.Queues, name stri
 	return err
 }
 
-// delivers sends records one by one, each while the reader waits for it.
+// delivers sends records one at a time and checks that the reader receives each of them.
 func delivers(ctx context.Context, t *testing.T, send func(context.Context, string, string) (int64, error),
 	poll func(context.Context, string, int64, int) ([]workloads.Record, error), name string) error {
 	after := int64(0)
@@ -98,7 +98,7 @@ func delivers(ctx context.Context, t *testing.T, send func(context.Context, stri
 	return nil
 }
 
-// excludes passes a lock from one client to another.
+// excludes checks that a lock is exclusive and can pass from one client to another.
 func excludes(ctx context.Context, t *testing.T, first, second workloads.Locks, name string) error {
 	const ttl = 3 * time.Second
 	began := time.Now()

@@ -14,18 +14,18 @@ import (
 	"ordeal/workloads"
 )
 
-// odd are values that break a protocol with careless framing.
+// odd lists values that break a protocol with incorrect framing.
 var odd = []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
 
-// calls tries each call of a client. On a busy machine leaders change and calls fail now and then. After an error nobody
-// knows what the key holds, so it begins anew with another.
+// calls tests every method of a client. On a busy machine, leaders change and calls occasionally
+// fail. The key's value is unknown after an error, so each retry uses a new key.
 func calls(t *testing.T, c process.Client, name string) {
 	t.Helper()
 	succeedsAnew(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return script(ctx, t, c, key) })
 }
 
-// succeedsAnew calls f, which may take long, until it returns no error. Each attempt gets a new
-// name: format, with the number of the attempt.
+// succeedsAnew retries f, which may be slow, until it succeeds. Each attempt gets a new name, built
+// from format and the attempt number.
 func succeedsAnew(t *testing.T, format string, f func(ctx context.Context, name string) error) {
 	t.Helper()
 	attempt := 0
@@ -47,7 +47,8 @@ func succeeds(t *testing.T, f func(context.Context) error, msgAndArgs ...any) {
 	require.NoError(t, err, msgAndArgs...)
 }
 
-// script returns the first error. Wrong answers end the test.
+// script runs a fixed sequence of operations and returns the first error. A wrong result fails the
+// test.
 func script(ctx context.Context, t *testing.T, c process.Client, key string) error {
 	expect := func(key string, want workloads.Value) error {
 		got, err := c.Get(ctx, key)
@@ -59,7 +60,7 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 	swap := func(s comparison) (workloads.Swap, error) { return c.CompareAndSwap(ctx, key, s.old, s.value) }
 	steps := []func() error{
 		func() error { return expect(key, absent) },
-		func() error { return c.Delete(ctx, key) }, // it is not there, which is no error
+		func() error { return c.Delete(ctx, key) }, // deleting an absent key is not an error
 	}
 	for _, value := range odd {
 		steps = append(steps,
@@ -89,7 +90,7 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 	return nil
 }
 
-// transacts writes two keys at once, from what they held.
+// transacts checks read-modify-write transactions on two keys.
 func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key string) error {
 	keys := []string{key + "/a", key + "/b"}
 	longer := func(old []workloads.Value) (writes []checker.KV) {
@@ -113,7 +114,8 @@ func transacts(ctx context.Context, t *testing.T, c workloads.Transactions, key 
 	return nil
 }
 
-// comparison is a conditional write of value, if the key holds old, when it holds before.
+// comparison describes a conditional write of value that expects old, issued while the key's actual
+// value is before.
 type comparison struct {
 	before, old workloads.Value
 	value       string
@@ -123,7 +125,7 @@ var (
 	absent, empty   = workloads.Value{}, workloads.Some("")
 	one, two, three = workloads.Some("one"), workloads.Some("two"), workloads.Some("three")
 
-	// swaps begin with an absent key and leave three, and deletes continue from there.
+	// swaps starts with an absent key and ends with the value three. deletes continues from there.
 	swaps = []comparison{
 		{absent, one, "two"}, {absent, empty, "two"}, {absent, absent, "one"}, {one, absent, "two"},
 		{one, two, "three"}, {one, one, ""}, {empty, absent, "two"}, {empty, empty, "three"},
@@ -131,12 +133,13 @@ var (
 	deletes = []comparison{{three, two, ""}, {three, three, ""}, {absent, three, ""}}
 )
 
-// compares makes conditional writes and checks their results. It returns the first error.
+// compares performs conditional writes and checks their results. It returns the first error.
 func compares(t *testing.T, steps []comparison, write func(comparison) (workloads.Swap, error)) error {
 	for _, step := range steps {
 		got, err := write(step)
 		matches := step.before == step.old
-		// A client may refuse if it cannot be sure that the key holds something else at this moment.
+		// A client may return an error if it cannot confirm that the key currently has another
+		// value.
 		if err != nil && (matches || !errors.Is(err, workloads.ErrNoEffect)) {
 			return err
 		}

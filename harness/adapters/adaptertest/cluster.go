@@ -17,14 +17,14 @@ import (
 	"ordeal/harness/process"
 )
 
-// Limits of a try: a start takes some seconds, ten with a JVM; the rest is for busy machines.
+// Timeouts. Startup takes a few seconds, or ten with a JVM; the rest is slack for busy machines.
 const (
 	readyWithin = 90 * time.Second
 	callWithin  = 5 * time.Second
 	pollEvery   = 50 * time.Millisecond
 )
 
-// trial is a cluster of real processes without any machinery.
+// trial is a cluster of real processes without fault injection.
 type trial struct {
 	t       *testing.T
 	adapter process.Adapter
@@ -62,8 +62,8 @@ func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, pro
 	return c
 }
 
-// newNetwork returns loopback addresses that no other test uses. With proxies, a node listens on
-// another address than the one that others dial.
+// newNetwork returns a network of loopback addresses that no other test uses. With proxies, a
+// node's listen address differs from its advertised address.
 func newNetwork(t *testing.T, proxies bool) (net network.Network) {
 	var err error
 	if proxies {
@@ -72,13 +72,13 @@ func newNetwork(t *testing.T, proxies bool) (net network.Network) {
 		net, err = network.NewPlain()
 	}
 	require.NoError(t, err)
-	t.Cleanup(func() { _ = net.Close() }) // the nodes have ended
+	t.Cleanup(func() { _ = net.Close() }) // the nodes have exited
 	return net
 }
 
 func (c *trial) logOf(n *process.Node) string { return n.Dir + ".log" }
 
-// tailSize is how much of a node's output is shown when a test fails.
+// tailSize is the number of bytes of a node's output that a failing test prints.
 const tailSize = 3000
 
 func tail(path string) string {
@@ -110,7 +110,7 @@ func (c *trial) startNode(n *process.Node) {
 	require.NoError(c.t, err)
 	log, err := os.OpenFile(c.logOf(n), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
 	require.NoError(c.t, err)
-	defer func() { _ = log.Close() }() // the process has it
+	defer func() { _ = log.Close() }() // the child has its own descriptor
 	cmd.Stdout, cmd.Stderr = log, log
 	require.NoError(c.t, process.OwnTempDir(cmd, n.Dir))
 	if cmd.SysProcAttr == nil {
@@ -131,13 +131,13 @@ func (c *trial) startNode(n *process.Node) {
 	require.NoError(c.t, err)
 	c.running[n.ID] = r
 	go func() {
-		_ = cmd.Wait() // it is killed sooner or later
+		_ = cmd.Wait() // the process is always killed eventually
 		r.family.End()
 		close(r.ended)
 	}()
 }
 
-// ready waits until the node serves.
+// ready waits until the node serves requests.
 func (c *trial) ready(n *process.Node) {
 	c.t.Helper()
 	client := c.dial(n)
@@ -172,7 +172,7 @@ func (c *trial) signal(sig syscall.Signal) {
 	}
 }
 
-// kill ends all nodes at about one moment, and waits until they are gone.
+// kill kills all nodes at about the same time and waits for them to exit.
 func (c *trial) kill() {
 	c.signal(syscall.SIGSTOP)
 	c.signal(syscall.SIGKILL)
@@ -182,7 +182,7 @@ func (c *trial) kill() {
 	clear(c.running)
 }
 
-// program says whether the system's program is there: its adapter knows best.
+// program skips the test if the adapter cannot find the system's executable.
 func program(t *testing.T, a process.Adapter, s process.Settings) {
 	t.Helper()
 	n := process.NodeFor(process.Node{ID: 1, Name: "n1", Dir: t.TempDir(), Settings: s}, newNetwork(t, false))

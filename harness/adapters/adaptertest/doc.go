@@ -1,3 +1,4 @@
-// Package adaptertest tries an adapter before it is used: its nodes run on plain loopback, and its client has to keep
-// what process.Client promises. A verdict about a system is worth no more than that.
+// Package adaptertest provides a conformance test for adapters. It runs the nodes on plain loopback
+// and checks that the client meets the contract of process.Client. A verdict about a system is only
+// as reliable as its adapter.
 package adaptertest

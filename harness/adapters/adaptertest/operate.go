@@ -12,7 +12,8 @@ import (
 	"ordeal/harness/process"
 )
 
-// operates tries what the adapter can do beside the usual calls. What was written before must be there after each.
+// operates tests the adapter's optional administrative operations. Data written beforehand must
+// survive each of them.
 func operates(t *testing.T, c *trial) {
 	client := c.dial(c.nodes[0])
 	succeeds(t, func(ctx context.Context) error { return client.Put(ctx, "kept", "yes") })
@@ -67,14 +68,14 @@ func transfers(t *testing.T, c *trial, a process.Transfer) {
 	}
 }
 
-// members lets a node in and out.
+// members adds a node to the cluster and removes it again.
 func members(t *testing.T, c *trial, a process.Members) {
 	id, first := len(c.nodes)+1, c.nodes[0]
 	added := *first
 	added.ID, added.Name, added.Joins = id, fmt.Sprintf("n%d", id), true
 	added.Dir = filepath.Join(filepath.Dir(first.Dir), added.Name)
 	require.NoError(t, os.Mkdir(added.Dir, 0o755))
-	// A system may refuse for a while, until it is sure that its present members are well.
+	// A system may reject the change until it considers its current members healthy.
 	succeeds(t, func(ctx context.Context) error { return a.Add(ctx, first, &added) })
 	c.startNode(&added)
 	c.ready(&added)

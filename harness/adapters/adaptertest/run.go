@@ -17,11 +17,11 @@ import (
 	"ordeal/workloads"
 )
 
-// nodes is the size of the cluster: the smallest that survives the loss of one.
+// nodes is the smallest cluster size that survives the loss of one node.
 const nodes = 3
 
-// Run tries an adapter with three nodes of its system. It skips if the system's program is not there. It takes as long
-// as four starts, and some seconds.
+// Run tests an adapter against a three-node cluster of its system. It skips the test if the
+// system's executable is missing. It takes four cluster starts plus a few seconds.
 func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	program(t, a, s)
 	t.Run("calls", func(t *testing.T) {
@@ -41,11 +41,12 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	})
 	t.Run("killed", func(t *testing.T) {
 		t.Parallel()
-		killed(t, newTrial(t, a, s, 1, false)) // a single node: what other nodes lose is not the client's fault
+		// Use a single node, because writes lost in replication are not the client's fault.
+		killed(t, newTrial(t, a, s, 1, false))
 	})
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
-		// Where namespaces are refused, nodes listen on other addresses than those that others know.
+		// Without namespaces, a node's listen address differs from its advertised address.
 		c := newTrial(t, a, s, nodes, true)
 		c.start()
 		for _, n := range c.nodes {
@@ -60,14 +61,15 @@ func within(d time.Duration, f func(context.Context) error) error {
 	return f(ctx)
 }
 
-// leaderOf waits until exactly one node says that it leads.
+// leaderOf waits until exactly one node reports that it is the leader, and returns that node.
 func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
 	asks, ok := c.adapter.(process.Leads)
 	require.True(t, ok, "the adapter can't tell who leads")
 	succeeds(t, func(context.Context) error {
 		leaders := 0
 		for _, n := range c.nodes {
-			_ = within(callWithin, func(ctx context.Context) error { // a node that fails does not lead
+			_ = within(callWithin, func(ctx context.Context) error {
+				// a failing node is not the leader
 				leads, err := asks.Leads(ctx, n)
 				if err == nil && leads {
 					leader, leaders = n, leaders+1
@@ -83,14 +85,15 @@ func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
 	return leader
 }
 
-// Calls have to end soon after their deadline.
+// Calls must return within grace after their deadline.
 const (
 	deadline = 300 * time.Millisecond
 	grace    = 2 * time.Second
 )
 
-// paused holds all nodes: no call may outlast its deadline, the client must recover afterwards, and a write that was
-// said to have no effect must have none, though the nodes find it waiting when they go on.
+// paused stops all nodes and checks that calls respect their deadlines and that the client recovers
+// afterward. A write reported as having no effect must not be applied, even though the nodes find
+// the request queued when they continue.
 func paused(t *testing.T, c *trial) {
 	clients := []process.Client{c.dial(c.nodes[0]), c.dial(c.nodes[0])}
 	succeeds(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
@@ -117,7 +120,7 @@ func paused(t *testing.T, c *trial) {
 	}
 }
 
-// may has what a key may hold, after what a client was told of its writes.
+// may is the set of values that a key can have, given the results of the writes so far.
 type may map[workloads.Value]bool
 
 func (m may) wrote(value string, err error) error {
@@ -137,7 +140,7 @@ func (m may) check(t *testing.T, got workloads.Value) {
 		slices.Collect(maps.Keys(m)), got)
 }
 
-// refused asks where nobody listens: that certainly has no effect.
+// refused checks that a write whose connection is refused is reported as having no effect.
 func refused(t *testing.T, c *trial) {
 	client := c.dial(c.nodes[0])
 	c.kill()
@@ -153,12 +156,12 @@ func refused(t *testing.T, c *trial) {
 const (
 	killings = 2
 	writers  = 8
-	// writing is how long the writers work between the start and the kill.
+	// writing is how long the writers run before the node is killed.
 	writing = 500 * time.Millisecond
 )
 
-// killed ends the node while clients count up, each on a key of its own. What they were told must be true after the
-// next start.
+// killed kills the node while each client increments its own key. The results that the clients
+// received must still hold after the restart.
 func killed(t *testing.T, c *trial) {
 	keys := make([]may, writers)
 	for i := range keys {
@@ -180,7 +183,7 @@ func killed(t *testing.T, c *trial) {
 	}
 }
 
-// count has all clients write until the node is killed under them.
+// count runs the writers and kills the node while they are writing.
 func count(c *trial, keys []may, round int) {
 	var all sync.WaitGroup
 	for i, m := range keys {
@@ -198,7 +201,7 @@ func count(c *trial, keys []may, round int) {
 	all.Wait()
 }
 
-// eventually returns what the key holds, once that can be read.
+// eventually retries a read until it succeeds and returns the value.
 func eventually(t *testing.T, client process.Client, key string) (v workloads.Value) {
 	t.Helper()
 	succeeds(t, func(ctx context.Context) (err error) {
@@ -208,7 +211,8 @@ func eventually(t *testing.T, client process.Client, key string) (v workloads.Va
 	return v
 }
 
-// holds waits until a key holds a value: a system that reads what is old is not the adapter's fault.
+// holds waits until key has the given value. It retries because stale reads are not the adapter's
+// fault.
 func holds(t *testing.T, client process.Client, key, value string) {
 	t.Helper()
 	succeeds(t, func(ctx context.Context) error {

@@ -1,4 +1,4 @@
-// Package adaptertest_test tries all adapters alike, each with the real system, where that is installed.
+// Package adaptertest_test runs the conformance test for every adapter whose system is installed.
 package adaptertest_test
 
 import (
@@ -15,7 +15,8 @@ import (
 	"ordeal/harness/process"
 )
 
-// TestAdapters tries those systems whose programs are there: in PATH, or where ORDEAL_ETCD and its like say.
+// TestAdapters tests each system whose executable is in PATH or is named by a variable such as
+// ORDEAL_ETCD.
 func TestAdapters(t *testing.T) {
 	t.Parallel()
 	for name, a := range map[string]process.Adapter{

@@ -16,14 +16,14 @@ import (
 	"ordeal/workloads"
 )
 
-// client asks one member. It keeps one connection, and makes a new one after any failure.
+// client sends requests to one member. It keeps one connection and reconnects after any failure.
 type client struct {
 	addr         string
 	http         http.Client
 	serializable bool
 	held         heldLock
 	watch        *watch
-	// revision is that of the last response.
+	// revision is the revision of the last response.
 	revision int64
 	// read is the last pair that a read returned.
 	read stored
@@ -41,7 +41,7 @@ func (c *client) Close() {
 	c.http.CloseIdleConnections()
 }
 
-// Bytes travel in base64, as encoding/json has them.
+// Byte slices are base64-encoded, which is the default of encoding/json.
 type (
 	pair struct {
 		Key   []byte `json:"key"`
@@ -62,7 +62,8 @@ type (
 	compare struct {
 		Key    []byte `json:"key"`
 		Target string `json:"target"`
-		// One of these, as Target says. A key that never was, or was deleted, was created and changed at revision 0.
+		// Target selects one of these fields. An absent or deleted key has create and mod revision
+		// 0.
 		Value          *[]byte `json:"value,omitempty"`
 		CreateRevision *int64  `json:"create_revision,omitempty,string"`
 		ModRevision    *int64  `json:"mod_revision,omitempty,string"`
@@ -181,7 +182,8 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	return seen, err
 }
 
-// call sends one request, once. The standard client sends a POST again only if not one byte of it had left.
+// call sends one request without retrying. net/http resends a POST only if no byte of it was
+// written.
 func (c *client) call(ctx context.Context, path string, in, out any) error {
 	c.revision = 0
 	body, err := json.Marshal(in)
@@ -197,11 +199,11 @@ func (c *client) call(ctx context.Context, path string, in, out any) error {
 	resp, err := c.http.Do(req)
 	if err != nil {
 		if !sent {
-			return workloads.NoEffect(err) // there never was a connection: refused, or no answer to the first packet
+			return workloads.NoEffect(err) // never connected: refused or timed out
 		}
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // it was read
+	defer func() { _ = resp.Body.Close() }() // the body has been read
 	answer, err := io.ReadAll(resp.Body)
 	if err != nil {
 		return err
@@ -230,15 +232,16 @@ func (c *client) Revision() int64 {
 	return c.revision
 }
 
-// withoutEffect has the errors after which a write certainly has no effect, by the code of etcd's server
-// (processInternalRaftRequestOnce and the appliers): these are found before the request is given to Raft, or are Raft's
-// word that it did not take it.
+// withoutEffect lists the errors after which a write definitely has no effect, according to etcd's
+// server code (processInternalRaftRequestOnce and the appliers). Either they occur before the
+// request is proposed, or Raft dropped the proposal.
 //
-// All others leave it open, and some only seem to be a refusal:
-//   - "request timed out", with or without a reason, "server stopped", "request canceled", "context deadline exceeded":
-//     the entry may be in the log and be committed later;
-//   - "database space exceeded": the member that fills the space up applies the write, and then answers with this;
-//   - "leader changed" belongs to reads; a write that comes with it is not understood.
+// All other errors are indeterminate, including some that look like rejections:
+//   - "request timed out" (with or without a reason), "server stopped", "request canceled" and
+//     "context deadline exceeded": the entry may be in the log and commit later.
+//   - "database space exceeded": the member that exceeds the quota applies the write and then
+//     returns this error.
+//   - "leader changed" is specific to reads, so its meaning for a write is unknown.
 var withoutEffect = []string{
 	"etcdserver: request is too large",
 	"etcdserver: too many requests",

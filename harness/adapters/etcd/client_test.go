@@ -13,7 +13,8 @@ import (
 	"ordeal/workloads"
 )
 
-// answering returns a client of a member that always answers the same, and the place where the last request is kept.
+// answering returns a client of a fake member that always sends the same response, and a pointer to
+// the last request.
 func answering(t *testing.T, status int, answer string) (*client, *string) {
 	asked := new(string)
 	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -23,7 +24,7 @@ func answering(t *testing.T, status int, answer string) (*client, *string) {
 		}
 		*asked = r.URL.Path + " " + string(body)
 		w.WriteHeader(status)
-		_, _ = io.WriteString(w, answer) // the client complains if it does not get it
+		_, _ = io.WriteString(w, answer) // the client reports a failed write
 	}))
 	t.Cleanup(member.Close)
 	return &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}, asked
@@ -71,7 +72,7 @@ func TestAnswers(t *testing.T) {
 	require.Error(t, err, "neither done nor refused")
 }
 
-// TestErrors holds the table of errors: a false "no effect" makes a false verdict.
+// TestErrors checks the classification of errors. A wrong "no effect" would cause a wrong verdict.
 func TestErrors(t *testing.T) {
 	t.Parallel()
 	for answer, certain := range map[string]bool{
@@ -94,7 +95,8 @@ func TestErrors(t *testing.T) {
 	}
 }
 
-// TestBrokenConnections tells a member that was never reached from one that went away with the request.
+// TestBrokenConnections checks that the client distinguishes an unreachable member from one that
+// failed after receiving the request.
 func TestBrokenConnections(t *testing.T) {
 	t.Parallel()
 	var requests atomic.Int32

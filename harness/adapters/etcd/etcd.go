@@ -1,5 +1,5 @@
-// Package etcd tries etcd from version 3.5 on. It speaks the HTTP and JSON of etcd's gateway, so that no module of etcd
-// gets into the build, and any version can be fetched and built beside it.
+// Package etcd is the adapter for etcd 3.5 and later. It uses etcd's JSON gateway, so Ordeal does
+// not depend on any etcd module and can fetch and build any version.
 package etcd
 
 import (
@@ -13,7 +13,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// The ports that a member usually has.
+// Default ports of a member.
 const (
 	clientPort = 2379
 	peerPort   = 2380
@@ -24,7 +24,7 @@ func New() process.Adapter { return &adapter{joins: make(map[int]string)} }
 
 type adapter struct {
 	mu sync.Mutex
-	// joins has what -initial-cluster must say for members that were added later, by the ids of their nodes.
+	// joins maps the node ID of each member added at run time to its -initial-cluster value.
 	joins map[int]string
 }
 
@@ -57,7 +57,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 
 func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
 
-// Reads returns the two ways to read.
+// Reads returns the supported read modes.
 func (*adapter) Reads() []process.Read {
 	return []process.Read{
 		{Name: "linearizable", About: "the usual one: it sees every write that was acknowledged before"},
@@ -70,12 +70,12 @@ const serializable = "serializable"
 // newest is the newest release that is known to build.
 const newest = "v3.7.4"
 
-// Newest is the version that is taken if none is named.
+// Newest returns the default version.
 func (*adapter) Newest() string { return newest }
 
 var versions = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 
-// Program is built from etcd's module.
+// Program describes how to build the given version from etcd's module.
 func (*adapter) Program(version string) (process.GoProgram, error) {
 	if !versions.MatchString(version) {
 		return process.GoProgram{}, fmt.Errorf("%q is no version of etcd that can be built: they are called v3.5.0 and up", version)

@@ -9,14 +9,15 @@ import (
 	"ordeal/harness/process"
 )
 
-// Locks are those of the server's v3lock service, which runs Mutex of etcd's package concurrency on a client's lease.
+// Locks use the server's v3lock service, which runs etcd's concurrency.Mutex on a client's lease.
 
 type lease struct {
 	ID  int64 `json:"ID,string,omitempty"`
 	TTL int64 `json:"TTL,string,omitempty"`
 }
 
-// heldLock is the lock that a client holds: its lease, and the key that exists as long as the lock is held.
+// heldLock is the lock that a client holds: its lease, and the key that exists as long as the lock
+// is held.
 type heldLock struct {
 	lease lease
 	key   []byte
@@ -25,7 +26,8 @@ type heldLock struct {
 // lockWait is how long a client stays in the queue of a lock. It includes a write and two reads.
 const lockWait = 5 * process.ShortWait
 
-// Lock implements workloads.Locks. The fence is the revision at which the client was first in the queue.
+// Lock implements workloads.Locks. The fence is the revision at which the client was first in the
+// queue.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	var granted lease
 	if err := c.call(ctx, "lease/grant", lease{TTL: int64((ttl + time.Second - 1) / time.Second)}, &granted); err != nil {
@@ -39,16 +41,17 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 		Key    []byte `json:"key"`
 	}
 	if err := c.call(wait, "lock/lock", map[string]any{"name": []byte(name), "lease": fmt.Sprint(granted.ID)}, &a); err != nil {
-		_ = c.call(ctx, "lease/revoke", c.held.lease, nil) // or it leaves the queue when its lease ends
+		_ = c.call(ctx, "lease/revoke", c.held.lease, nil) // else the lease expires eventually
 		return 0, fmt.Errorf("the lock was not granted: %w", err)
 	}
 	c.held.key = a.Key
 	return a.Header.Revision, nil
 }
 
-// Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through Raft, so a deposed
-// leader may answer it, and since pull request 20589 it succeeds for a lease whose revocation is committed. A
-// linearizable read must then find the lock's key, in the same term.
+// Renew implements workloads.Locks. A successful keep-alive proves nothing: it does not go through
+// Raft, so a deposed leader may answer it, and since pull request 20589 it succeeds for a lease
+// whose revocation is committed. A linearizable read must then find the lock's key, in the same
+// term.
 func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 	var renewed struct {
 		Result struct {
@@ -77,7 +80,7 @@ func (c *client) Renew(ctx context.Context, _ string, _ time.Duration) error {
 	return nil
 }
 
-// Unlock implements workloads.Locks. The lease ends by itself.
+// Unlock implements workloads.Locks. The lease is left to expire.
 func (c *client) Unlock(ctx context.Context, _ string) error {
 	return c.call(ctx, "lock/unlock", keyOnly{Key: c.held.key}, nil)
 }

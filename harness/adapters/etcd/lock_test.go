@@ -10,7 +10,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestRenewNeedsProof: a keep-alive counts only if the lock's key is still there, in the same term.
+// TestRenewNeedsProof checks that a keep-alive counts only if the lock's key still exists in the
+// same term.
 func TestRenewNeedsProof(t *testing.T) {
 	t.Parallel()
 	for read, want := range map[string]string{

@@ -12,7 +12,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// Numbers of 64 bits travel as strings, so that JavaScript does not round them.
+// The gateway encodes 64-bit integers as strings so that JavaScript does not round them.
 type (
 	header struct {
 		Member   string `json:"member_id"`
@@ -33,7 +33,7 @@ type (
 	}
 )
 
-// once makes one call with a connection of its own.
+// once makes a single call on a new connection.
 func once(ctx context.Context, n *process.Node, path string, in, out any) error {
 	c := dial(n)
 	defer c.Close()
@@ -44,7 +44,7 @@ func statusOf(ctx context.Context, n *process.Node) (s status, err error) {
 	return s, once(ctx, n, "maintenance/status", struct{}{}, &s)
 }
 
-// Digest is the revision of a member, with a hash of all keys as it has them.
+// Digest returns the member's revision and a hash of its local key-value pairs.
 func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
 	var all struct {
 		Header header          `json:"header"`
@@ -55,13 +55,13 @@ func (*adapter) Digest(ctx context.Context, n *process.Node) (string, error) {
 	return fmt.Sprintf("revision %d with hash %016x", all.Header.Revision, xxhash.Sum64(all.Kvs)), err
 }
 
-// Leads says whether the node believes that it leads.
+// Leads reports whether the node considers itself the leader.
 func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	s, err := statusOf(ctx, n)
 	return err == nil && s.Leader != "" && s.Leader == s.Header.Member, err
 }
 
-// Transfer has from, which must lead, hand over to to.
+// Transfer moves leadership from one node, which must be the leader, to another.
 func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
 	s, err := statusOf(ctx, to)
 	if err != nil {
@@ -70,7 +70,7 @@ func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
 	return once(ctx, from, "maintenance/transfer-leadership", map[string]string{"targetID": s.Header.Member}, nil)
 }
 
-// Remove takes the member with n's address out.
+// Remove removes the member with n's peer address.
 func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	var now members
 	if err := once(ctx, via, "cluster/member/list", map[string]bool{"linearizable": true}, &now); err != nil {
@@ -84,13 +84,13 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 	return fmt.Errorf("%s is no member: there is none at %s", n.Name, peerURL(n))
 }
 
-// Add announces n, and keeps what n has to be told of the others when it starts.
+// Add adds n as a member and records the cluster configuration that n needs at startup.
 func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 	var now members
 	if err := once(ctx, via, "cluster/member/list", struct{}{}, &now); err != nil {
 		return err
 	}
-	// An earlier try may have come through although nobody heard of it.
+	// An earlier attempt may have succeeded even though its response was lost.
 	known := slices.ContainsFunc(now.Members, func(m member) bool { return slices.Contains(m.Peers, peerURL(n)) })
 	if !known {
 		now = members{}
@@ -104,8 +104,8 @@ func (a *adapter) Add(ctx context.Context, via, n *process.Node) error {
 	return nil
 }
 
-// initialCluster names all members as -initial-cluster has them. One that never started has no name yet; etcd compares
-// addresses, and needs a name only for the node itself.
+// initialCluster formats the members for -initial-cluster. A member that never started has no name
+// yet, but etcd compares addresses and needs a name only for the local node.
 func initialCluster(now []member, n *process.Node) string {
 	var all []string
 	for i, m := range now {
@@ -123,10 +123,10 @@ func initialCluster(now []member, n *process.Node) string {
 	return strings.Join(all, ",")
 }
 
-// AdminCommands returns what operators do now and then.
+// AdminCommands returns the supported maintenance commands.
 func (*adapter) AdminCommands() []string { return []string{"compact", "defragment", "snapshot"} }
 
-// Do has a member do one of them.
+// Do runs a maintenance command on a member.
 func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	switch command {
 	case "compact":
@@ -136,7 +136,7 @@ func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
 		}
 		err = once(ctx, n, "kv/compaction", map[string]any{"revision": s.Header.Revision, "physical": true}, nil)
 		if err != nil && strings.Contains(err.Error(), "has been compacted") {
-			return nil // nothing was written since the last time
+			return nil // no writes since the last compaction
 		}
 		return err
 	case "defragment":

@@ -16,24 +16,27 @@ import (
 	"ordeal/workloads"
 )
 
-// Watches speak gRPC. The JSON gateway buffers megabytes, so the server would never notice a slow watcher.
+// Watches use gRPC. The JSON gateway buffers megabytes, so the server would never notice a slow
+// watcher.
 
-// watchWindow is the flow control window of a watch, in bytes: the smallest that gRPC's clients use.
+// watchWindow is the flow control window of a watch, in bytes: the smallest that gRPC's clients
+// use.
 const watchWindow = 64 << 10
 
-// watchResponseMax bounds a response, in bytes. One has the events of up to 1000 revisions.
+// watchResponseMax is the maximum response size in bytes. A response holds the events of up to 1000
+// revisions.
 const watchResponseMax = 64 << 20
 
-// A connection that is silent for watchPingAfter gets a ping, and is closed if that has no answer in as much time.
+// watchPingAfter is both the idle time before a ping and the timeout for its reply.
 const watchPingAfter = 3 * time.Second
 
-// watch is an open watch of one key, on a connection of its own.
+// watch is an open watch of one key on a dedicated connection.
 type watch struct {
 	key string
-	// after is the revision of the last change that was returned; ready are the changes that came behind it.
+	// after is the revision of the last change returned. ready buffers the later changes.
 	after int64
 	ready []workloads.Record
-	// responses is closed when the watch has ended, with err.
+	// responses is closed when the watch ends, after err is set.
 	responses chan []workloads.Record
 	err       error
 	cancel    context.CancelFunc
@@ -65,7 +68,7 @@ func (c *client) Watch(_ context.Context, key string, after int64, limit int) ([
 	w := c.watch
 	for wait := process.ShortWait; wait > 0 && len(w.ready) < limit; {
 		if len(w.ready) > 0 {
-			wait = time.Millisecond // only for what has arrived
+			wait = time.Millisecond // only drain buffered responses
 		}
 		select {
 		case changes, open := <-w.responses:
@@ -103,7 +106,7 @@ const (
 	kvModRevision, kvValue                             = 3, 5
 )
 
-// watchRequest is a WatchRequest in gRPC's frame.
+// watchRequest returns a gRPC-framed WatchRequest.
 func watchRequest(key string, from int64) []byte {
 	create := protowire.AppendString(protowire.AppendTag(nil, createKey, protowire.BytesType), key)
 	create = protowire.AppendVarint(protowire.AppendTag(create, createStartRevision, protowire.VarintType), uint64(from))
@@ -111,7 +114,7 @@ func watchRequest(key string, from int64) []byte {
 	return append(binary.BigEndian.AppendUint32([]byte{0}, uint32(len(request))), request...)
 }
 
-// receive opens a watch and passes on the changes of each response, until an error.
+// receive opens a watch and forwards the changes of each response until an error occurs.
 func receive(ctx context.Context, addr string, request []byte, to chan<- []workloads.Record) error {
 	transport := &http.Transport{Protocols: new(http.Protocols), HTTP2: &http.HTTP2Config{
 		MaxReceiveBufferPerStream: watchWindow, SendPingTimeout: watchPingAfter, PingTimeout: watchPingAfter}}
@@ -121,7 +124,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 		return err
 	}
 	defer func() { _ = conn.Close() }() // the watch has ended
-	// The server keeps a watch open when the requests have ended.
+	// The server keeps the watch open after the request stream ends.
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/etcdserverpb.Watch/Watch", bytes.NewReader(request))
 	if err != nil {
 		return err
@@ -148,7 +151,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 	}
 }
 
-// nextResponse reads a WatchResponse in gRPC's frame.
+// nextResponse reads a gRPC-framed WatchResponse.
 func nextResponse(r io.Reader) (changes []workloads.Record, err error) {
 	var head [5]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {
@@ -176,7 +179,8 @@ func nextResponse(r io.Reader) (changes []workloads.Record, err error) {
 	return changes, nil
 }
 
-// fields returns the values that a protobuf message has for a field, without their tags and lengths.
+// fields returns the values that a protobuf message has for a field, without their tags and
+// lengths.
 func fields(message []byte, want protowire.Number) (values [][]byte) {
 	for {
 		field, kind, size := protowire.ConsumeField(message)
@@ -195,7 +199,7 @@ func fields(message []byte, want protowire.Number) (values [][]byte) {
 	}
 }
 
-// number returns a field that is a varint, 0 if it is absent.
+// number returns the value of a varint field, or 0 if it is absent.
 func number(message []byte, field protowire.Number) int64 {
 	n, _ := protowire.ConsumeVarint(bytes.Join(fields(message, field), nil))
 	return int64(n)

@@ -17,7 +17,7 @@ const (
 	stream  = "KV_ordeal"
 	subject = "$KV.ordeal."
 	api     = "$JS.API."
-	// replicas is how many there are, if there are as many nodes.
+	// replicas is the replication factor, capped by the number of nodes.
 	replicas = 3
 )
 
@@ -25,7 +25,7 @@ type client struct {
 	conn
 	direct   bool
 	replicas int
-	// created has the requests by which this client has created a stream or a durable consumer.
+	// created is the set of stream and durable consumer creation requests that have succeeded.
 	created map[string]bool
 	ordered ordered
 }
@@ -37,7 +37,7 @@ func dial(n *process.Node) *client {
 		replicas: min(replicas, len(n.All)), created: map[string]bool{}}
 }
 
-// refusal is an error that JetStream answered.
+// refusal is an error response from JetStream.
 type refusal struct {
 	Code  int    `json:"err_code"`
 	About string `json:"description"`
@@ -45,22 +45,22 @@ type refusal struct {
 
 func (r *refusal) Error() string { return fmt.Sprintf("nats: %s (%d)", r.About, r.Code) }
 
-// noMessage is JetStream's number for a subject without one.
+// noMessage is JetStream's error code for a subject that has no message.
 const noMessage = 10037
 
-// withoutEffect are the errors that a stream's leader finds before it gives a write to Raft. After others, such as "store
-// failed", the write may be there.
+// withoutEffect is the set of errors that a stream's leader returns before it proposes a write.
+// After other errors, such as "store failed", the write may have been applied.
 var withoutEffect = map[int]bool{
-	10002: true, // resources of the account
-	10023: true, // resources of the server
-	10054: true, // size of the message
-	10109: true, // a sealed stream
-	10071: true, // the last sequence is another one than expected
-	10164: true, // the same, in newer versions
-	10163: true, // the last sequence is not known yet, since another write of the key is on its way
+	10002: true, // account resources exceeded
+	10023: true, // server resources exceeded
+	10054: true, // message too large
+	10109: true, // stream is sealed
+	10071: true, // wrong last sequence
+	10164: true, // wrong last sequence, in newer versions
+	10163: true, // last sequence unknown: another write is in flight
 }
 
-// ask has JetStream do something, and reads the answer into out, if that is given.
+// ask sends a JetStream request and decodes the response into out, unless out is nil.
 func (c *client) ask(ctx context.Context, to, head, data string, out any) error {
 	m, err := c.request(ctx, to, head, data)
 	if err != nil {
@@ -84,8 +84,8 @@ func (c *client) ask(ctx context.Context, to, head, data string, out any) error 
 	return json.Unmarshal([]byte(m.data), out)
 }
 
-// token makes a key one word of a subject: of letters, digits and what else is allowed in keys, but for dots, which part
-// words. Other bytes become their number.
+// token encodes a key as a single subject token. Letters, digits, '/', '-' and '_' are kept. All
+// other bytes, including the token separator '.', are escaped in hexadecimal.
 func token(key string) string {
 	var b strings.Builder
 	for _, c := range []byte(key) {
@@ -98,7 +98,7 @@ func token(key string) string {
 	return b.String()
 }
 
-// A deleted key has a last message, too, which says so in its head.
+// deleted is the header that marks the last message of a deleted key.
 const deleted = "KV-Operation: DEL"
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -109,7 +109,8 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	return v, err
 }
 
-// read asks the stream's leader. The sequence is that of the last write of the key, or 0.
+// read gets a key from the stream's leader. It also returns the sequence of the key's last write,
+// or 0.
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, sequence uint64, err error) {
 	var a struct {
 		Message struct {
@@ -152,7 +153,7 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return c.ask(ctx, subject+token(key), deleted, "", nil)
 }
 
-// CompareAndSwap reads, and then writes if no other write of the key came between.
+// CompareAndSwap reads the key and then writes it, provided that no other write intervened.
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	return c.swap(ctx, key, old, "", value)
 }
@@ -162,8 +163,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), "\r\n"+deleted, "")
 }
 
-// errOther is what there is to say if the key did not hold what was expected. "Not swapped" would be a claim about this
-// moment, and what was read may be old: a former leader may have answered.
+// errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
+// a claim about the current state, but a deposed leader may have served a stale read.
 var errOther = workloads.NoEffect(errors.New("nats: the key holds another value, or did so a while ago"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, head, data string) (workloads.Swap, error) {

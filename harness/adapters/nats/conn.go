@@ -15,32 +15,35 @@ import (
 	"ordeal/workloads"
 )
 
-// conn speaks NATS's own protocol to one server: a request is a message that names the subject on which an answer is
-// awaited.
+// conn implements the NATS client protocol for one server. A request is a message with a reply
+// subject.
 type conn struct {
 	tcp.Conn
 	addr string
-	// inbox is what the subjects of all answers begin with, and asked counts the requests.
+	// inbox is the prefix of all reply subjects. The counter numbers the requests.
 	inbox string
 	asked int
 }
 
-// idle is how long a connection is trusted without a request. The server pings every 2 min and ends one that is silent.
+// idle is how long an unused connection is reused. The server pings every 2 minutes and closes
+// connections that do not respond.
 const idle = 30 * time.Second
 
-// message is what arrived: its head, of which most have none, and its data.
+// message is a received message. Most messages have no header.
 type message struct{ subject, reply, head, data string }
 
-// ackPrefix begins the reply subject of a message that a consumer delivers.
+// ackPrefix is the prefix of the reply subject of a message that a consumer delivers.
 const ackPrefix = "$JS.ACK."
 
-// delivered says that a consumer has delivered the message. It has its original subject, not that of the request.
+// delivered reports whether a consumer delivered the message. Such a message has its original
+// subject rather than the request's reply subject.
 func (m message) delivered() bool { return strings.HasPrefix(m.reply, ackPrefix) }
 
-// noResponders is the head with which a server says that nobody got the message.
+// noResponders is the status header for a request that reached no subscriber.
 const noResponders = "NATS/1.0 503"
 
-// request sends one message, once, and returns the answer. The error wraps workloads.ErrNoEffect if nobody got it.
+// request sends one message without retrying and returns the reply. The error wraps
+// workloads.ErrNoEffect if no subscriber received the message.
 func (c *conn) request(ctx context.Context, subject, head, data string) (m message, err error) {
 	err = c.Do(ctx, c.connect, func() (err error) {
 		c.asked++
@@ -70,11 +73,11 @@ const nextMessages = "CONSUMER.MSG.NEXT."
 
 func (c *conn) replyTo() string { return c.inbox + "." + strconv.Itoa(c.asked) }
 
-// answer returns the next answer to the last request, or, after a pull, the next delivery.
+// answer returns the next reply to the last request or, after a pull, the next delivery.
 func (c *conn) answer(pulled bool) (message, error) {
 	for {
 		m, err := next(c.Reader, c)
-		// An answer to an earlier request may still come, if two took themselves for the leader.
+		// Skip replies to earlier requests, which arrive if two servers acted as leader.
 		if err != nil || m.subject == c.replyTo() || pulled && m.delivered() {
 			return m, err
 		}
@@ -89,13 +92,13 @@ func publish(subject, reply, head, data string) []byte {
 	return fmt.Appendf(nil, "HPUB %s %s %d %d\r\n%s%s\r\n", subject, reply, len(head), len(head)+len(data), head, data)
 }
 
-// longest is the size of a message that is believed, in bytes. A server takes 1 MiB unless told otherwise, and what it
-// sends back in JSON is a third longer.
+// longest is the maximum accepted message size in bytes. The server's default limit is 1 MiB, and
+// its JSON encoding adds a third.
 const longest = 8 << 20
 
 var errProtocol = errors.New("the answer is not of NATS's protocol")
 
-// next reads up to the next message, and answers pings on the way.
+// next reads the next message and responds to any pings that precede it.
 func next(r *bufio.Reader, w io.Writer) (message, error) {
 	for {
 		line, err := r.ReadSlice('\n')
@@ -122,7 +125,8 @@ func next(r *bufio.Reader, w io.Writer) (message, error) {
 	}
 }
 
-// body reads what follows "MSG subject id [reply] size" or "HMSG subject id [reply] head size".
+// body reads the payload that follows "MSG subject id [reply] size" or "HMSG subject id [reply]
+// head size".
 func body(r io.Reader, words []string) (message, error) {
 	sizes := 1
 	if words[0] == "HMSG" {

@@ -1,7 +1,8 @@
-// Package nats tries the key-value store of NATS JetStream, from version 2.10 on: a bucket with three replicas in files.
+// Package nats is the adapter for the key-value store of NATS JetStream 2.10 and later. It uses a
+// file-backed bucket with three replicas.
 //
-// NATS confirms a write before it is on the disks, and syncs every two minutes, unless its configuration says otherwise.
-// Power loss is known to take acknowledged writes then. Who wants to know what its strictest setting holds gives the
+// By default, NATS acknowledges a write before it is durable and syncs every two minutes, so a
+// power failure is known to lose acknowledged writes. To test the strictest setting, pass the
 // argument sync_interval=always.
 package nats
 
@@ -16,7 +17,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// The ports that a server usually has: for clients, and for other servers.
+// Default ports for clients and for routes between servers.
 const (
 	clientPort = 4222
 	routePort  = 6222
@@ -27,7 +28,8 @@ func New() process.Adapter { return adapter{} }
 
 type adapter struct{}
 
-// Command starts a server. Arguments like name=value are settings of JetStream, the others are for the program.
+// Command returns the command that starts a server. Arguments of the form name=value are JetStream
+// settings; all others are passed to the executable.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	bin, err := n.Settings.Program("nats-server", "name a version, as in nats@"+newest)
 	if err != nil {
@@ -52,7 +54,7 @@ func config(n *process.Node, settings []string) string {
 	c := fmt.Sprintf("server_name: %s\nlisten: %q\njetstream {\n  store_dir: %q\n%s\n}\n",
 		n.Name, n.Listen(clientPort), n.Dir, strings.Join(settings, "\n"))
 	if len(n.All) == 1 {
-		return c // a cluster of one would wait for others
+		return c // a clustered single node would wait for peers
 	}
 	c += fmt.Sprintf("cluster {\n  name: ordeal\n  listen: %q\n  cluster_advertise: %q\n  routes: [\n",
 		n.Listen(routePort), n.Addr(routePort))
@@ -64,7 +66,7 @@ func config(n *process.Node, settings []string) string {
 	return c + "  ]\n}\n"
 }
 
-// Reads returns the two ways to read.
+// Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
 		{Name: "leader", About: "the usual one: from the stream's leader; one that lost its office may not know it yet"},
@@ -77,12 +79,12 @@ const direct = "direct"
 // newest is the newest release that is known to build.
 const newest = "v2.15.3"
 
-// Newest is the version that is taken if none is named.
+// Newest returns the default version.
 func (adapter) Newest() string { return newest }
 
 var versions = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 
-// Program is built from the module of NATS.
+// Program describes how to build the given version from the NATS module.
 func (adapter) Program(version string) (process.GoProgram, error) {
 	if !versions.MatchString(version) {
 		return process.GoProgram{}, fmt.Errorf("%q is no version of NATS that can be tried: they are called v2.10.0 and up", version)

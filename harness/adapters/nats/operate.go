@@ -6,16 +6,16 @@ import (
 	"ordeal/harness/process"
 )
 
-// once makes one request with a connection of its own.
+// once makes a single request on a new connection.
 func once(ctx context.Context, n *process.Node, to string, in, out any) error {
 	c := dial(n)
 	defer c.Close()
 	return c.askJSON(ctx, to+"."+stream, in, out)
 }
 
-// Ready makes the bucket, if it is not there, and reads from it.
+// Ready creates the bucket if necessary and reads from it.
 func (adapter) Ready(ctx context.Context, n *process.Node) error {
-	// This is what NATS's own clients make of a bucket.
+	// The official clients use this configuration for a bucket.
 	err := once(ctx, n, "STREAM.CREATE", map[string]any{
 		"name": stream, "subjects": []string{subject + ">"}, "storage": "file", "num_replicas": min(replicas, len(n.All)),
 		"max_msgs_per_subject": 1, "discard": "new", "allow_rollup_hdrs": true, "deny_delete": true, "allow_direct": true,
@@ -40,7 +40,8 @@ func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	return a.Cluster.Leader == n.Name, err
 }
 
-// Transfer has the stream's leader hand over to to. Versions before 2.11 choose themselves.
+// Transfer moves the stream's leadership to the given node. Versions before 2.11 choose the
+// successor themselves.
 func (adapter) Transfer(ctx context.Context, from, to *process.Node) error {
 	return once(ctx, from, "STREAM.LEADER.STEPDOWN", map[string]any{"placement": map[string]string{"preferred": to.Name}}, nil)
 }

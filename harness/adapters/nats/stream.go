@@ -14,17 +14,18 @@ import (
 	"ordeal/workloads"
 )
 
-// store is a stream of JetStream beside the bucket. Each stream, queue or watched key of a workload is a subject in one.
+// store is a JetStream stream other than the bucket. Each stream, queue or watched key of a
+// workload is a subject in a store.
 type store struct{ name, prefix, retention string }
 
 var (
 	logs   = store{"LOGS", "logs.", "limits"}
 	queues = store{"QUEUES", "queues.", "workqueue"}
-	// watched is a bucket that keeps all values of a key, so that a watcher must get each.
+	// watched is a bucket that retains all values of a key, so a watcher must receive every change.
 	watched = store{"KV_watched", "$KV.watched.", "limits"}
 )
 
-// askJSON is ask for a request of JetStream's API.
+// askJSON sends a JSON-encoded request to the JetStream API.
 func (c *client) askJSON(ctx context.Context, to string, in, out any) error {
 	data, err := json.Marshal(in)
 	if err != nil {
@@ -33,7 +34,8 @@ func (c *client) askJSON(ctx context.Context, to string, in, out any) error {
 	return c.ask(ctx, api+to, "", string(data), out)
 }
 
-// ensure creates a stream or a durable consumer, once for each client. One that exists stays as it is.
+// ensure creates a stream or a durable consumer, once per client. An existing one is left
+// unchanged.
 func (c *client) ensure(ctx context.Context, to string, config map[string]any) error {
 	if c.created[to] {
 		return nil
@@ -80,22 +82,24 @@ func (c *client) Watch(ctx context.Context, key string, after int64, limit int) 
 	return c.consume(ctx, watched, key, after, limit)
 }
 
-// Compact implements workloads.Watches. It does nothing: a consumer skips purged messages and does not say so.
+// Compact implements workloads.Watches. It does nothing, because a consumer silently skips purged
+// messages.
 func (*client) Compact(context.Context, int64) error { return nil }
 
-// ordered is an ordered consumer, as NATS's clients use for reading streams and watching keys: it lives in the memory of
-// one server, needs no acknowledgements, and is replaced after an error or a gap in its own sequence.
+// ordered is an ordered consumer, which the official clients use to read streams and watch keys. It
+// is held in the memory of one server, needs no acknowledgments, and is replaced after an error or
+// a gap in its delivery sequence.
 type ordered struct {
 	name, subject    string
 	after, delivered int64
 }
 
-// orderedIdleMax is how long a server keeps an ordered consumer that is not asked.
+// orderedIdleMax is how long a server keeps an inactive ordered consumer.
 const orderedIdleMax = 5 * time.Second
 
 func (c *client) consume(ctx context.Context, s store, key string, after int64, limit int) (records []workloads.Record, err error) {
 	o := c.ordered
-	c.ordered = ordered{} // until all went well
+	c.ordered = ordered{} // restored on success
 	if subject := s.prefix + token(key); o.subject != subject || o.after != after {
 		o = ordered{name: strconv.FormatUint(rand.Uint64(), 36), subject: subject, after: after}
 		if err := c.ensureStore(ctx, s); err != nil {
@@ -126,7 +130,8 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 	return records, nil
 }
 
-// pull asks a consumer for up to limit messages. The server ends a shorter batch with a status.
+// pull requests up to limit messages from a consumer. The server ends a shorter batch with a
+// status.
 func (c *client) pull(ctx context.Context, s store, consumer string, limit int) (messages []message, err error) {
 	ask := fmt.Sprintf(`{"batch":%d,"no_wait":true,"expires":%d}`, limit, process.ShortWait)
 	m, err := c.request(ctx, api+nextMessages+s.name+"."+consumer, "", ask)
@@ -140,7 +145,7 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		err = fmt.Errorf("nats answered a pull with %q", strings.TrimSpace(m.head))
 	}
 	if err != nil {
-		c.Close() // the rest of the batch may still come
+		c.Close() // the rest of the batch may still arrive
 	}
 	return messages, err
 }
@@ -163,7 +168,7 @@ func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Dur
 		return workloads.Message{}, err
 	}
 	messages, err := c.pull(ctx, queues, name, 1)
-	// A deposed leader may have answered an earlier pull for another queue.
+	// A deposed leader may have responded to an earlier pull for another queue.
 	if err != nil || len(messages) == 0 || messages[0].subject != queues.prefix+token(queue) {
 		return workloads.Message{}, err
 	}

@@ -8,14 +8,15 @@ import (
 	"ordeal/workloads"
 )
 
-// client belongs to a node, and does as clients of Sentinel do: it asks the node's sentinel who the master is, and then
-// talks to that server, which is mostly that of another node. So an answer says what the cluster holds in the eyes of
-// this node's sentinel. It asks again after any failure.
+// client follows the Sentinel client protocol: it gets the master's address from its node's
+// sentinel and then connects to that server, which usually runs on another node. Results therefore
+// reflect this sentinel's view of the cluster. The client resolves the master again after any
+// failure.
 type client struct {
 	master link
-	// reads is master, or the node's own server.
+	// reads is the link for reads: master, or the node's local server.
 	reads *link
-	// token is that of the lock that the client holds.
+	// token identifies the lock that the client holds.
 	token string
 }
 
@@ -68,7 +69,8 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-// Scripts run alone. The arguments are: 1 if a value is expected, that value, and what to write.
+// Scripts run atomically. Their arguments are 1 if a value is expected, the expected value, and the
+// new value.
 const (
 	compare = `local v = redis.call('GET', KEYS[1])
 if (ARGV[1] == '1' and v ~= ARGV[2]) or (ARGV[1] == '0' and v) then return {0, v} end

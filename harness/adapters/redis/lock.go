@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// The lock is the usual one: a key that is set if it is absent, expires by the server's wall clock, and holds a random
-// token of its owner. A counter beside it gives the fences.
+// The lock follows the common Redis pattern: a key that is set if absent, expires by the server's
+// wall clock, and holds its owner's random token. A separate counter generates fencing tokens.
 const (
 	lockScript = `if redis.call('EXISTS', KEYS[1]) == 1 then return 0 end
 local fence = redis.call('INCR', KEYS[2])
@@ -37,7 +37,7 @@ func (c *client) Unlock(ctx context.Context, name string) error {
 	return err
 }
 
-// onLock runs a script that returns 0 if the lock is not the client's.
+// onLock runs a lock script, which returns 0 if the client does not own the lock.
 func (c *client) onLock(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
 	n, err := as[int64](c.master.do(ctx, "EVAL", script, "2", name, name+"-fence", c.token, fmt.Sprint(ttl.Milliseconds())))
 	if err == nil && n == 0 {

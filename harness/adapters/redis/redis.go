@@ -1,5 +1,6 @@
-// Package redis tries Redis 7 with Sentinel: each node has a server, and a sentinel beside it. Redis confirms a write
-// before its replicas have it, so a promotion may lose what was acknowledged; that is found, and no mistake of the trial.
+// Package redis is the adapter for Redis 7 with Sentinel. Each node runs a server and a sentinel.
+// Redis acknowledges a write before replicating it, so a failover can lose acknowledged writes.
+// Such failures are real and not false positives.
 package redis
 
 import (
@@ -13,13 +14,13 @@ import (
 	"ordeal/harness/process"
 )
 
-// The ports that a server and a sentinel usually have.
+// Default ports of a server and a sentinel.
 const (
 	serverPort   = 6379
 	sentinelPort = 26379
 )
 
-// group is what the sentinels call the server that they watch and its replicas.
+// group is the name under which the sentinels monitor the master and its replicas.
 const group = "ordeal"
 
 // New returns the adapter.
@@ -44,7 +45,8 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return cmd, nil
 }
 
-// writeOnce leaves a file that is there as it is: both programs write into theirs what they must know after a crash.
+// writeOnce writes a file unless it exists. The server and the sentinel both persist state in their
+// configuration files.
 func writeOnce(path, text string) error {
 	if _, err := os.Stat(path); err == nil {
 		return nil
@@ -65,7 +67,7 @@ replica-announce-ip ` + apart(n.Addr(serverPort), "\nreplica-announce-port ") + 
 	return c
 }
 
-// Sentinels take a server for dead after downAfter ms, and try another promotion after failoverWithin ms.
+// Sentinel timeouts in milliseconds: for marking a server as down, and for retrying a failover.
 const (
 	downAfter      = 1000
 	failoverWithin = 3000
@@ -81,27 +83,27 @@ func sentinelConf(n *process.Node) string {
 	line("sentinel down-after-milliseconds %s %d", group, downAfter)
 	line("sentinel failover-timeout %s %d", group, failoverWithin)
 	for _, m := range n.All[1:] {
-		// A sentinel asks the master for its replicas every 10 s. Until then it could promote none.
+		// A sentinel discovers replicas only every 10 s, and cannot promote one before that.
 		line("sentinel known-replica %s %s", group, apart(m.Addr(serverPort), " "))
 	}
 	return c.String()
 }
 
-// apart returns host and port with something else between them.
+// apart returns the host and port of addr, joined by the given separator.
 func apart(addr, between string) string {
 	host, port := process.HostPort(addr)
 	return host + between + port
 }
 
-// ask makes one call with a connection of its own.
+// ask makes a single call on a new connection.
 func ask(ctx context.Context, addr string, args ...string) (any, error) {
 	l := link{where: fixed(addr)}
 	defer l.Close()
 	return l.do(ctx, args...)
 }
 
-// Ready says whether the node has all data, and its sentinel can promote another. A replica that has not synced answers
-// reads as if nothing had ever been written, and might become the master like that.
+// Ready returns nil if the node has synced and its sentinel has a quorum for failover. An unsynced
+// replica serves reads from an empty data set and could be promoted in that state.
 func (adapter) Ready(ctx context.Context, n *process.Node) error {
 	role, err := ask(ctx, n.Addr(serverPort), "ROLE")
 	if err != nil {
@@ -114,13 +116,13 @@ func (adapter) Ready(ctx context.Context, n *process.Node) error {
 	return err
 }
 
-// Leads says whether the node's server is a master. After a partition matched-store may be two.
+// Leads reports whether the node's server is a master. After a partition there may be two.
 func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	role, err := ask(ctx, n.Addr(serverPort), "ROLE")
 	return text(role, 0) == "master", err
 }
 
-// Reads returns the two ways to read.
+// Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
 		{Name: "master", About: "the usual one: from the server that also takes the writes"},
@@ -130,14 +132,15 @@ func (adapter) Reads() []process.Read {
 
 const replica = "replica"
 
-// AdminCommands returns what operators do now and then: both copy the process and write all data anew.
+// AdminCommands returns the supported maintenance commands. Both fork the server and rewrite all
+// data.
 func (adapter) AdminCommands() []string { return []string{"bgsave", "bgrewriteaof"} }
 
-// Do has the node's server do one of them.
+// Do runs a maintenance command on the node's server.
 func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	args := []string{command}
 	if command == "bgsave" {
-		args = append(args, "schedule") // after what is going on, instead of a refusal
+		args = append(args, "schedule") // queue behind a running rewrite instead of failing
 	}
 	_, err := ask(ctx, n.Addr(serverPort), args...)
 	return err

@@ -20,13 +20,14 @@ type link struct {
 	where func(context.Context) (string, error)
 }
 
-// refusal is an error that the server answered. Redis checks a command before it does anything, and the scripts here
-// write last, so nothing was written.
+// refusal is an error reply from the server. It implies that nothing was written, because Redis
+// validates a command before executing it and this package's scripts write last.
 type refusal string
 
 func (r refusal) Error() string { return "redis: " + string(r) }
 
-// do sends one command, once. An error wraps workloads.ErrNoEffect if the server did not get it or refused it.
+// do sends one command without retrying. An error wraps workloads.ErrNoEffect if the server did not
+// receive the command or rejected it.
 func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	var answer any
 	err := l.Do(ctx, l.connect, func() (err error) {
@@ -34,8 +35,8 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 			answer, err = reply(l.Reader, deepest)
 		}
 		if r, ok := answer.(refusal); ok {
-			// This closes the connection: a server that became a replica refuses writes, and the
-			// sentinel may know the new master.
+			// Returning an error closes the connection. A demoted master rejects writes, and the
+			// sentinel may have the new master's address.
 			return workloads.NoEffect(r)
 		}
 		if err == nil && echoes(answer, args) {
@@ -49,14 +50,14 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	return answer, nil
 }
 
-// echoes says whether an answer is the command itself. A client that dials a port on which no server listens may get that
-// port as its own, and is then connected to itself. A command has the form of an answer.
+// echoes reports whether a reply is the command itself. A client that dials a port without a
+// listener may be assigned that port and connect to itself, and a command is also a valid reply.
 func echoes(answer any, args []string) bool {
 	list, _ := answer.([]any)
 	return slices.EqualFunc(list, args, func(part any, arg string) bool { return part == any(arg) })
 }
 
-// expect sends a command whose only right answer is want.
+// expect sends a command and returns an error unless the reply is want.
 func (l *link) expect(ctx context.Context, want string, args ...string) error {
 	answer, err := l.do(ctx, args...)
 	if err == nil && answer != any(want) {
@@ -66,7 +67,7 @@ func (l *link) expect(ctx context.Context, want string, args ...string) error {
 	return err
 }
 
-// as returns an answer that must be of type T.
+// as converts a reply to type T or returns an error.
 func as[T any](answer any, err error) (T, error) {
 	v, ok := answer.(T)
 	if err == nil && !ok {
@@ -83,7 +84,7 @@ func (l *link) connect(ctx context.Context) error {
 	return l.Dial(ctx, addr)
 }
 
-// fixed is for a link that always asks the same.
+// fixed returns a resolver that always returns addr.
 func fixed(addr string) func(context.Context) (string, error) {
 	return func(context.Context) (string, error) { return addr, nil }
 }
@@ -96,16 +97,16 @@ func request(args []string) []byte {
 	return b
 }
 
-// Bounds of what is believed of an answer.
+// Limits on the size of a reply.
 const (
-	longest = 512 << 20 // bytes of a string, as Redis has it
-	most    = 1 << 20   // parts of a list
-	deepest = 8         // lists in lists
+	longest = 512 << 20 // bytes per string, as in Redis
+	most    = 1 << 20   // elements per array
+	deepest = 8         // nesting depth of arrays
 )
 
 var errProtocol = errors.New("the answer is not of Redis's protocol (RESP2)")
 
-// reply reads an answer: a string, an int64, nil, a refusal, or a []any of these.
+// reply reads one reply: a string, an int64, nil, a server error, or a []any of these.
 func reply(r *bufio.Reader, depth int) (any, error) {
 	line, err := r.ReadSlice('\n')
 	if err != nil {
@@ -145,7 +146,7 @@ func reply(r *bufio.Reader, depth int) (any, error) {
 	return nil, errProtocol
 }
 
-// bulk reads n bytes and the end of the line. It takes memory only for what arrives.
+// bulk reads n bytes and the line terminator. It allocates only for bytes that are received.
 func bulk(r io.Reader, n int64) (any, error) {
 	b, err := io.ReadAll(io.LimitReader(r, n+2))
 	switch {
@@ -159,7 +160,7 @@ func bulk(r io.Reader, n int64) (any, error) {
 	return string(b[:n]), nil
 }
 
-// part returns part i of a list, or nil.
+// part returns element i of an array reply, or nil.
 func part(answer any, i int) any {
 	if list, _ := answer.([]any); i < len(list) {
 		return list[i]
@@ -167,7 +168,7 @@ func part(answer any, i int) any {
 	return nil
 }
 
-// text returns part i of a list of strings, or "".
+// text returns element i of an array of strings, or "".
 func text(answer any, i int) string {
 	s, _ := part(answer, i).(string)
 	return s

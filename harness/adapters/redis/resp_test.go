@@ -37,7 +37,8 @@ func TestReplies(t *testing.T) {
 	}
 }
 
-// TestSelfConnection: a client that is connected to itself reads its command as the answer. That is no success.
+// TestSelfConnection checks that a client connected to itself does not treat its own command as a
+// successful reply.
 func TestSelfConnection(t *testing.T) {
 	t.Parallel()
 	echo, err := net.Listen("tcp", "127.0.0.1:0")
@@ -58,7 +59,7 @@ func TestSelfConnection(t *testing.T) {
 	require.Error(t, err)
 }
 
-// FuzzReplies holds what any peer could send: nothing may panic or take more memory than was sent.
+// FuzzReplies checks that no input causes a panic or an allocation larger than the input.
 func FuzzReplies(f *testing.F) {
 	f.Add("*3\r\n:0\r\n$-1\r\n*1\r\n+a\r\n")
 	f.Add("$4\r\n\r\n\x00x\r\n")

@@ -9,7 +9,8 @@ import (
 	"ordeal/workloads"
 )
 
-// The ID of a stream's entry is a time in milliseconds and a sequence number. An offset has both in one number.
+// A stream entry's ID consists of a time in milliseconds and a sequence number. An offset encodes
+// both in one integer.
 const sequenceMax = 1_000_000
 
 func offsetOf(id string) (int64, error) {
@@ -44,12 +45,13 @@ func (c *client) Read(ctx context.Context, stream string, after int64, limit int
 	return records, err
 }
 
-// messageOf takes an entry apart: its ID, and a list of one field and its value.
+// messageOf decodes a stream entry, which consists of an ID and a list of one field and its value.
 func messageOf(entry any) workloads.Message {
 	return workloads.Message{Found: entry != nil, Receipt: text(entry, 0), Value: text(part(entry, 1), 1)}
 }
 
-// A queue is a stream with one consumer group. An acknowledged entry is deleted, so the stream's length is the backlog.
+// A queue is a stream with one consumer group. An acknowledged entry is deleted, so the stream's
+// length is the backlog.
 const (
 	workers           = "workers"
 	acknowledgeScript = "redis.call('XACK', KEYS[1], ARGV[1], ARGV[2]) return redis.call('XDEL', KEYS[1], ARGV[2])"
@@ -61,7 +63,8 @@ func (c *client) Enqueue(ctx context.Context, queue, value string) error {
 	return err
 }
 
-// Take implements workloads.Queues. It claims an entry that is pending for too long, or else reads a new one.
+// Take implements workloads.Queues. It claims an entry that has been pending for too long, or else
+// reads a new one.
 func (c *client) Take(ctx context.Context, queue string, redeliverAfter time.Duration) (workloads.Message, error) {
 	const consumer = "worker"
 	pending, err := c.master.do(ctx, "XPENDING", queue, workers, "IDLE", fmt.Sprint(redeliverAfter.Milliseconds()), "-", "+", "1")

@@ -9,8 +9,8 @@ import (
 	"ordeal/workloads"
 )
 
-// Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the connection, which discards
-// the transaction.
+// Transact implements workloads.Transactions with WATCH, MULTI and EXEC. An error closes the
+// connection, which discards the transaction.
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	if change == nil {
 		return getAll(ctx, c.reads, keys)

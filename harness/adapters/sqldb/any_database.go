@@ -16,10 +16,11 @@ import (
 	"ordeal/harness/process"
 )
 
-// usualPorts are those of the drivers that are built in.
+// usualPorts has the default port of each built-in driver.
 var usualPorts = map[string]int{"postgres": 5432, "mysql": 3306}
 
-// New returns the adapter of any SQL database. Its flags say how to start a node and how to connect to it.
+// New returns an adapter for any SQL database. Its flags specify how to start a node and connect to
+// it.
 func New() process.Adapter {
 	a := &anyDatabase{database: database{create: createTable, isolation: "serializable"}}
 	a.dsn = func(n *process.Node) string {
@@ -61,7 +62,7 @@ func (a *anyDatabase) CheckFlags() error {
 
 func (a *anyDatabase) usualPort() int { return cmp.Or(a.port, usualPorts[a.driver]) }
 
-// Command runs the start command in the user's folder, where its relative paths are meant.
+// Command runs the start command in the current directory, so that relative paths work.
 func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
 	var hosts []string
 	for _, m := range n.All {
@@ -76,7 +77,8 @@ func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
 	return cmd, err
 }
 
-// execIfSimple puts exec before a single command: some shells would fork it, and clock jumps would not reach it.
+// execIfSimple prefixes a simple command with exec. Some shells would otherwise fork, and clock
+// jumps would not affect the child.
 func execIfSimple(command string) string {
 	program, _, _ := strings.Cut(strings.TrimSpace(command), " ")
 	if program == "exec" || strings.Contains(program, "=") || strings.ContainsAny(command, ";&|(\n") {
@@ -85,7 +87,7 @@ func execIfSimple(command string) string {
 	return "exec " + command
 }
 
-// Dial returns a client that reads and writes at the node.
+// Dial returns a client that sends reads and writes to the node.
 func (a *anyDatabase) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	s := a.session(n)
 	return &client{writes: s, reads: s}, nil

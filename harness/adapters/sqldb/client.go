@@ -12,9 +12,9 @@ import (
 	"ordeal/workloads"
 )
 
-// client does every call in a transaction of its own, at the level that was asked for.
+// client runs each call in a separate transaction at the configured isolation level.
 type client struct {
-	// reads takes the transactions that only read. It may be the same as writes.
+	// reads runs the read-only transactions. It may be the same session as writes.
 	writes, reads *session
 }
 
@@ -42,7 +42,8 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-// CompareAndSwap compares in the statement that writes, or by the primary key, so it is atomic at every level.
+// CompareAndSwap compares within the writing statement or through the primary key, so it is atomic
+// at every isolation level.
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	return transact(ctx, c.writes, func(tx *sql.Tx) (s workloads.Swap, err error) {
 		if old.Found {
@@ -64,9 +65,9 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return workloads.Swap{Swapped: deleted}, err
 }
 
-// Transact implements workloads.Transactions. It reads without locks and writes without conditions, as an application does
-// that relies on the level of isolation. Read committed allows lost updates, so there a transaction that writes locks what
-// it reads.
+// Transact implements workloads.Transactions. It reads without locks and writes unconditionally,
+// like an application that relies on the isolation level. Read committed allows lost updates, so at
+// that level a writing transaction locks the rows it reads.
 func (c *client) Transact(
 	ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) ([]workloads.Value, error) {
@@ -112,12 +113,12 @@ func get(ctx context.Context, tx *sql.Tx, key, lock string) (workloads.Value, er
 	}
 	value, err := hex.DecodeString(text)
 	if err != nil {
-		return workloads.Some(text), nil // no client wrote it, which the checker must see
+		return workloads.Some(text), nil // pass a corrupt value on to the checker
 	}
 	return workloads.Some(string(value)), nil
 }
 
-// holds is the condition that a row has a value.
+// holds returns an SQL condition that matches rows with the given value.
 func holds(value string) string { return fmt.Sprintf(" AND v = '%x'", value) }
 
 func insert(ctx context.Context, tx *sql.Tx, key, value string) (bool, error) {
@@ -132,7 +133,7 @@ func remove(ctx context.Context, tx *sql.Tx, key, condition string) (bool, error
 	return execute(ctx, tx, "DELETE FROM ordeal WHERE k = '%x'%s", key, condition)
 }
 
-// execute reports whether a statement has changed a row.
+// execute runs a statement and reports whether it changed a row.
 func execute(ctx context.Context, tx *sql.Tx, format string, args ...any) (bool, error) {
 	result, err := tx.ExecContext(ctx, fmt.Sprintf(format, args...))
 	if err != nil {

@@ -16,22 +16,23 @@ import (
 
 const postgresPort = 5432
 
-// NewPostgres returns the adapter of PostgreSQL from version 13 on. The first node is the primary, the others are standbys,
-// and a commit waits until one of them has it on disk. No standby is ever promoted: PostgreSQL leaves that to other tools.
+// NewPostgres returns the adapter for PostgreSQL 13 and later. The first node is the primary and
+// the others are standbys. A commit waits until one standby has flushed it. Standbys are never
+// promoted, because PostgreSQL leaves failover to other tools.
 func NewPostgres() process.Adapter {
 	return &postgres{database{driver: "postgres", create: createTable, isolation: "serializable", dsn: postgresDSN}}
 }
 
 type postgres struct{ database }
 
-// postgresDSN suits standbys as well as clients.
+// postgresDSN returns a connection string for use by both clients and standbys.
 func postgresDSN(n *process.Node) string {
 	host, port := process.HostPort(n.Addr(postgresPort))
 	return fmt.Sprintf("host=%s port=%s user=postgres dbname=postgres sslmode=disable", host, port)
 }
 
-// postgresSettings make a server small, and quick to notice a connection that is cut. Its WAL stays for standbys that
-// were away. Conflicts aren't logged: they are in the history.
+// postgresSettings reduce memory use and detect broken connections quickly. The WAL is retained for
+// disconnected standbys. Conflicts are not logged, since the history records them.
 var postgresSettings = []string{
 	"unix_socket_directories=", "shared_buffers=16MB", "dynamic_shared_memory_type=mmap", "wal_keep_size=1GB",
 	"wal_retrieve_retry_interval=200ms", "wal_receiver_timeout=3s", "wal_sender_timeout=3s", "deadlock_timeout=50ms",
@@ -66,12 +67,13 @@ func (p *postgres) Command(n *process.Node) (*exec.Cmd, error) {
 
 func dataOf(n *process.Node) string { return filepath.Join(n.Dir, "data") }
 
-// findPostgres returns the server's program, which has initdb beside it. Debian keeps both out of PATH.
+// findPostgres returns the path of the server executable, whose directory also contains initdb.
+// Debian installs both outside PATH.
 func findPostgres(bin string) (string, error) {
 	if bin == "" {
-		bin, _ = exec.LookPath("postgres") // "" if it isn't there
+		bin, _ = exec.LookPath("postgres") // "" if not found
 	}
-	if debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); bin == "" && len(debian) > 0 { // the pattern is right
+	if debian, _ := filepath.Glob("/usr/lib/postgresql/*/bin/postgres"); bin == "" && len(debian) > 0 { // the pattern is valid
 		bin = slices.Max(debian)
 	}
 	if bin == "" {
@@ -80,7 +82,8 @@ func findPostgres(bin string) (string, error) {
 	return filepath.EvalSymlinks(bin)
 }
 
-// initCluster makes the primary's files, and copies them for the standbys. No node runs yet.
+// initCluster creates the primary's data directory and copies it for the standbys. It must run
+// before any node starts.
 func initCluster(initdb string, nodes []*process.Node) error {
 	first := dataOf(nodes[0])
 	cmd := exec.Command(initdb, "-D", first, "--username=postgres", "--auth=trust", "--no-sync", "--no-locale", "--wal-segsize=1")
@@ -98,7 +101,7 @@ func initCluster(initdb string, nodes []*process.Node) error {
 
 const standby = "standby"
 
-// Reads returns the two ways to read.
+// Reads returns the supported read modes.
 func (*postgres) Reads() []process.Read {
 	return []process.Read{
 		{Name: "primary", About: "the usual one: all transactions go to the primary"},
@@ -106,7 +109,7 @@ func (*postgres) Reads() []process.Read {
 	}
 }
 
-// Dial returns a client that writes at the primary.
+// Dial returns a client that sends writes to the primary.
 func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, error) {
 	c := &client{writes: p.session(n.All[0])}
 	if c.reads = c.writes; n.Settings.Read == standby {
@@ -115,7 +118,7 @@ func (p *postgres) Dial(_ context.Context, n *process.Node) (process.Client, err
 	return c, nil
 }
 
-// reader is a session with the node's own server. Standbys refuse serializable transactions.
+// reader returns a session with the node's local server. Standbys reject serializable transactions.
 func (p *postgres) reader(n *process.Node) *session {
 	s := p.session(n)
 	if n != n.All[0] {
@@ -124,18 +127,18 @@ func (p *postgres) reader(n *process.Node) *session {
 	return s
 }
 
-// Ready asks the node's own server for the table.
+// Ready queries the table on the node's local server.
 func (p *postgres) Ready(ctx context.Context, n *process.Node) error { return ready(ctx, p.reader(n)) }
 
-// Leads is true of the primary while it serves.
+// Leads reports whether n is the primary and is serving.
 func (p *postgres) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	return n == n.All[0] && p.Ready(ctx, n) == nil, nil
 }
 
-// AdminCommands returns what operators do now and then.
+// AdminCommands returns the supported maintenance commands.
 func (*postgres) AdminCommands() []string { return []string{"checkpoint", "vacuum"} }
 
-// Do has a server do one of them. Only the primary can vacuum.
+// Do runs a maintenance command. A vacuum always runs on the primary.
 func (p *postgres) Do(ctx context.Context, n *process.Node, command string) error {
 	if command == "vacuum" {
 		n, command = n.All[0], "vacuum ordeal"

@@ -6,8 +6,8 @@ import (
 	"syscall"
 )
 
-// withoutRoot lets a program that refuses root take itself for another user, in a user namespace. Its files stay root's, so
-// it can reach the node's folder wherever that is.
+// withoutRoot runs a program that refuses to run as root under another UID in a user namespace. Its
+// files are still owned by root, so it can access the node's directory in any location.
 func withoutRoot(c *exec.Cmd) *exec.Cmd {
 	if os.Geteuid() == 0 {
 		const nobody = 65534

@@ -11,12 +11,13 @@ import (
 	"ordeal/workloads"
 )
 
-// session is one connection to a server. It uses sql.Conn, since the methods of sql.DB send a statement again after some
-// errors.
+// session is one connection to a server. It uses sql.Conn because the methods of sql.DB retry a
+// statement after some errors.
 type session struct {
 	driver, dsn string
 	options     sql.TxOptions
-	// link is nil before the first call, and after one that may have left the connection in an unknown state.
+	// link is nil before the first call, and after one that may have left the connection in an
+	// unknown state.
 	link *link
 }
 
@@ -35,7 +36,7 @@ func (l *link) connect(ctx context.Context, driver, dsn string) (err error) {
 	return err
 }
 
-// close may wait for a server that doesn't answer.
+// close closes the link. It may block on an unresponsive server.
 func (l *link) close() {
 	if l.conn != nil {
 		_ = l.conn.Close() // a broken connection is closed too
@@ -52,8 +53,9 @@ func (s *session) close() {
 	}
 }
 
-// call runs f on the session's connection, and returns at the deadline of ctx at the latest. Drivers may not: some ask
-// the server to cancel, and wait for its answer. f then goes on alone, and its connection is never used again.
+// call runs f on the session's connection and returns by the deadline of ctx. Some drivers block
+// past the deadline while they wait for the server to cancel the query. In that case f continues in
+// the background and its connection is discarded.
 func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) (result T, err error) {
 	type outcome struct {
 		result T
@@ -87,7 +89,8 @@ func call[T any](ctx context.Context, s *session, f func(*sql.Conn) (T, error)) 
 
 // transact runs f in a transaction and commits. A failure before the commit was sent has no effect.
 func transact[T any](ctx context.Context, s *session, f func(*sql.Tx) (T, error)) (T, error) {
-	// decided is set by who comes first: the goroutine that commits, or the caller who gives up.
+	// decided is set by either the committing goroutine or the caller that gives up, whichever is
+	// first.
 	var decided atomic.Bool
 	result, err := call(ctx, s, func(c *sql.Conn) (result T, err error) {
 		tx, err := c.BeginTx(ctx, &s.options)
@@ -98,7 +101,8 @@ func transact[T any](ctx context.Context, s *session, f func(*sql.Tx) (T, error)
 			return result, tx.Commit()
 		}
 		if failed := tx.Rollback(); failed != nil {
-			// Not a conflict any more, or the next transaction would begin inside of this one.
+			// Hide the conflict so that the connection is closed. Otherwise the next transaction
+			// would begin inside this one.
 			return result, errors.New(errors.Join(err, failed).Error())
 		}
 		return result, err
@@ -109,7 +113,8 @@ func transact[T any](ctx context.Context, s *session, f func(*sql.Tx) (T, error)
 	return result, err
 }
 
-// isConflict reports whether the server has rolled a transaction back, by the codes of SQL's standard and of PostgreSQL.
+// isConflict reports whether the server rolled back a transaction, based on the standard and
+// PostgreSQL-specific SQLSTATE codes.
 func isConflict(err error) bool {
 	state := ""
 	if e, ok := errors.AsType[*mysql.MySQLError](err); ok {

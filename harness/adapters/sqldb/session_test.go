@@ -14,7 +14,7 @@ import (
 	"ordeal/workloads"
 )
 
-// fake is a connection whose commit does what a test says.
+// fake is a connection whose Commit calls a function supplied by the test.
 type fake struct {
 	driver.Conn
 	commit func() error
@@ -29,7 +29,8 @@ func (f *fake) Rollback() error                                              { r
 func (f *fake) Close() error                                                 { f.closed <- struct{}{}; return nil }
 
 func fakeSession(t *testing.T, commit func() error) (*session, *fake) {
-	f := &fake{commit: commit, closed: make(chan struct{}, 2)} // as a connection, and as a connector
+	// as a connection, and as a connector
+	f := &fake{commit: commit, closed: make(chan struct{}, 2)}
 	db := sql.OpenDB(f)
 	conn, err := db.Conn(t.Context())
 	require.NoError(t, err)
@@ -54,7 +55,8 @@ func TestOnlyConflictsOfCommitsHaveNoEffect(t *testing.T) {
 	}
 }
 
-// A driver that ignores its context doesn't hold the client up, and the outcome depends on whether it was committing.
+// TestDeadline checks that a driver that ignores its context does not block the client, and that
+// the outcome depends on whether the commit had started.
 func TestDeadline(t *testing.T) {
 	t.Parallel()
 	for _, inCommit := range []bool{false, true} {

@@ -1,9 +1,10 @@
-// Package sqldb tries SQL databases through database/sql: PostgreSQL, which it sets up itself, and any other by a start
-// command and a connection string. The drivers postgres and mysql are built in; a program of your own can import others and
-// call process.Main(sqldb.New()).
+// Package sqldb provides adapters for SQL databases through database/sql. It sets up PostgreSQL
+// itself, and runs any other database from a start command and a connection string. The postgres
+// and mysql drivers are built in. To use another driver, import it in your own program and call
+// process.Main(sqldb.New()).
 //
-// Clients use one table. Keys and values are hexadecimal text in the statements, so neither placeholders nor collations
-// differ between databases.
+// Clients use one table. Keys and values are embedded in statements as hexadecimal text, which
+// avoids differences in placeholders and collations between databases.
 package sqldb
 
 import (
@@ -24,14 +25,16 @@ import (
 	"ordeal/harness/process"
 )
 
-// Broken connections are normal here, and each is in the history: the driver need not print them.
+// Silence the driver: broken connections are expected and are recorded in the history.
 var _ = mysql.SetLogger(&mysql.NopLogger{})
 
-// createTable makes the table. n counts updates, since MySQL reports only rows that have changed.
+// createTable creates the table. Column n counts updates, because MySQL reports only changed rows
+// as affected.
 const createTable = "CREATE TABLE IF NOT EXISTS ordeal (k VARCHAR(700) PRIMARY KEY, v TEXT NOT NULL, n BIGINT NOT NULL)"
 
-// isolations are the levels that transactions can ask for, with those by which they are judged. Repeatable read is taken
-// for snapshot isolation, as most databases describe it. By Adya's definition it also forbids write skew.
+// isolations maps each isolation level that transactions can request to the level that is checked.
+// Repeatable read is checked as snapshot isolation, as most databases document it. Adya's
+// definition would also forbid write skew.
 var isolations = map[string]struct {
 	asked  sql.IsolationLevel
 	judged txn.Level
@@ -41,7 +44,7 @@ var isolations = map[string]struct {
 	"read-committed":  {sql.LevelReadCommitted, txn.ReadCommitted},
 }
 
-// isolation is a key of isolations, and a flag.Value.
+// isolation is a key of isolations. It implements flag.Value.
 type isolation string
 
 func (i *isolation) String() string { return string(*i) }
@@ -54,7 +57,7 @@ func (i *isolation) Set(name string) error {
 	return nil
 }
 
-// database is what the adapters of all SQL databases share.
+// database holds the state common to all SQL adapters.
 type database struct {
 	driver    string
 	create    string
@@ -75,7 +78,7 @@ func (d *database) session(n *process.Node) *session {
 	return &session{driver: d.driver, dsn: d.dsn(n), options: sql.TxOptions{Isolation: isolations[string(d.isolation)].asked}}
 }
 
-// Setup makes the table.
+// Setup creates the table.
 func (d *database) Setup(ctx context.Context, n *process.Node) error {
 	return d.execute(ctx, n, d.create)
 }
@@ -88,7 +91,7 @@ func (d *database) execute(ctx context.Context, n *process.Node, statement strin
 	return err
 }
 
-// Ready asks the node's own server for the table.
+// Ready queries the table on the node's local server.
 func (d *database) Ready(ctx context.Context, n *process.Node) error { return ready(ctx, d.session(n)) }
 
 func ready(ctx context.Context, s *session) error {
@@ -97,7 +100,7 @@ func ready(ctx context.Context, s *session) error {
 	return err
 }
 
-// Digest is the number of rows that the node's own server has, with their hash.
+// Digest returns the row count and a hash of the rows on the node's local server.
 func (d *database) Digest(ctx context.Context, n *process.Node) (string, error) {
 	s := d.session(n)
 	defer s.close()

@@ -12,13 +12,14 @@ import (
 	"ordeal/workloads"
 )
 
-// client talks to one server, in a session that holds nothing: any other is as good when the connection fails.
+// client sends requests to one server. Its session holds no state, so a new session replaces it
+// after a connection failure.
 type client struct {
 	addr string
 	sync bool
 	conn tcp.Conn
 	xid  int32
-	// timeout is the session's timeout that is asked for.
+	// timeout is the requested session timeout.
 	timeout time.Duration
 	watched watched
 	// lock is the session of the lock that the client holds or last held.
@@ -36,14 +37,15 @@ func (c *client) Close() {
 	c.conn.Close()
 }
 
-// A node of ZooKeeper's tree is made once and never deleted: its data begins with one of these. A node that was deleted
-// and made again would count its versions from 0 again, and a compare of versions would mistake it for the old one.
+// A znode is created once and never deleted, and its data starts with one of these prefixes. A
+// recreated znode would restart its version at 0, so a version check could confuse it with the old
+// znode.
 const (
 	holds  = "+"
 	absent = "-"
 )
 
-// value takes apart what a node holds.
+// value decodes the data of a znode.
 func value(data string) (workloads.Value, error) {
 	switch {
 	case data == absent:
@@ -54,7 +56,7 @@ func value(data string) (workloads.Value, error) {
 	return workloads.Value{}, fmt.Errorf("a node holds %q, which nobody wrote", data)
 }
 
-// path is the node of a key. Keys may have slashes, which would need folders.
+// path returns the znode path of a key. It escapes slashes, which would require parent znodes.
 func path(key string) string { return "/k" + url.PathEscape(key) }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
@@ -62,7 +64,7 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	return v, err
 }
 
-// never is the version of a node that is not there.
+// never is the version of a znode that does not exist.
 const never = -1
 
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, version int32, err error) {
@@ -86,7 +88,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 	return v, version, p.err
 }
 
-// version reads a node's state, which begins with the transactions that made and changed it, and their times.
+// version reads the version from a Stat, skipping the creation and modification zxids and times.
 func (p *parts) version() int32 {
 	p.take(4 * 8)
 	return p.int32()
@@ -100,7 +102,8 @@ func (c *client) Put(ctx context.Context, key, value string) error {
 		if _, err := c.create(ctx, key, holds+value, persistent); err != nodeExists {
 			return err
 		}
-		// Somebody was faster. Both requests were refused, so the write may be tried again, and nobody deletes nodes.
+		// Another client created the znode. Both requests were rejected, so retrying is safe, and
+		// it terminates because znodes are never deleted.
 	}
 }
 
@@ -112,7 +115,7 @@ func (c *client) Delete(ctx context.Context, key string) error {
 	return err
 }
 
-// CompareAndSwap reads, and then writes if the version is still the same.
+// CompareAndSwap reads the key and then writes it if its version is unchanged.
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	return c.swap(ctx, key, old, holds+value)
 }
@@ -122,8 +125,8 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), absent)
 }
 
-// errOther is what there is to say if the key did not hold what was expected. "Not swapped" would be a claim about this
-// moment, and what was read may be old, since each server answers reads.
+// errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
+// a claim about the current state, but reads are local and may be stale.
 var errOther = workloads.NoEffect(errors.New("zookeeper: the key holds another value, or did so a while ago"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, data string) (workloads.Swap, error) {
@@ -147,7 +150,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, data
 
 const anyVersion = -1
 
-// set returns the node's new version.
+// set writes a znode and returns its new version.
 func (c *client) set(ctx context.Context, key, data string, version int32) (int32, error) {
 	p, err := c.call(ctx, setData, frame(nil).bytes(path(key)).bytes(data).int32(version))
 	if err != nil {
@@ -157,10 +160,10 @@ func (c *client) set(ctx context.Context, key, data string, version int32) (int3
 	return version, p.err
 }
 
-// The kinds of nodes.
+// Znode creation modes.
 const persistent, ephemeral = 0, 1
 
-// create returns the node's path and state.
+// create creates a znode and returns the response, which holds its path and Stat.
 func (c *client) create(ctx context.Context, key, data string, kind int32) (*parts, error) {
 	const all = 31
 	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")

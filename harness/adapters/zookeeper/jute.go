@@ -6,8 +6,8 @@ import (
 	"io"
 )
 
-// frame is a message of ZooKeeper's protocol, which is called jute: numbers with the highest byte first, and strings
-// and bytes behind their length.
+// frame is a message in Jute, ZooKeeper's wire format. Integers are big-endian, and strings and
+// byte slices are length-prefixed.
 type frame []byte
 
 func (f frame) int32(v int32) frame { return binary.BigEndian.AppendUint32(f, uint32(v)) }
@@ -16,7 +16,8 @@ func (f frame) bytes(v string) frame {
 	return append(f.int32(int32(len(v))), v...)
 }
 
-// longest is what a server takes and sends unless it is told otherwise, in bytes; answers are a little longer.
+// longest is the maximum frame size in bytes: the server's default limit plus slack for response
+// headers.
 const longest = 1<<20 + 1<<16
 
 var errProtocol = errors.New("the answer is not of ZooKeeper's protocol")
@@ -40,11 +41,11 @@ func receive(r io.Reader) (*parts, error) {
 	return p, err
 }
 
-// parts takes a message apart. After the first mistake, all is zero.
+// parts decodes a message. After the first error, all methods return zero values.
 type parts struct {
 	rest []byte
 	err  error
-	// status is what an answer's head says.
+	// status is the error code in the response header.
 	status answered
 }
 
@@ -76,7 +77,7 @@ func (p *parts) int64() int64 {
 
 const none = -1
 
-// bytes reads bytes behind their length, which may say that there are none.
+// bytes reads a length-prefixed byte string. A length of -1 means null.
 func (p *parts) bytes() string {
 	n := int(p.int32())
 	if n == none {

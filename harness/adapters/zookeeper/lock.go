@@ -6,12 +6,13 @@ import (
 	"time"
 )
 
-// A lock is an ephemeral node in a session of its own, which is the lease. Followers tell the leader of a session's
-// requests only with their next ping, so a request may succeed without extending the session. The session therefore lasts
-// sessionPerTTL times the lease, and a client that was silent for a lease gives it up.
+// A lock is an ephemeral znode in a dedicated session, which acts as the lease. Followers report
+// session activity to the leader only with their next ping, so a request can succeed without
+// extending the session. The session timeout is therefore sessionPerTTL times the lease, and a
+// client that was idle for a whole lease gives up the lock.
 const sessionPerTTL = 3
 
-// Lock implements workloads.Locks. The fence is the transaction that created the node.
+// Lock implements workloads.Locks. The fence is the zxid that created the znode.
 func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fence int64, err error) {
 	if c.lock != nil {
 		c.lock.Close()
@@ -19,7 +20,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	c.lock = &client{addr: c.addr, timeout: sessionPerTTL * ttl}
 	p, err := c.lock.create(ctx, name, absent, ephemeral)
 	if err != nil {
-		_ = c.Unlock(ctx, name) // or the session expires
+		_ = c.Unlock(ctx, name) // else the session expires eventually
 		return 0, err
 	}
 	p.bytes() // the path
@@ -29,7 +30,8 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 
 var errSessionLost = errors.New("the session of the lock is lost")
 
-// Renew implements workloads.Locks with a write, which the leader refuses if the session has expired.
+// Renew implements workloads.Locks with a write, which the leader rejects if the session has
+// expired.
 func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) error {
 	if !c.lock.conn.IsOpen() || time.Since(c.lock.conn.Last) > ttl {
 		c.lock.Close()
@@ -39,7 +41,7 @@ func (c *client) Renew(ctx context.Context, name string, ttl time.Duration) erro
 	return err
 }
 
-// Unlock implements workloads.Locks. The end of the session deletes the node.
+// Unlock implements workloads.Locks. Closing the session deletes the znode.
 func (c *client) Unlock(ctx context.Context, _ string) error {
 	if !c.lock.conn.IsOpen() {
 		return errSessionLost

@@ -8,7 +8,7 @@ import (
 	"ordeal/workloads"
 )
 
-// The requests that are needed, by their numbers.
+// Opcodes of the requests that the client uses.
 const (
 	stat         = 3
 	getData      = 4
@@ -20,7 +20,7 @@ const (
 	closeSession = -11
 )
 
-// answered is an error that the server answered, by its number.
+// answered is an error code returned by the server.
 type answered int32
 
 const (
@@ -31,11 +31,12 @@ const (
 
 func (a answered) Error() string { return fmt.Sprintf("zookeeper answered error %d", int32(a)) }
 
-// withoutEffect are the errors by which a server says that it did not do what was asked: no authority, session expired,
-// session moved, throttled. The three above say so as well, but callers look for them.
+// withoutEffect is the set of error codes for requests that were not executed: no auth, session
+// expired, session moved and throttled. The same is true of the three codes above, but callers
+// handle those themselves.
 var withoutEffect = map[answered]bool{-102: true, -112: true, -118: true, -127: true}
 
-// call makes one request, and returns the answer behind its head.
+// call sends one request and returns the response body.
 func (c *client) call(ctx context.Context, request int32, body frame) (p *parts, err error) {
 	err = c.conn.Do(ctx, c.connect, func() (err error) {
 		if p, err = c.exchange(request, body); err == nil && withoutEffect[p.status] {
@@ -49,11 +50,12 @@ func (c *client) call(ctx context.Context, request int32, body frame) (p *parts,
 	return p, err
 }
 
-// sessionTimeout is what is usually asked for; a server grants 2 to 20 of its ticks.
+// sessionTimeout is the default requested session timeout. A server grants between 2 and 20 ticks.
 const sessionTimeout = 4 * time.Second
 
-// connect opens a connection and a session. It does not tell what the client saw before, as one with a long life would:
-// servers that lost acknowledged writes would then refuse it, and the loss would not show.
+// connect opens a connection and a session. Unlike a long-lived client, it does not send the last
+// zxid it saw. Servers that lost acknowledged writes would reject that zxid, which would hide the
+// loss.
 func (c *client) connect(ctx context.Context) error {
 	c.watched = watched{} // watches end with their session
 	if err := c.conn.Dial(ctx, c.addr); err != nil {
@@ -69,7 +71,7 @@ func (c *client) connect(ctx context.Context) error {
 		return fmt.Errorf("%s gives no session, like each server that has no leader: %w", c.addr, err)
 	}
 	p.int32()
-	// After a longer silence the server may have ended the session, and would not answer.
+	// After a longer idle time the server may have expired the session and would not respond.
 	c.conn.IdleMax = time.Duration(p.int32()) * time.Millisecond / 2
 	return p.err
 }
@@ -92,7 +94,7 @@ func (c *client) exchange(request int32, body frame) (*parts, error) {
 		case p.err == nil && xid != c.xid:
 			return nil, errProtocol
 		}
-		p.int64() // the last transaction that the server knows
+		p.int64() // the server's last zxid
 		p.status = answered(p.int32())
 		return p, p.err
 	}

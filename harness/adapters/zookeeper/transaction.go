@@ -9,8 +9,9 @@ import (
 	"ordeal/workloads"
 )
 
-// Transact implements workloads.Transactions. It reads the keys, and then sends one multi that checks the version of each
-// and writes. A transaction that only reads sends its checks too, since its reads are local and of several moments.
+// Transact implements workloads.Transactions. It reads the keys and then sends one multi that
+// checks each key's version and applies the writes. A read-only transaction also sends the checks,
+// because its reads are local and not atomic.
 func (c *client) Transact(ctx context.Context, keys []string, change func([]workloads.Value) []checker.KV) ([]workloads.Value, error) {
 	var body frame
 	add := func(request int32, f frame) { body = slices.Concat(body.int32(request), frame{0}.int32(none), f) }
@@ -30,7 +31,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	const done = 1
 	p, err := c.call(ctx, multi, append(body.int32(none), frame{done}.int32(none)...))
-	// If one part fails, each result is of the type of an error.
+	// If any operation fails, every result has the error type.
 	if err == badVersion || err == nil && p.int32() == none {
 		return nil, workloads.NoEffect(errors.New("another transaction has changed a key"))
 	}
@@ -40,7 +41,8 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	return seen, p.err
 }
 
-// readExisting is read, but makes the key's node first if there is none: a multi can't check that a node is missing.
+// readExisting is like read but first creates a missing znode, because a multi cannot check for
+// absence.
 func (c *client) readExisting(ctx context.Context, key string) (workloads.Value, int32, error) {
 	for {
 		v, version, err := c.read(ctx, key)

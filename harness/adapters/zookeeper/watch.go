@@ -8,8 +8,9 @@ import (
 	"ordeal/workloads"
 )
 
-// A watch of ZooKeeper fires once and has no data: the client reads again, and sees the latest change only. The revision
-// of a change is the node's version. Versions that a client has missed count as compacted.
+// A ZooKeeper watch fires once and carries no data, so the client rereads the znode and sees only
+// the latest change. The revision of a change is the znode's version. Missed versions are reported
+// as compacted.
 
 // Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
@@ -33,13 +34,14 @@ type watched struct {
 	after int64
 }
 
-// Watch implements workloads.Watches. While a watch is set it does not read the node, so a lost notification shows.
+// Watch implements workloads.Watches. It does not read the znode while a watch is set, so that a
+// lost notification is detected.
 func (c *client) Watch(ctx context.Context, key string, after int64, _ int) ([]workloads.Record, error) {
 	const watch = 1
 	want := watched{key, after}
 	if c.watched == want {
 		time.Sleep(process.ShortWait / 10)
-		// A notification comes before the answer to any later request.
+		// A notification precedes the response to any later request.
 		if _, err := c.call(ctx, stat, append(frame(nil).bytes("/"), 0)); err != nil || c.watched == want {
 			return nil, err
 		}

@@ -1,5 +1,6 @@
-// Package zookeeper tries Apache ZooKeeper from version 3.5 on. Each server answers reads from what it has, so clients see
-// old values now and then, as ZooKeeper's documentation says; the way to read that is called sync shows hardly any.
+// Package zookeeper is the adapter for Apache ZooKeeper 3.5 and later. As documented, each server
+// serves reads from its local state, so clients occasionally see stale values. The sync read mode
+// makes them rare.
 package zookeeper
 
 import (
@@ -16,7 +17,7 @@ import (
 	"ordeal/harness/process"
 )
 
-// The ports that a server usually has: for clients, for followers, and for elections.
+// Default ports for clients, followers and leader election.
 const (
 	clientPort   = 2181
 	followerPort = 2888
@@ -28,7 +29,8 @@ func New() process.Adapter { return adapter{} }
 
 type adapter struct{}
 
-// javaFlags make for a quick start and little memory. ZooKeeper reserves 64 MB for each log unless told otherwise.
+// javaFlags reduce startup time and memory use. By default, ZooKeeper preallocates 64 MB for each
+// log.
 var javaFlags = []string{"-Xmx256m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Dzookeeper.preAllocSize=4096"}
 
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
@@ -60,7 +62,7 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return exec.Command(java, args...), nil
 }
 
-// usual are the places where packages and archives put ZooKeeper.
+// usual lists the common installation paths of ZooKeeper.
 var usual = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeeper", "/opt/zookeeper", "/usr/local/zookeeper"}
 
 const debianLogs = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar"
@@ -74,10 +76,11 @@ func find(bin string) (classes, script string, err error) {
 	for _, place := range places {
 		info, err := os.Stat(place)
 		if err == nil && strings.HasSuffix(place, ".jar") {
-			return place + debianLogs, "", nil // Debian's names all others that it needs, but for logs
+			// Debian's jar lists all dependencies except for logging.
+			return place + debianLogs, "", nil
 		}
 		for _, dir := range []string{place, filepath.Join(place, "lib")} {
-			if jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")); len(jars) > 0 { // the pattern is right
+			if jars, _ := filepath.Glob(filepath.Join(dir, "zookeeper-[0-9]*.jar")); len(jars) > 0 { // the pattern is valid
 				return dir + "/*", "", nil
 			}
 		}
@@ -92,8 +95,9 @@ func find(bin string) (classes, script string, err error) {
 		"of its jar files with -bin", strings.Join(usual, ", "))
 }
 
-// configOf tells each server where it listens itself and how it reaches the others. Where these differ, a server still
-// tells others its own address for elections, so connections of that kind go past what stands between them.
+// configOf returns a server's configuration, with its own listen address and the advertised
+// addresses of its peers. A server always announces its listen address for elections, so election
+// connections bypass any proxies.
 func configOf(n *process.Node) string {
 	var c strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&c, format+"\n", args...) }
@@ -117,7 +121,7 @@ func configOf(n *process.Node) string {
 	return c.String()
 }
 
-// What the server logs goes to its output, by whichever of the two libraries it came with.
+// These configurations send the server's log to stdout, for either logging library.
 const (
 	log4j = `log4j.rootLogger=INFO, OUT
 log4j.appender.OUT=org.apache.log4j.ConsoleAppender
@@ -133,7 +137,7 @@ log4j.appender.OUT.layout.ConversionPattern=%d{ISO8601} %-5p %m%n
 `
 )
 
-// Leads says whether the node believes that it leads.
+// Leads reports whether the node considers itself the leader.
 func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	var conn tcp.Conn
 	defer conn.Close()
@@ -147,7 +151,7 @@ func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 	return strings.Contains(string(answer), "Mode: leader"), err
 }
 
-// Reads returns the two ways to read.
+// Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
 		{Name: "local", About: "the usual one: what the node itself has, which may be old"},

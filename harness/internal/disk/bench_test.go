@@ -13,7 +13,7 @@ import (
 )
 
 func init() {
-	// It is told how often, and answers how long that took.
+	// This program reads a call and a repeat count, and prints the elapsed time.
 	victims["measures"] = func() {
 		f := create("f", string(make([]byte, pageSize)))
 		b := make([]byte, 512)
@@ -45,7 +45,7 @@ func init() {
 	}
 }
 
-// What a call costs: the time that the process waits, and the processor's time on both sides.
+// BenchmarkCalls measures the latency of intercepted system calls and the supervisor's CPU time.
 func BenchmarkCalls(b *testing.B) {
 	for _, what := range []string{"write", "sync", "pipe"} {
 		b.Run(what, func(b *testing.B) {

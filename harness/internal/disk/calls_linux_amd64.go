@@ -4,7 +4,7 @@ import "golang.org/x/sys/unix"
 
 const auditArch = unix.AUDIT_ARCH_X86_64
 
-// oldRules are for calls that only this architecture still has.
+// oldRules returns the filter rules for legacy system calls that only this architecture has.
 func oldRules(base uint32) []rule {
 	return []rule{
 		{unix.SYS_OPEN, notify, []condition{hasBit(1, opensToChange)}},
@@ -19,7 +19,7 @@ func oldRules(base uint32) []rule {
 	}
 }
 
-// modernize turns an old call into the one that replaced it.
+// modernize converts a legacy system call to its modern equivalent.
 func (c *call) modernize() {
 	const here = unix.AT_FDCWD & (1<<64 - 1)
 	a := c.args

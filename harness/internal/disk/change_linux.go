@@ -8,14 +8,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// extent is what a call is about to write.
+// extent is the byte range that a call is about to write.
 type extent struct {
 	at, end int64
-	// durable says that the call returns only when this is on the disk.
+	// durable is set if the call returns only after the data is on disk.
 	durable bool
 }
 
-// change is called for whatever changes the content or size of an open file.
+// change handles any call that changes the content or size of an open file.
 func (w *watch) change(c *call, fd uint32) verdict {
 	d := w.d
 	st, ok := w.data(c.tid, fd)
@@ -47,7 +47,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	e, ok := w.extent(c, fd, &st)
 	switch {
 	case !ok:
-		return asUsual // the kernel will refuse it
+		return asUsual // the kernel will reject it
 	case d.fault.OutOfSpace() && needsRoom(&st, f, e):
 		d.touched++
 		return done(unix.ENOSPC)
@@ -66,7 +66,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	return asUsual
 }
 
-// reopen opens a file, which may have no name any more, for this package's own use.
+// reopen opens a file, which may be unlinked, for this package's own use.
 func reopen(name string) (*os.File, error) {
 	fd, err := unix.Open(name, unix.O_RDWR|unix.O_CLOEXEC, 0)
 	if err != nil {
@@ -75,7 +75,7 @@ func reopen(name string) (*os.File, error) {
 	return os.NewFile(uintptr(fd), name), nil
 }
 
-// extent finds out what is written where.
+// extent determines the byte range that a write call affects.
 func (w *watch) extent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) {
 	var flags int
 	var err error
@@ -113,7 +113,7 @@ func (w *watch) extent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) 
 	return e, e.at >= 0 && length >= 0
 }
 
-// needsRoom says whether a write needs blocks that the file does not have.
+// needsRoom reports whether a write must allocate new blocks.
 func needsRoom(st *unix.Stat_t, f *file, e extent) bool {
 	if e.end > st.Size {
 		return true
@@ -125,7 +125,8 @@ func needsRoom(st *unix.Stat_t, f *file, e extent) bool {
 	return err == nil && hole < e.end
 }
 
-// allocate is fallocate. It is done here, because only its end tells whether the size changed.
+// allocate performs fallocate on behalf of the process, because the size change is known only after
+// the call.
 func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64) verdict {
 	if d.fault.OutOfSpace() && mode&unix.FALLOC_FL_PUNCH_HOLE == 0 {
 		d.touched++
@@ -154,7 +155,7 @@ func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64)
 	if end := at + length; mode&unix.FALLOC_FL_KEEP_SIZE == 0 && end > f.next {
 		d.undo.resized(f, st.Size, end)
 	} else if pagesOf(st.Size) == pagesOf(f.next) {
-		d.undo.resized(f, st.Size, st.Size) // the journal gets to know a size that it has room for
+		d.undo.resized(f, st.Size, st.Size) // the preallocated size is journaled
 	}
 	return done(nil)
 }

@@ -16,11 +16,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// childName is the name under which this program is started to become another one with a filter.
+// childName is the argv[0] with which this program is re-executed to install the filter and exec
+// the target program.
 const childName = "ordeal: a process with a disk of its own"
 
 const (
-	// dataFrom is the first descriptor of the data where the limits allow it, and dataMax how many there may be.
+	// dataFrom is the first descriptor for data files if the rlimit allows it, and dataMax is their
+	// maximum number.
 	dataFrom = 16384
 	dataMax  = 4096
 )
@@ -28,8 +30,9 @@ const (
 // span is a range of descriptors.
 type span struct{ from, to uint32 }
 
-// Wrap changes a command that was not started yet so that its process, and all that it starts, have this disk. started
-// must be called once c.Start has returned, even if that failed. What it returns says why there is no such process.
+// Wrap modifies an unstarted command so that its process and all descendants use this disk. The
+// caller must call started after c.Start returns, even if Start failed. started returns an error if
+// the program could not be executed.
 func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	if c.Err != nil {
 		return nil, c.Err
@@ -39,7 +42,7 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 		return nil, fmt.Errorf("make a pair of sockets: %w", err)
 	}
 	theirs := os.NewFile(uintptr(pair[1]), "disk")
-	// It gets the number after those that the program expects, and is closed when the program begins.
+	// The socket follows the descriptors that the program expects, and is closed on exec.
 	c.ExtraFiles = append(c.ExtraFiles[:len(c.ExtraFiles):len(c.ExtraFiles)], theirs)
 	c.Args = append([]string{childName, strconv.Itoa(2 + len(c.ExtraFiles)), c.Path}, c.Args...)
 	c.Path = "/proc/self/exe"
@@ -55,7 +58,7 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	}, nil
 }
 
-// hear takes the listener over.
+// hear receives the seccomp listener and the data descriptor range from the child.
 func hear(socket int) (l listener, data span, err error) {
 	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
 	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
@@ -78,7 +81,7 @@ func hear(socket int) (l listener, data span, err error) {
 	if err != nil {
 		return 0, span{}, err
 	}
-	// The socket is closed when the program begins. Until then an error may come.
+	// The socket is closed on a successful exec. Before that, the child may send an error.
 	if n, _, err = unix.Recvfrom(socket, text, 0); err != nil || n > 0 {
 		unix.Close(fds[0])
 		return 0, span{}, errors.Join(err, errors.New(string(text[:n])))
@@ -86,15 +89,15 @@ func hear(socket int) (l listener, data span, err error) {
 	return listener(fds[0]), data, nil
 }
 
-// A tracer is told of an exec by the thread that the process began with, so Child has to run on that one.
+// A tracer is notified of an exec only for the main thread, so Child must run on that thread.
 func init() {
 	if os.Args[0] == childName {
 		runtime.LockOSThread()
 	}
 }
 
-// Child must be called first thing in main, and in TestMain, of each program that uses a Disk. It returns at once
-// unless the process was started by way of Wrap: then it never does.
+// Child must be called at the start of main and TestMain in every program that uses a Disk. It
+// returns immediately unless the process was started through Wrap, in which case it never returns.
 func Child() {
 	if len(os.Args) < 4 || os.Args[0] != childName {
 		return
@@ -112,7 +115,8 @@ func Child() {
 	unix.Exit(127)
 }
 
-// install puts the filter on this thread, which the program inherits, and hands over the other end.
+// install installs the filter on this thread, from which the program inherits it, and sends the
+// listener to the parent.
 func install(socket int) error {
 	data, err := makeRoom()
 	if err != nil {
@@ -142,7 +146,8 @@ func install(socket int) error {
 	return errors.New("install a seccomp filter: Linux 5.9 or newer is needed")
 }
 
-// makeRoom returns the descriptors that are for data. The process may have as many others as lie below.
+// makeRoom returns the descriptor range reserved for data files. The process can use all lower
+// descriptors for other purposes.
 func makeRoom() (data span, err error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {

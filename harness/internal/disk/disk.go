@@ -6,21 +6,21 @@ import (
 	"time"
 )
 
-// Trap is a kind of system call at which a process is stopped: see Disk.Await.
+// Trap selects the system calls at which a process is stopped. See Disk.Await.
 type Trap struct {
-	// A sync is stopped before it has done anything, a rename after it is durable.
+	// A sync is stopped before it has any effect, and a rename after it is durable.
 	Syncs, Renames bool
-	// Name, if not nil, must match the file's name without its folder.
+	// Name, if not nil, must match the file's base name.
 	Name *regexp.Regexp
-	// CutsPower cuts the power at that moment.
+	// CutsPower cuts the power when the trap triggers.
 	CutsPower bool
 }
 
-// Loss is what a power loss took back.
+// Loss describes the changes that a power loss reverted.
 type Loss struct {
-	// Files is how many files lost content, Pages how many pieces of 4 KiB of it.
+	// Files is the number of files that lost content, and Pages is the number of lost 4 KiB pages.
 	Files, Pages int
-	// Names is how many creations, renames and removals of files and folders were undone.
+	// Names is the number of reverted creations, renames and removals of files and directories.
 	Names int
 }
 
@@ -28,11 +28,12 @@ func (l Loss) String() string {
 	return fmt.Sprintf("%d pages of %d files, %d names", l.Pages, l.Files, l.Names)
 }
 
-// Counts is what a disk has seen since it was made: the evidence that it stood between, and what that cost.
+// Counts holds a disk's cumulative statistics, which show that interception worked and how much it
+// cost.
 type Counts struct {
-	// Calls is how many system calls of the processes were looked at; Opens, Writes, Syncs and Names are those that
-	// concerned the data.
+	// Calls is the number of intercepted system calls. Opens, Writes, Syncs and Names count those
+	// that affected the data directory.
 	Calls, Opens, Writes, Syncs, Names uint64
-	// Busy is the time spent on them, without the time for which syncs were held back on purpose.
+	// Busy is the time spent handling the calls, excluding injected sync delays.
 	Busy time.Duration
 }

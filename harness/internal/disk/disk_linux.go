@@ -14,7 +14,7 @@ import (
 
 // Disk is the disk of one node. It outlives the node's processes. It is safe for concurrent use.
 type Disk struct {
-	// dir is the folder with the data as it was named, and real the same without symbolic links.
+	// dir is the data directory as given, and real is the same path with symbolic links resolved.
 	dir, real string
 
 	mu      sync.Mutex
@@ -22,10 +22,12 @@ type Disk struct {
 	fault   world.DiskFault
 	touched uint64
 	trap    *armed
-	// off says that the power is cut. changed is closed, and made anew, when this or the trouble changes.
+	// off is set while the power is cut. changed is closed and replaced when off or the fault
+	// changes.
 	off     bool
 	changed chan struct{}
-	// held is how many syncs take longer because of the trouble, heldSince since when there has been one at any time.
+	// held is the number of syncs that the fault is delaying. heldSince is when it last became
+	// nonzero.
 	held      int
 	heldSince time.Time
 	watches   map[*watch]struct{}
@@ -34,12 +36,13 @@ type Disk struct {
 }
 
 const (
-	// settleMax is how long Settle waits for killed processes to end.
+	// settleMax is how long Settle waits for killed processes to exit.
 	settleMax = 10 * time.Second
 	notesMax  = 20
 )
 
-// New returns the disk for the files below a folder that exists. What is in it is durable.
+// New returns a disk for the files under dir, which must exist. The current contents are considered
+// durable.
 func New(dir string) (*Disk, error) {
 	dir, err := filepath.Abs(dir)
 	if err != nil {
@@ -60,7 +63,8 @@ func (d *Disk) Inject(f world.DiskFault) {
 	d.wake()
 }
 
-// Heal ends all trouble, and returns how many calls of the processes were touched by it since the last Heal.
+// Heal clears the fault and returns the number of system calls that faults affected since the last
+// Heal.
 func (d *Disk) Heal() (touched uint64) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -75,8 +79,8 @@ func (d *Disk) wake() {
 	d.changed = make(chan struct{})
 }
 
-// Holds says since when the processes have been waiting for syncs that the disk's trouble makes slow, without a moment in
-// which there was none. The time is zero if there is none now.
+// Holds returns the time since which at least one sync has continuously been delayed by a fault, or
+// the zero time if none is delayed now.
 func (d *Disk) Holds() time.Time {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -86,8 +90,8 @@ func (d *Disk) Holds() time.Time {
 	return d.heldSince
 }
 
-// CutPower lets no change and no sync through any more: whoever asks for one gets no answer. Then kill the processes,
-// and call Settle.
+// CutPower makes all further changes and syncs block forever. The caller must then kill the
+// processes and call Settle.
 func (d *Disk) CutPower() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -99,8 +103,9 @@ func (d *Disk) cutPower() {
 	d.wake()
 }
 
-// Settle puts back what was not synced when the power was cut. All processes must have been killed. If the power was
-// not cut it does nothing: who is only killed loses nothing.
+// Settle reverts the changes that were unsynced when the power was cut. All processes must have
+// been killed. It does nothing if the power was not cut, because a process kill alone loses no
+// data.
 func (d *Disk) Settle() (Loss, error) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -118,7 +123,7 @@ func (d *Disk) Settle() (Loss, error) {
 	return l, nil
 }
 
-// quiet waits until the processes have ended. The disk is locked before and after.
+// quiet waits for the processes to exit. d.mu must be held; it is released while waiting.
 func (d *Disk) quiet() error {
 	enough := time.After(settleMax)
 	for len(d.watches) > 0 {
@@ -137,7 +142,7 @@ func (d *Disk) quiet() error {
 	return nil
 }
 
-// Wipe empties the disk, as if it were a new one. All processes must have been killed.
+// Wipe removes all files from the disk. All processes must have been killed.
 func (d *Disk) Wipe() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -157,7 +162,8 @@ func (d *Disk) Wipe() error {
 	return nil
 }
 
-// Close lets go of the files. They stay as they are. All processes must have been killed.
+// Close releases the disk's descriptors and leaves the files unchanged. All processes must have
+// been killed.
 func (d *Disk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -168,14 +174,14 @@ func (d *Disk) Close() error {
 	return nil
 }
 
-// Counts returns what the disk has seen.
+// Counts returns the disk's statistics.
 func (d *Disk) Counts() Counts {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.counts
 }
 
-// Notes returns what this disk could not do, such as losing what was written through memory.
+// Notes returns warnings about behavior that the disk could not model, such as writes through mmap.
 func (d *Disk) Notes() []string {
 	d.mu.Lock()
 	defer d.mu.Unlock()

@@ -12,23 +12,46 @@ import (
 	"ordeal/world"
 )
 
-// Disk is what other systems than Linux on amd64 and arm64 do not have.
+// Disk is a stub. It is only implemented for Linux on amd64 and arm64.
 type Disk struct{}
 
 var errOther = fmt.Errorf("disks that lose power need Linux on amd64 or arm64: %w", errors.ErrUnsupported)
 
-func New(string) (*Disk, error)                    { return nil, errOther }
-func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
-func (*Disk) Await(context.Context, Trap) string   { return "" }
-func (*Disk) Inject(world.DiskFault)               {}
-func (*Disk) Heal() uint64                         { return 0 }
-func (*Disk) Holds() time.Time                     { return time.Time{} }
-func (*Disk) CutPower()                            {}
-func (*Disk) Settle() (Loss, error)                { return Loss{}, errOther }
-func (*Disk) Counts() Counts                       { return Counts{} }
-func (*Disk) Wipe() error                          { return errOther }
-func (*Disk) Close() error                         { return nil }
-func (*Disk) Notes() []string                      { return nil }
+// New returns an error that wraps errors.ErrUnsupported.
+func New(string) (*Disk, error) { return nil, errOther }
 
-// Child does nothing here.
+// Wrap is unsupported on this platform.
+func (*Disk) Wrap(*exec.Cmd) (func() error, error) { return nil, errOther }
+
+// Await returns "" on this platform.
+func (*Disk) Await(context.Context, Trap) string { return "" }
+
+// Inject does nothing on this platform.
+func (*Disk) Inject(world.DiskFault) {}
+
+// Heal returns 0 on this platform.
+func (*Disk) Heal() uint64 { return 0 }
+
+// Holds returns the zero time on this platform.
+func (*Disk) Holds() time.Time { return time.Time{} }
+
+// CutPower does nothing on this platform.
+func (*Disk) CutPower() {}
+
+// Settle is unsupported on this platform.
+func (*Disk) Settle() (Loss, error) { return Loss{}, errOther }
+
+// Counts returns zero counts on this platform.
+func (*Disk) Counts() Counts { return Counts{} }
+
+// Wipe is unsupported on this platform.
+func (*Disk) Wipe() error { return errOther }
+
+// Close does nothing on this platform.
+func (*Disk) Close() error { return nil }
+
+// Notes returns nil on this platform.
+func (*Disk) Notes() []string { return nil }
+
+// Child does nothing on this platform.
 func Child() {}

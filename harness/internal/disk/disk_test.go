@@ -13,24 +13,25 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// victimName is the environment variable that makes the test's program a process with a disk instead.
+// victimName is the environment variable that makes the test binary run a test program instead of
+// the tests.
 const victimName = "ORDEAL_TEST_VICTIM"
 
-// victims are what such processes do. They work in the folder of the data, and what they print tells how far they are.
-// They must not end before they are killed.
+// victims holds the test programs by name. They run in the data directory, print their progress,
+// and must keep running until they are killed.
 var victims = map[string]func(){}
 
 func TestMain(m *testing.M) {
 	Child()
 	if name := os.Getenv(victimName); name != "" {
 		victims[name]()
-		io.Copy(io.Discard, os.Stdin) // until the test has gone
+		io.Copy(io.Discard, os.Stdin) // block until the test exits
 		return
 	}
 	os.Exit(m.Run())
 }
 
-// process is one with a disk.
+// process is a child process that runs on a Disk.
 type process struct {
 	t     testing.TB
 	disk  *Disk
@@ -61,7 +62,8 @@ func begin(t testing.TB, d *Disk, command ...string) *process {
 	return p
 }
 
-// newProcess prepares a victim to run in dir, or a program if there is no victim of that name.
+// newProcess prepares a test program to run in dir, or an executable if no test program has that
+// name.
 func newProcess(t testing.TB, dir string, command ...string) *process {
 	t.Helper()
 	c := exec.Command(command[0], command[1:]...)
@@ -87,7 +89,7 @@ func (p *process) start() {
 	p.t.Cleanup(p.kill)
 }
 
-// until reads what the process prints up to this line.
+// until reads the process's output up to the given line.
 func (p *process) until(line string) {
 	p.t.Helper()
 	for p.lines.Scan() {
@@ -107,7 +109,7 @@ func (p *process) kill() {
 	}
 }
 
-// losePower ends the process by a power loss.
+// losePower cuts the power, kills the process and returns the loss.
 func (p *process) losePower() Loss {
 	p.t.Helper()
 	p.disk.CutPower()
@@ -117,7 +119,7 @@ func (p *process) losePower() Loss {
 	return l
 }
 
-// must ends a victim whose call failed.
+// must aborts a test program if err is not nil.
 func must(err error) {
 	if err != nil {
 		panic(err)

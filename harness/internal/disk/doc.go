@@ -1,14 +1,17 @@
-// Package disk sees what a process writes and syncs, without root and whatever the process was written in. So a power
-// loss can take what was not synced, and syncs can be slow, stall or fail.
+// Package disk intercepts the writes and syncs of a process, without root and independent of its
+// language. It can then drop unsynced data in a simulated power loss, and make syncs slow, stall or
+// fail.
 //
-// The kernel asks this package, by seccomp's user notification, before a process changes its data. Wrap puts the
-// filter in place, which the processes that it starts inherit. Reads and sockets are not slowed down.
+// The kernel notifies this package through seccomp user notification before a process changes its
+// data. Wrap installs the filter, which child processes inherit. Reads and sockets are not slowed
+// down.
 //
-// What a power loss leaves is what ext4 leaves if it writes nothing earlier than it must; see undo. A sync takes no
-// time but for the trouble that the disk is in, since nothing depends on this machine's own power: slow syncs show
-// more mistakes.
+// After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
+// required; see undo. Syncs do not reach the real disk and are instantaneous unless a fault delays
+// them. Slow syncs expose more bugs.
 //
-// Some writes are not seen, and a power loss takes nothing back of them: those through shared memory (mmap), and those
-// by a descriptor that the process copied to a number of its own choice above 2. Notes tells of them. Programs are
-// told that this kernel has no io_uring, and they can't gain privileges by setuid.
+// Two kinds of writes are not intercepted and survive a power loss: writes through shared memory
+// (mmap), and writes through a descriptor that the process duplicated to a chosen number above 2.
+// Notes reports them. io_uring appears to be unavailable, and programs cannot gain privileges
+// through setuid.
 package disk

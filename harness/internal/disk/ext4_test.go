@@ -19,10 +19,12 @@ import (
 	"ordeal/harness/internal/disk/disktest"
 )
 
-// ownMounts is the environment variable of the test's program in a mount namespace of its own.
+// ownMounts is the environment variable that is set when the test binary runs in a private mount
+// namespace.
 const ownMounts = "ORDEAL_TEST_MOUNTS"
 
-// hasOwnMounts says whether this process has a mount namespace that others can't copy. If not, the test is run in one.
+// hasOwnMounts reports whether this process has a private mount namespace. If not, it reruns the
+// test in one.
 func hasOwnMounts(t *testing.T) bool {
 	t.Helper()
 	if os.Geteuid() != 0 {
@@ -91,7 +93,7 @@ func (e *ext4) wipe() {
 	e.onRoot(unix.Syncfs)
 }
 
-// begin starts a victim on the file system.
+// begin starts a test program on the file system.
 func (e *ext4) begin(command ...string) *process {
 	p := newProcess(e.t, e.dir, command...)
 	p.start()
@@ -124,7 +126,8 @@ func TestExt4LosesTheSame(t *testing.T) {
 	}
 	for _, c := range disktest.Cases() {
 		if c.SyncFails || c.Name == "sync" {
-			continue // a loop device does not fail on demand, and sync would flush the whole machine
+			// a loop device does not fail on demand, and sync would flush the whole machine
+			continue
 		}
 		e.wipe()
 		e.losePower(runScripts(c.Scripts, func(script string) *process { return e.begin("script", script) }))

@@ -21,7 +21,7 @@ import (
 )
 
 func init() {
-	// Each line of its input is an order, whose result is a line of the output.
+	// This program executes one command per input line and prints each result.
 	victims["obeys"] = func() {
 		f := create("f", "durable")
 		must(unix.Fallocate(int(f.Fd()), 0, 0, pageSize))
@@ -67,10 +67,10 @@ func init() {
 
 const syncsTake = 50 * time.Millisecond
 
-// order has an obedient process do something.
+// order sends a command to the "obeys" program.
 func (p *process) order(order, text string) { fmt.Fprintln(p.in, order, text) }
 
-// expect returns how long the order took.
+// expect checks the result of a command and returns its duration.
 func (p *process) expect(order string, e unix.Errno) (took time.Duration) {
 	p.t.Helper()
 	require.True(p.t, p.lines.Scan(), "the process ended")
@@ -114,7 +114,7 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 	time.Sleep(syncsTake)
 	require.EqualValues(t, 1, d.Heal())
 	require.GreaterOrEqual(t, p.expect("sync", 0), syncsTake)
-	// One that is under way when the power goes has no effect.
+	// A sync that is in progress when the power is cut has no effect.
 	d.Inject(world.DiskFault{Stalls: true})
 	p.order("write", "D")
 	p.expect("write", 0)
@@ -128,8 +128,8 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 	require.True(t, strings.HasPrefix(list(t, dir)["f"], "durable"))
 }
 
-// After a sync that failed the next one has nothing to do, and succeeds. What the first should have written is lost
-// unless it is written again.
+// TestFailedSyncLosesWhatItHadToWrite checks that the sync after a failed one succeeds without
+// writing anything. The data of the failed sync is lost unless it is rewritten.
 func TestFailedSyncLosesWhatItHadToWrite(t *testing.T) {
 	t.Parallel()
 	for _, again := range []bool{false, true} {
@@ -173,7 +173,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		order    string
 		expected unix.Errno
 	}{
-		{world.DiskFault{Full: true}, "write", 0}, // it has its blocks
+		{world.DiskFault{Full: true}, "write", 0}, // its blocks are allocated
 		{world.DiskFault{Full: true}, "append", unix.ENOSPC},
 		{world.DiskFault{Full: true}, "allocate", unix.ENOSPC},
 		{world.DiskFault{Full: true}, "sync", 0},
@@ -187,7 +187,8 @@ func TestFullAndBrokenDisks(t *testing.T) {
 	require.EqualValues(t, 3, d.Heal())
 }
 
-// Whatever a process said was synced is there, at whatever moment the power goes.
+// TestPowerLossWhileManyThreadsWrite checks that all synced data survives a power loss at any
+// moment.
 func TestPowerLossWhileManyThreadsWrite(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
@@ -262,7 +263,8 @@ func TestProgramThatIsNotThere(t *testing.T) {
 	require.ErrorIs(t, err, exec.ErrNotFound)
 }
 
-// Whoever runs as root may start programs as somebody else, whose files must be his.
+// TestProcessOfAnotherUser checks that if root starts a program as another user, that user owns the
+// program's files.
 func TestProcessOfAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {

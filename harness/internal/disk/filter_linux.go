@@ -8,30 +8,31 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// The kernel runs the filter before each system call of the process. It lets all calls pass at full speed but those
-// that may change the data, and tells these from others by the number of the descriptor: files of the data get numbers
-// from base up, because this package opens them, and sockets lie below.
+// The kernel runs the filter before each system call of the process. Only calls that may change the
+// data are intercepted, and the filter recognizes them by descriptor number: this package opens
+// data files at base and above, while sockets stay below.
 
-// rule is what becomes of a system call: then, if all conditions hold, else it goes on.
+// rule applies the action then to a system call if all conditions hold. Otherwise the call is
+// allowed.
 type rule struct {
 	nr   uint32
 	then uint32
 	when []condition
 }
 
-// condition is code that returns if it does not hold.
+// condition is BPF code that allows the call if the condition does not hold.
 type condition []unix.SockFilter
 
 const (
 	goOn   = 0x7fff0000
 	notify = 0x7fc00000
-	refuse = 0x00050000 // with the error's number
+	refuse = 0x00050000 // OR-ed with an errno
 )
 
-// opensToChange are the flags of open without which it leaves all as it is.
+// opensToChange holds the open flags that can modify a file.
 const opensToChange = unix.O_WRONLY | unix.O_RDWR | unix.O_CREAT | unix.O_TRUNC
 
-// standard is the number after those where shells put their redirections.
+// standard is the first descriptor after stdin, stdout and stderr, which shells redirect.
 const standard = 3
 
 func rules(base uint32) []rule {
@@ -65,7 +66,8 @@ func rules(base uint32) []rule {
 		{unix.SYS_DUP, notify, data},
 		{unix.SYS_DUP3, notify, data},
 		{unix.SYS_FLOCK, notify, data},
-		// These would write without being seen. Programs know kernels and file systems that lack them.
+		// These calls would bypass interception. Programs have fallbacks for systems that lack
+		// them.
 		{unix.SYS_IO_URING_SETUP, refuse | uint32(unix.ENOSYS), nil},
 		{unix.SYS_IO_SETUP, refuse | uint32(unix.ENOSYS), nil},
 		{unix.SYS_OPENAT2, refuse | uint32(unix.ENOSYS), nil},
@@ -76,7 +78,7 @@ func rules(base uint32) []rule {
 	}, oldRules(base)...)
 }
 
-// filter is the whole program.
+// filter returns the complete BPF program.
 func filter(base uint32) []unix.SockFilter {
 	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(goOn), load(0)}
 	for _, r := range rules(base) {
@@ -99,7 +101,7 @@ func isOneOf(arg uint32, values ...uint32) condition {
 	return append(c, ret(goOn))
 }
 
-// isData holds for descriptors from base up, and not for -1.
+// isData matches descriptors at or above base, but not -1.
 func isData(arg, base uint32) condition {
 	return condition{loadArg(arg), jump(unix.BPF_JGE, 1<<31, 1, 0), jump(unix.BPF_JGE, base, 1, 0), ret(goOn)}
 }
@@ -117,10 +119,10 @@ func load(offset uint32) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_LD | unix.BPF_W | unix.BPF_ABS, K: offset}
 }
 
-// loadArg loads the lower half of an argument, which comes first where numbers are little-endian.
+// loadArg loads the lower 32 bits of an argument, assuming little-endian byte order.
 func loadArg(i uint32) unix.SockFilter { return load(16 + 8*i) }
 
-// jump skips so many instructions if the test holds, or if it does not.
+// jump skips yes instructions if the test holds, and no instructions otherwise.
 func jump(test uint16, k uint32, yes, no uint8) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_K | test, K: k, Jt: yes, Jf: no}
 }

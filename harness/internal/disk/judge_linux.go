@@ -12,7 +12,7 @@ import (
 
 var asUsual = verdict{kind: goesOn}
 
-// done is the verdict on what was done in place of the kernel.
+// done returns the verdict for a call that was executed on behalf of the kernel.
 func done(err error) verdict {
 	if err == nil {
 		return verdict{kind: isDone}
@@ -24,7 +24,7 @@ func done(err error) verdict {
 	return verdict{kind: isDone, errno: e}
 }
 
-// judge decides on a call. The disk is locked.
+// judge decides how to handle a call. d.mu must be held.
 func (w *watch) judge(c *call) verdict {
 	fd := uint32(c.args[0])
 	switch c.nr {
@@ -60,7 +60,7 @@ func (w *watch) judge(c *call) verdict {
 	return asUsual
 }
 
-// powered is the verdict, if there is power.
+// powered returns v, or a verdict that blocks the call if the power is cut.
 func (w *watch) powered(v verdict) verdict {
 	if w.d.off {
 		return verdict{kind: hangs}
@@ -68,7 +68,8 @@ func (w *watch) powered(v verdict) verdict {
 	return v
 }
 
-// data returns the state of the file under a descriptor, if it belongs to the data.
+// data returns the status of the file that a descriptor refers to, and whether it is in the data
+// directory.
 func (w *watch) data(tid, fd uint32) (st unix.Stat_t, ok bool) {
 	name := fdFile(tid, fd)
 	if unix.Stat(name, &st) != nil {
@@ -99,7 +100,8 @@ func (w *watch) syncs(tid, fd uint32) verdict {
 	return w.powered(verdict{kind: syncs, sync: inodeOf(&st)})
 }
 
-// opens opens a file of the data in place of the process, which gets it under a number that the filter knows.
+// opens opens a data file on behalf of the process and assigns it a descriptor in the range that
+// the filter intercepts.
 func (w *watch) opens(c *call) verdict {
 	d, flags := w.d, int(int32(c.args[2]))
 	path, ok := d.path(c.tid, c.args[0], c.args[1])
@@ -107,12 +109,12 @@ func (w *watch) opens(c *call) verdict {
 		return asUsual
 	}
 	if flags&unix.O_TMPFILE == unix.O_TMPFILE {
-		return done(unix.EOPNOTSUPP) // programs then take a file with a name
+		return done(unix.EOPNOTSUPP) // programs fall back to a named file
 	}
 	var st unix.Stat_t
 	err := unix.Stat(path, &st)
 	if err == nil && st.Mode&unix.S_IFMT != unix.S_IFREG || err != nil && unix.Lstat(path, &st) == nil {
-		return asUsual // a folder, a device, or a link to nothing
+		return asUsual // a directory, device or dangling link
 	}
 	if d.off {
 		return verdict{kind: hangs}
@@ -125,7 +127,7 @@ func (w *watch) opens(c *call) verdict {
 	return w.give(c, fd, flags&unix.O_CLOEXEC != 0)
 }
 
-// give answers with a descriptor of the data, and takes fd over.
+// give responds with a data descriptor and takes ownership of fd.
 func (w *watch) give(c *call, fd int, closeOnExec bool) verdict {
 	var st unix.Stat_t
 	if err := unix.Fstat(fd, &st); err != nil {
@@ -137,7 +139,7 @@ func (w *watch) give(c *call, fd int, closeOnExec bool) verdict {
 		unix.Close(fd)
 		return done(unix.EMFILE)
 	}
-	// Before the answer: the process may close it at once.
+	// Register it before responding, because the process may close it immediately.
 	w.open.put(n, held{fd, inodeOf(&st), c.tid})
 	if e := w.l.give(c, fd, n, closeOnExec); e != 0 {
 		w.open.drop(n)
@@ -159,7 +161,7 @@ func (w *watch) duplicates(c *call, fd uint32, closeOnExec bool) verdict {
 	return w.give(c, copied, closeOnExec)
 }
 
-// maps takes note of a file that is written through memory, which nobody sees.
+// maps records that a file is memory-mapped, so its writes cannot be intercepted.
 func (w *watch) maps(tid, fd uint32) {
 	st, ok := w.data(tid, fd)
 	if !ok {

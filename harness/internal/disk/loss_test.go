@@ -67,7 +67,7 @@ var losses = []struct {
 
 type files = map[string]string
 
-// create makes a durable file.
+// create creates a file and syncs it.
 func create(name, content string) *os.File {
 	f, err := os.Create(name)
 	must(err)
@@ -94,7 +94,7 @@ func init() {
 	}
 }
 
-// list returns the files below a folder.
+// list returns the files under dir.
 func list(t *testing.T, dir string) files {
 	t.Helper()
 	found := files{}
@@ -181,7 +181,7 @@ func TestKillTakesNothing(t *testing.T) {
 	require.NoError(t, err)
 	require.Zero(t, l)
 	require.Equal(t, files{"f": "oldnew"}, list(t, dir))
-	// It is still at stake for the next process.
+	// The unsynced data can still be lost during the next process.
 	p = begin(t, d, "script", "")
 	p.until("done")
 	require.Equal(t, Loss{Files: 1, Pages: 1}, p.losePower())

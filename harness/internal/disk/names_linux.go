@@ -9,7 +9,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// names is called for whatever changes which names there are. It is done here, so that it can be taken back.
+// names handles calls that change directory entries. It executes them itself so that they can be
+// undone.
 func (w *watch) names(c *call) verdict {
 	d, a := w.d, c.args
 	var paths []string
@@ -42,7 +43,8 @@ func (w *watch) names(c *call) verdict {
 	}
 	d.counts.Names++
 	if outside > 0 {
-		// It leaves the data or comes to it. The steps before it could not be taken back any more.
+		// The file moves into or out of the data directory, so earlier steps can no longer be
+		// undone.
 		d.undo.journal()
 		return asUsual
 	}
@@ -76,10 +78,10 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 	return done(err)
 }
 
-// open is open(2) with a mode for a new file as the thread would give it.
+// open is open(2), with the owner and mode of a new file derived from thread tid.
 func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error) {
 	const special = unix.O_CREAT | unix.O_EXCL | unix.O_TRUNC
-	for range 3 { // others may create and remove it meanwhile
+	for range 3 { // it may be created and removed concurrently
 		fd, err = unix.Open(path, flags&^special|unix.O_CLOEXEC, 0)
 		switch {
 		case err == nil && flags&unix.O_CREAT != 0 && flags&unix.O_EXCL != 0:
@@ -114,7 +116,7 @@ func (d *Disk) mkdir(path string, mode, tid uint32) error {
 	return d.undo.create(path, adopt(path, mode, tid))
 }
 
-// adopt gives something new to the one for whom it was made.
+// adopt gives a new file the owner and mode that it would have if thread tid had created it.
 func adopt(path string, mode, tid uint32) error {
 	uid, gid, umask, err := owner(tid)
 	if err != nil {
@@ -146,7 +148,7 @@ func (d *Disk) truncate(path string, size int64) error {
 	return d.undo.resize(f, size)
 }
 
-// did remembers how to take back a change of names.
+// did records how to undo a directory change.
 func (u *undo) did(s step) {
 	if len(u.steps) >= stepsMax {
 		u.journal()
@@ -154,7 +156,7 @@ func (u *undo) did(s step) {
 	u.steps = append(u.steps, s)
 }
 
-// create remembers that a name is new, unless there was an error.
+// create records the creation of path, unless err is not nil.
 func (u *undo) create(path string, err error) error {
 	if err == nil {
 		u.did(step{back: func() error { return os.RemoveAll(path) }})
@@ -194,7 +196,8 @@ func (u *undo) rename(from, to string, flags uint) error {
 		replaces = err == nil
 	}
 	err := unix.Renameat2(unix.AT_FDCWD, from, unix.AT_FDCWD, to, flags)
-	if err != nil || replaced.gone == inodeOf(&moved) { // two names of one file stay as they are
+	if err != nil || replaced.gone == inodeOf(&moved) {
+		// renaming between links to one file is a no-op
 		replaced.close()
 		return err
 	}
@@ -212,8 +215,8 @@ func (u *undo) rename(from, to string, flags uint) error {
 	return nil
 }
 
-// remember returns the step that brings back what is at a path once it is gone. If that can't be done, it does
-// nothing: then it must be durable at once that it is gone.
+// remember returns the step that restores path after its removal. If that is impossible, the step
+// is empty, and the caller must make the removal durable immediately.
 func (u *undo) remember(path string) (step, error) {
 	var st unix.Stat_t
 	if err := unix.Lstat(path, &st); err != nil {
@@ -223,7 +226,7 @@ func (u *undo) remember(path string) (step, error) {
 	case unix.S_IFREG:
 		f, err := os.Open(path)
 		if err != nil {
-			return step{}, nil // nobody may read it
+			return step{}, nil // unreadable
 		}
 		return step{held: f, back: func() error { return bringBack(path, f, &st) }, gone: inodeOf(&st)}, nil
 	case unix.S_IFDIR:
@@ -231,12 +234,12 @@ func (u *undo) remember(path string) (step, error) {
 	case unix.S_IFLNK:
 		target, err := os.Readlink(path)
 		return step{back: func() error { return os.Symlink(target, path) }}, err
-	default: // a socket or a pipe is nothing without its processes
+	default: // sockets and pipes need not be restored
 		return step{back: func() error { return nil }}, nil
 	}
 }
 
-// bringBack makes a file anew from the one that lost its name: Linux gives no name to a file that has none.
+// bringBack recreates a file by copying the unlinked original, because Linux cannot relink it.
 func bringBack(path string, from *os.File, st *unix.Stat_t) error {
 	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {

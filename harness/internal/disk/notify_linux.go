@@ -8,7 +8,7 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// call is struct seccomp_notif: a system call that waits for its answer.
+// call is struct seccomp_notif: a system call that awaits a response.
 type call struct {
 	id    uint64
 	tid   uint32
@@ -38,7 +38,7 @@ const (
 	setFlags = 0x40082104 // SECCOMP_IOCTL_NOTIF_SET_FLAGS
 )
 
-// listener is the end of a filter where its notifications arrive.
+// listener is the descriptor that receives a filter's notifications.
 type listener int
 
 func (l listener) ioctl(request uintptr, arg unsafe.Pointer) unix.Errno {
@@ -46,47 +46,50 @@ func (l listener) ioctl(request uintptr, arg unsafe.Pointer) unix.Errno {
 	return e
 }
 
-// next waits for a call. It returns false when all processes with the filter have ended.
+// next waits for a call. It returns false when all filtered processes have exited.
 func (l listener) next(c *call) bool {
 	for {
 		p := []unix.PollFd{{Fd: int32(l), Events: unix.POLLIN}}
 		if _, err := unix.Poll(p, -1); err != nil {
-			continue // a signal
+			continue // interrupted by a signal
 		}
 		if p[0].Revents&unix.POLLIN == 0 {
 			return false
 		}
 		*c = call{}
-		// ENOENT says that a signal or the end came to the thread meanwhile. It is no end for the others.
+		// ENOENT means that the thread was interrupted or exited. Other threads may still make
+		// calls.
 		if l.ioctl(unix.SECCOMP_IOCTL_NOTIF_RECV, unsafe.Pointer(c)) == 0 {
 			return true
 		}
 	}
 }
 
-// goOn lets the call happen as if there were no filter.
+// goOn lets the kernel execute the call.
 func (l listener) goOn(c *call) {
 	l.send(&answer{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 }
 
-// done answers in place of the kernel.
+// done completes the call with the given errno, without executing it.
 func (l listener) done(c *call, e unix.Errno) { l.send(&answer{id: c.id, errno: -int32(e)}) }
 
-// wakeFast lets the kernel switch between the process and the one that answers on the same core, since Linux 6.6.
+// wakeFast enables synchronous wakeups between the process and the supervisor on one core (Linux
+// 6.6 and later).
 func (l listener) wakeFast() {
 	unix.Syscall(unix.SYS_IOCTL, uintptr(l), setFlags, unix.SECCOMP_USER_NOTIF_FD_SYNC_WAKE_UP)
 }
 
-// send may fail only because the caller is gone.
+// send sends a response. It can fail only if the calling thread has exited.
 func (l listener) send(a *answer) {
 	for l.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(a)) == unix.EINTR {
 	}
 }
 
-// give answers with a descriptor of the file from, under the number to.
+// give installs a copy of descriptor from in the process as descriptor to, and responds with that
+// number.
 //
-// It does not use SECCOMP_ADDFD_FLAG_SEND, which would do both at once: if a signal comes to this thread meanwhile, as
-// Go sends them, the process may be told that it has descriptor 0.
+// It avoids SECCOMP_ADDFD_FLAG_SEND, which does both in one step: if this thread receives a signal
+// meanwhile, as is common in Go, the process may get descriptor 0 as the result.
 func (l listener) give(c *call, from int, to uint32, closeOnExec bool) unix.Errno {
 	a := addition{id: c.id, flags: unix.SECCOMP_ADDFD_FLAG_SETFD, from: uint32(from), to: to}
 	if closeOnExec {

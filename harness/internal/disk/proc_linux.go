@@ -15,7 +15,7 @@ import (
 	"ordeal/harness/internal/sandbox"
 )
 
-// fdFile leads to the file that a thread has open under a number.
+// fdFile returns the /proc path of a thread's descriptor.
 func fdFile(tid, fd uint32) string {
 	return sandbox.ProcPath(int(tid), "fd/"+strconv.FormatUint(uint64(fd), 10))
 }
@@ -25,7 +25,7 @@ func isOpen(tid, fd uint32) bool {
 	return unix.Lstat(fdFile(tid, fd), &st) == nil
 }
 
-// position returns where a descriptor writes next, and its flags.
+// position returns a descriptor's file offset and flags.
 func position(tid, fd uint32) (at int64, flags int, err error) {
 	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "fdinfo/"+strconv.FormatUint(uint64(fd), 10)))
 	if err != nil {
@@ -38,7 +38,7 @@ func position(tid, fd uint32) (at int64, flags int, err error) {
 	return at, int(f), err
 }
 
-// owner returns whom new files of a thread belong to, and what its umask takes from their mode.
+// owner returns the owner and umask that apply to the files that a thread creates.
 func owner(tid uint32) (uid, gid int, umask uint32, err error) {
 	text, err := os.ReadFile(sandbox.ProcPath(int(tid), "status"))
 	if err != nil {
@@ -48,7 +48,7 @@ func owner(tid uint32) (uid, gid int, umask uint32, err error) {
 	if err != nil {
 		return 0, 0, 0, err
 	}
-	// Four numbers: real, effective, saved, and the one that file systems look at.
+	// The four IDs are real, effective, saved and file system.
 	uids, gids := strings.Fields(field(text, "Uid:")), strings.Fields(field(text, "Gid:"))
 	if uid, err = strconv.Atoi(uids[len(uids)-1]); err != nil {
 		return 0, 0, 0, err
@@ -57,7 +57,7 @@ func owner(tid uint32) (uid, gid int, umask uint32, err error) {
 	return uid, gid, uint32(m), err
 }
 
-// field returns what follows a name at the beginning of a line.
+// field returns the value of the line that starts with name.
 func field(text []byte, name string) string {
 	for line := range bytes.Lines(text) {
 		if value, ok := bytes.CutPrefix(line, []byte(name)); ok {
@@ -67,13 +67,13 @@ func field(text []byte, name string) string {
 	return ""
 }
 
-// read copies from a thread's memory, all or less.
+// read copies from a thread's memory into b and returns the number of bytes read.
 func read(tid uint32, at uint64, b []byte) int {
 	local := []unix.Iovec{{Base: &b[0], Len: uint64(len(b))}}
 	remote := []unix.RemoteIovec{{Base: uintptr(at), Len: len(b)}}
 	n, err := unix.ProcessVMReadv(int(tid), local, remote, 0)
 	if err == unix.EPERM || err == unix.ENOSYS {
-		return readFile(tid, at, b) // container engines refuse the call, and not the file
+		return readFile(tid, at, b) // container engines block the syscall but not the file
 	}
 	return max(n, 0)
 }
@@ -88,11 +88,11 @@ func readFile(tid uint32, at uint64, b []byte) int {
 	return n
 }
 
-// readPath reads a name that ends with a zero byte.
+// readPath reads a NUL-terminated path from a thread's memory.
 func readPath(tid uint32, at uint64) (string, bool) {
 	var b [unix.PathMax]byte
 	for n := 0; n < len(b); {
-		// Not beyond a page at a time: the next one may not be there.
+		// Read one page at a time, because the next page may be unmapped.
 		end := min(len(b), n+pageSize-int((at+uint64(n))%pageSize))
 		got := read(tid, at+uint64(n), b[n:end])
 		if got == 0 {
@@ -106,9 +106,9 @@ func readPath(tid uint32, at uint64) (string, bool) {
 	return "", false
 }
 
-// readLength adds up the pieces of a vector.
+// readLength returns the total length of an iovec array.
 func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
-	if pieces == 0 || pieces > 1024 { // the kernel refuses more
+	if pieces == 0 || pieces > 1024 { // the kernel's limit
 		return 0, pieces == 0
 	}
 	v := make([]unix.Iovec, pieces)
@@ -122,7 +122,7 @@ func readLength(tid uint32, at, pieces uint64) (total int64, ok bool) {
 	return total, true
 }
 
-// path returns the true path of a name that a thread uses, if it lies below the data's folder.
+// path resolves a path argument of a thread and reports whether it is in the data directory.
 func (d *Disk) path(tid uint32, dir, name uint64) (string, bool) {
 	p, ok := readPath(tid, name)
 	if !ok || p == "" {

@@ -14,7 +14,7 @@ import (
 )
 
 func init() {
-	// It is told a seed, does what that says, and prints it.
+	// This program reads a seed, applies random changes and prints them.
 	victims["random"] = func() {
 		say("ready")
 		var seed uint64
@@ -28,7 +28,7 @@ func init() {
 	}
 }
 
-// randomChange changes one of three files, and says how.
+// randomChange changes one of three files and describes the change.
 func randomChange(r *rand.Rand) string {
 	names := []string{"a", "b", "c"}
 	name := names[r.IntN(3)]
@@ -55,13 +55,13 @@ func randomChange(r *rand.Rand) string {
 		must(unix.Fallocate(int(f.Fd()), 0, 0, at+1))
 		return fmt.Sprintf("allocate %s up to %d", name, at+1)
 	case 5, 6:
-		// A file that did not change at all is no reason for ext4 to write its journal.
+		// ext4 does not commit its journal for a sync of an unchanged file.
 		must(f.Chmod(0o700))
 		must(f.Chmod(0o600))
 		must(f.Sync())
 		return "sync " + name
 	case 7:
-		// What becomes of a file that takes the name of another without a sync depends on how fast the machine is.
+		// The result of replacing a file without a sync depends on timing.
 		if to := names[r.IntN(3)]; !exists(to) {
 			must(os.Rename(name, to))
 			return "rename " + name + " to " + to
@@ -78,7 +78,8 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// Whatever a process does, a simulated power loss leaves what ext4 leaves.
+// TestRandomChangesEndAsOnExt4 checks that a simulated power loss after random changes leaves the
+// same files as ext4.
 func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	t.Parallel()
 	e := newExt4(t)
@@ -87,7 +88,7 @@ func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	}
 	d, dir := newDisk(t)
 	for seed := range 6 {
-		// ext4 may always write earlier than it must, so it has several tries. It seldom needs them.
+		// Retry, because ext4 may occasionally write earlier than required.
 		for try := 1; ; try++ {
 			e.wipe()
 			p := e.begin("random")
@@ -108,7 +109,7 @@ func TestRandomChangesEndAsOnExt4(t *testing.T) {
 	}
 }
 
-// changeRandomly makes the victim "random" apply the changes of a seed, and returns its log.
+// changeRandomly makes the "random" program apply the changes of a seed, and returns its log.
 func (p *process) changeRandomly(seed int) (did string) {
 	p.until("ready")
 	fmt.Fprintln(p.in, seed)

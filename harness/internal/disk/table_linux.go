@@ -4,9 +4,9 @@ package disk
 
 import "golang.org/x/sys/unix"
 
-// table has a copy of each descriptor of the data that processes were given. It shares the position in the file with
-// theirs, and it is what a duplicate is made of. A copy that is missing costs little; one too many would keep the
-// locks of a file that everybody else has closed.
+// table holds a copy of each data descriptor given to a process. A copy shares the file offset with
+// the original and is the source for duplicates. A missing copy is harmless, but a stale one would
+// keep the locks of a file that all processes have closed.
 type table struct {
 	data span
 	next uint32
@@ -19,11 +19,12 @@ type held struct {
 	tid uint32
 }
 
-// sweepFrom is the number of copies from which those are looked for that no process has any more.
+// sweepFrom is the number of copies at which stale ones are swept.
 const sweepFrom = 256
 
-// number returns one that is free in the process. Numbers are not used again soon, so that processes which share some
-// of them, as after a fork, seldom have different files under the same one.
+// number returns a descriptor number that is free in the process. Numbers are assigned round-robin,
+// so that processes that share some descriptors, as after a fork, rarely have different files under
+// one number.
 func (t *table) number(tid uint32) (n uint32, ok bool) {
 	if len(t.held) >= sweepFrom {
 		t.sweep()

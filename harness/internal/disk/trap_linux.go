@@ -8,14 +8,15 @@ import (
 	"strings"
 )
 
-// armed is a Trap that waits. call gets what has sprung it.
+// armed is an active Trap. call receives a description of the call that triggers it.
 type armed struct {
 	Trap
 	call chan string
 }
 
-// Await returns when a process makes a call that the trap is for, with words such as "sync of data/wal". That call never
-// returns: kill the processes, and call Settle. If ctx ends first, Await returns "".
+// Await blocks until a process makes a call that matches the trap, and returns a description such
+// as "sync of data/wal". That call never returns, so the caller must kill the processes and call
+// Settle. If ctx ends first, Await returns "".
 func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	a := &armed{Trap: t, call: make(chan string, 1)}
 	d.mu.Lock()
@@ -32,10 +33,10 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 		d.trap = nil
 	}
 	close(a.call)
-	return <-a.call // the trap may have sprung meanwhile
+	return <-a.call // the trap may have triggered meanwhile
 }
 
-// springs reports whether a sync of a path, or a rename to it, springs the trap. The disk is locked.
+// springs reports whether a sync of path, or a rename to it, triggers the trap. d.mu must be held.
 func (d *Disk) springs(rename bool, path string) bool {
 	t := d.trap
 	if t == nil || rename && !t.Renames || !rename && !t.Syncs || t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {
@@ -43,7 +44,8 @@ func (d *Disk) springs(rename bool, path string) bool {
 	}
 	call := "sync of "
 	if rename {
-		// ext4 may commit its journal at any moment. If it didn't now, the crash would equal one before the rename.
+		// ext4 may commit its journal at any time. Without a commit here, the crash would be
+		// equivalent to one before the rename.
 		call = "rename to "
 		d.undo.journal()
 	}

@@ -13,66 +13,71 @@ import (
 
 const (
 	pageSize = 4096
-	// What is remembered is bounded. Beyond that all is taken for written: a kernel writes as well when its memory runs
-	// short, so programs can't count on losing anything.
+	// Limits on the undo state. Beyond them, everything is considered durable. A kernel also writes
+	// back under memory pressure, so this is a valid outcome.
 	pagesMax = 1 << 16
 	filesMax = 1 << 10
 	stepsMax = 1 << 10
 )
 
-// undo remembers how files would be if the power went now. It follows ext4 as it is mounted by default:
+// undo tracks the state that files would have after a power loss. It models ext4 with default mount
+// options:
 //
-//   - A sync makes the file's content durable, and with it all changes of names and sizes that came before, in whatever
-//     file: they share one journal.
-//   - What was written to other files stays at stake, except where ext4 writes it before the journal: to a file that
-//     took the name of another, or that had been emptied.
-//   - After a sync that failed, pages count as written though they are not. Only writing them again helps.
+//   - A sync makes the file's content durable, along with all earlier changes to names and sizes of
+//     any file, because they share one journal.
+//   - Data written to other files can still be lost, unless ext4 writes it before the journal. It
+//     does so for a file that replaced another by rename or was truncated to zero.
+//   - After a failed sync, pages are marked clean although they were not written. They become
+//     durable only if they are rewritten.
 //
-// The kernel may write anything earlier than it must. So taking too much for durable is never wrong, and taking too
-// little always is.
+// The kernel may write anything earlier than required, so treating too much as durable is always
+// valid, and treating too little as durable never is.
 type undo struct {
 	files map[inode]*file
 	steps []step
 	pages int
-	// mapped are files that are written through memory. Nothing is known of them.
+	// mapped is the set of memory-mapped files, which are not tracked.
 	mapped map[inode]bool
 }
 
 type inode struct{ dev, ino uint64 }
 
-// Some calls do not sync one file, but all, or those that are mapped to memory, of which nothing is known.
+// Sentinels for calls that sync all files, or all memory-mapped files, instead of one.
 var (
 	everything = inode{}
 	mappings   = inode{dev: 1<<64 - 1}
 )
 
-// file is one with changes that are not durable.
+// file is a file with changes that are not durable.
 type file struct {
 	f *os.File
-	// size and old are the durable state: old has the content of pages that changed since. nil is a page of zeros.
+	// size and old are the durable state. old holds the previous content of each modified page; nil
+	// is a page of zeros.
 	size int64
 	old  map[int64][]byte
 	// lost is like old, for pages whose sync failed.
 	lost map[int64][]byte
-	// The journal has a change of size before it has the content: down to cut, then up to next.
+	// Size changes reach the journal before the content does: the file shrinks to cut and then
+	// grows to next.
 	cut, next int64
-	// ordered says that the content is written before the journal is, and edges are single pages of which this is true.
+	// ordered is set if the content is written before the journal. edges lists individual pages for
+	// which that is true.
 	ordered bool
 	edges   []int64
 }
 
-// step takes back one change of names.
+// step undoes one directory change.
 type step struct {
 	back func() error
-	// held is the file that the step removed, and gone what it is known by.
+	// held is the file that the change removed, and gone is its inode.
 	held *os.File
 	gone inode
 }
 
 func inodeOf(st *unix.Stat_t) inode { return inode{uint64(st.Dev), st.Ino} }
 
-// file returns what is known of a file that is about to change, or nil for one that can't be followed. open is called
-// for one that had no changes.
+// file returns the undo state of a file that is about to change, or nil if the file cannot be
+// tracked. It calls open if the file has no state yet.
 func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, error) {
 	if len(u.files) >= filesMax || u.pages >= pagesMax {
 		u.forget()
@@ -95,12 +100,12 @@ func (u *undo) file(st *unix.Stat_t, open func() (*os.File, error)) (*file, erro
 	return f, nil
 }
 
-// fits says whether so much of a file can be kept at all.
+// fits reports whether the range is small enough to be saved.
 func (f *file) fits(off, end int64) bool {
 	return pagesOf(min(end, max(f.size, f.next))-off) <= pagesMax
 }
 
-// keep is called before the bytes from off to end change.
+// keep saves the pages of [off, end) before they are modified.
 func (u *undo) keep(f *file, off, end int64) error {
 	end = min(end, max(f.size, f.next))
 	for p := off / pageSize; p*pageSize < end; p++ {
@@ -133,7 +138,7 @@ func (f *file) read(p int64) ([]byte, error) {
 	return bytes.Clone(b[:max(n, 0)]), nil
 }
 
-// resize gives a file another size, without content.
+// resize changes the size of a file without writing content.
 func (u *undo) resize(f *file, size int64) error {
 	var st unix.Stat_t
 	if err := unix.Fstat(int(f.f.Fd()), &st); err != nil {
@@ -157,9 +162,9 @@ func (u *undo) resize(f *file, size int64) error {
 	return nil
 }
 
-// resized is called when the size was changed without content.
+// resized records a size change that wrote no content.
 func (u *undo) resized(f *file, before, size int64) {
-	// What was written there already has no blocks yet: the journal will tell of zeros.
+	// Data already written there has no blocks yet, so after the journal commit it reads as zeros.
 	for p := pagesOf(f.next); p < pagesOf(min(before, size)) && u.pages < pagesMax; p++ {
 		if _, ok := f.old[p]; !ok {
 			f.old[p] = nil
@@ -170,8 +175,8 @@ func (u *undo) resized(f *file, before, size int64) {
 	f.cut, f.next = min(f.cut, size), size
 }
 
-// fills is called when a file ends at a place, or ended there and goes on without content. ext4 fills the page up with
-// zeros, and writes it before the journal if it has a block.
+// fills records that a file ends at end, or was extended from there without content. ext4 pads that
+// page with zeros and, if the page has a block, writes it before the journal.
 func (f *file) fills(end int64) {
 	p := end / pageSize
 	if end%pageSize != 0 && p < pagesOf(f.size) && !slices.Contains(f.edges, p) {
@@ -179,7 +184,7 @@ func (f *file) fills(end int64) {
 	}
 }
 
-// exempt gives a file up.
+// exempt stops tracking a file.
 func (u *undo) exempt(id inode) {
 	if f := u.files[id]; f != nil {
 		u.drop(id, f)
@@ -196,7 +201,7 @@ func (u *undo) drop(id inode, f *file) {
 	f.f.Close()
 }
 
-// these are the files that a call syncs.
+// these returns the files that a sync of id covers.
 func (u *undo) these(id inode) map[inode]*file {
 	if id == everything {
 		return u.files
@@ -207,7 +212,7 @@ func (u *undo) these(id inode) map[inode]*file {
 	return nil
 }
 
-// synced is called when a file was synced.
+// synced records a successful sync.
 func (u *undo) synced(id inode) {
 	for other, f := range u.these(id) {
 		u.written(other, f)
@@ -215,7 +220,7 @@ func (u *undo) synced(id inode) {
 	u.journal()
 }
 
-// written takes all of a file for durable but what a failed sync lost.
+// written marks a file as durable, except for pages lost by a failed sync.
 func (u *undo) written(id inode, f *file) {
 	u.pages -= len(f.old)
 	clear(f.old)
@@ -257,7 +262,7 @@ func (u *undo) journal() {
 	}
 }
 
-// forgetRemoved forgets a file that has no name any more.
+// forgetRemoved drops the state of a file that has no links left.
 func (u *undo) forgetRemoved(id inode) {
 	delete(u.mapped, id)
 	f := u.files[id]
@@ -270,7 +275,7 @@ func (u *undo) forgetRemoved(id inode) {
 	}
 }
 
-// cut makes all beyond a size zeros, up to the next size.
+// cut zeroes the saved pages from size up to next, and drops those beyond next.
 func cut(pages map[int64][]byte, size, next int64) {
 	for p, b := range pages {
 		switch at := p * pageSize; {
@@ -284,7 +289,7 @@ func cut(pages map[int64][]byte, size, next int64) {
 	}
 }
 
-// failed is called when a sync of a file failed: what it had to write is lost, unless it is written once more.
+// failed records a failed sync. The dirty pages are lost unless they are rewritten.
 func (u *undo) failed(id inode) {
 	for _, f := range u.these(id) {
 		u.failedOne(f)
@@ -300,7 +305,7 @@ func (u *undo) failedOne(f *file) {
 	if err != nil {
 		return
 	}
-	// The file is as long as it was made. What was appended reads as zeros.
+	// The file keeps its new size, and appended data reads as zeros.
 	for p := pagesOf(f.size); p*pageSize < st.Size() && u.pages < pagesMax; p++ {
 		if _, ok := f.lost[p]; !ok {
 			f.lost[p] = nil
@@ -310,7 +315,7 @@ func (u *undo) failedOne(f *file) {
 	f.size, f.cut, f.next = st.Size(), st.Size(), st.Size()
 }
 
-// forget takes all for durable.
+// forget marks everything as durable.
 func (u *undo) forget() {
 	for id, f := range u.files {
 		u.drop(id, f)
@@ -318,7 +323,7 @@ func (u *undo) forget() {
 	u.journal()
 }
 
-// lose puts all back. Nothing may change the files meanwhile.
+// lose reverts all changes that are not durable. The files must not be modified concurrently.
 func (u *undo) lose() (Loss, error) {
 	var l Loss
 	var errs []error

@@ -9,12 +9,14 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// watch answers the calls of one process and of those that it starts. What it has is guarded by the disk's mutex.
+// watch handles the calls of one process and its descendants. Its fields are guarded by the disk's
+// mutex.
 type watch struct {
 	d    *Disk
 	l    listener
 	open table
-	// over is closed when all of these processes have ended, and ended when nothing works for them any more.
+	// over is closed when all of the processes have exited, and ended when all their handlers have
+	// finished.
 	over, ended chan struct{}
 	busy        sync.WaitGroup
 }
@@ -43,26 +45,27 @@ func (d *Disk) watch(l listener, data span) {
 	}()
 }
 
-// verdict is what becomes of a call.
+// verdict specifies how a call is handled.
 type verdict struct {
 	kind  kind
 	errno unix.Errno
-	// sync is what has to be made durable first.
+	// sync identifies the files that must be made durable first.
 	sync inode
 }
 
 type kind int
 
 const (
-	// goesOn: the kernel does it.
+	// goesOn lets the kernel execute the call.
 	goesOn kind = iota
-	// isDone: it was done in place of the kernel, or failed.
+	// isDone means that the call was executed on behalf of the kernel, or failed.
 	isDone
-	// isAnswered: the process has its answer already.
+	// isAnswered means that the response is sent elsewhere.
 	isAnswered
-	// hangs: there is no answer, since there is no power.
+	// hangs means that the call never returns because the power is cut.
 	hangs
-	// syncs: it is done once the disk has made something durable. syncsFirst: the kernel does it then.
+	// syncs completes the call after a simulated sync. syncsFirst lets the kernel execute it after
+	// the sync.
 	syncs
 	syncsFirst
 )
@@ -96,7 +99,7 @@ func (w *watch) send(c *call, v verdict) {
 	}
 }
 
-// syncLate makes a sync take as long as the disk's trouble wants. The disk is not locked.
+// syncLate delays a sync as the fault specifies. d.mu must not be held.
 func (w *watch) syncLate(c call, v verdict) {
 	d, begin := w.d, time.Now()
 	d.mu.Lock()
@@ -128,7 +131,7 @@ func (w *watch) syncLate(c call, v verdict) {
 	}
 }
 
-// sync makes durable what has to be, or not.
+// sync performs a simulated sync, or fails it if the fault requires that.
 func (w *watch) sync(v verdict) verdict {
 	d := w.d
 	if d.fault.Fails {

@@ -2,7 +2,8 @@ package network
 
 import "net"
 
-// Hardware addresses say what a packet is: to a node, over a link that is hurt, or to where a node's late bytes begin.
+// A packet's MAC address encodes its route: directly to a node, over a faulty link, or to a node's
+// mirror.
 const (
 	macNode   = 0
 	macHurt   = 1

@@ -6,7 +6,7 @@ import (
 	"ordeal/world"
 )
 
-// counters are the evidence of faults.
+// counters records the effects of faults.
 type counters struct{ cut, lost, again, overtaken, slowed, late atomic.Uint64 }
 
 func (c *counters) done() world.LinkEffects {

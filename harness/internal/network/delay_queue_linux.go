@@ -16,7 +16,7 @@ type delayQueue struct {
 
 	mu     sync.Mutex
 	queue  heap.Heap[time.Duration, packet]
-	last   map[path]time.Duration // when the last packet of a link is due that keeps the order
+	last   map[path]time.Duration // due time of the last in-order packet of each link
 	seq    uint64
 	timer  *time.Timer
 	closed bool
@@ -33,8 +33,8 @@ func newWaiting(send func([]byte)) *delayQueue {
 	return w
 }
 
-// add sends a packet after the delay and behind those before it, or, if it is to be overtaken, behind some later ones. It
-// returns false if too many wait.
+// add sends a packet after the delay, in order with earlier packets. If overtaken is set, some
+// later packets pass it. add returns false if the queue is full.
 func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -58,7 +58,8 @@ func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken boo
 	return true
 }
 
-// flush sends what waits for a link, before the link changes and later packets take another way.
+// flush sends a link's queued packets. It is called when the link changes, because later packets
+// may take another route.
 func (w *delayQueue) flush(p path) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -69,7 +70,7 @@ func (w *delayQueue) flush(p path) {
 		if all.Pop().path == p {
 			w.send(next.Value.data)
 		} else {
-			w.queue = append(w.queue, next) // sorted, and so a heap
+			w.queue = append(w.queue, next) // a sorted slice is a valid heap
 		}
 	}
 	delete(w.last, p)

@@ -1,4 +1,4 @@
-// Package network joins the nodes of a real system on one machine, so that each directed link between two of them can be
-// cut, made to lose, repeat, reorder or delay. There are two kinds: one with a network namespace for each node, and one
-// of proxies for machines that allow no namespaces.
+// Package network connects the nodes of a real system on one machine. Each directed link can be
+// cut, or can drop, duplicate, reorder or delay packets. There are two implementations: one with a
+// network namespace per node, and one with proxies for machines that do not permit namespaces.
 package network

@@ -13,12 +13,13 @@ type path struct{ from, to int }
 
 func (p path) back() path { return path{p.to, p.from} }
 
-// affectsPackets reports whether the link does anything to single packets.
+// affectsPackets reports whether the link has a packet-level fault.
 func affectsPackets(l world.Link) bool {
 	return l.Cut || l.Loss > 0 || l.Duplicate > 0 || l.Reorder > 0 || l.Delay > 0
 }
 
-// links holds what is not good. Who waits for a change closes over the channel that get returns.
+// links holds the state of all faulty links. To wait for a change, receive from the channel that
+// get returns.
 type links struct {
 	mu      sync.RWMutex
 	hurt    map[path]world.Link
@@ -45,20 +46,20 @@ func (s *links) set(p path, l world.Link) {
 	s.wake()
 }
 
-// wake has everybody look again. s.mu is held.
+// wake notifies all waiters. s.mu must be held.
 func (s *links) wake() {
 	close(s.changed)
 	s.changed = make(chan struct{})
 }
 
-// all returns the paths that are not good.
+// all returns the faulty paths.
 func (s *links) all() []path {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
 	return slices.Collect(maps.Keys(s.hurt))
 }
 
-// late says whether messages between two nodes, in either direction, are late.
+// late reports whether the link has added latency in either direction.
 func (s *links) late(p path) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()

@@ -6,11 +6,12 @@ import (
 	"net"
 )
 
-// guardPort is taken, on an address that no node has, by the trial that has the addresses 127.A.*.*. An ordinary user
-// may take it.
+// guardPort is an unprivileged port that a run binds, on an address that no node uses, to reserve
+// the range 127.A.*.*.
 const guardPort = 20100
 
-// loopback is a part of the machine's loopback addresses that one trial has for itself, so that two do not meet.
+// loopback is a range of loopback addresses reserved for one run, so that concurrent runs do not
+// collide.
 type loopback struct {
 	group byte // the A in 127.A.*.*
 	guard net.Listener
@@ -19,7 +20,7 @@ type loopback struct {
 func takeLoopback() (loopback, error) {
 	var failed error
 	for _, group := range rand.Perm(254) {
-		l := loopback{group: byte(group + 1)} // 127.0.*.* is everybody's
+		l := loopback{group: byte(group + 1)} // 127.0.*.* is shared
 		if l.guard, failed = net.ListenTCP("tcp4", &net.TCPAddr{IP: l.ip(0, 1), Port: guardPort}); failed == nil {
 			return l, nil
 		}

@@ -17,7 +17,7 @@ import (
 
 var here *sandbox.Sandbox
 
-// All tests run in a cell, so that they may build networks.
+// TestMain runs all tests in a sandbox so that they can create networks.
 func TestMain(m *testing.M) {
 	if at := os.Getenv(dialVariable); at != "" {
 		relay(at)
@@ -35,10 +35,11 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// spaces is one network for all tests, since a cell has room for one. Each test takes nodes of its own.
+// spaces is shared by all tests, because a sandbox supports only one network. Each test uses
+// distinct nodes.
 var spaces = sync.OnceValues(func() (*namespaces, error) { return newNamespaces(0, os.Getenv(bridgeVariable) == "") })
 
-// bridgeVariable is set for tests that are to run without a bridge.
+// bridgeVariable is set to run the tests without a bridge.
 const bridgeVariable = "NETWORK_TEST_NO_BRIDGE"
 
 func useNamespaces(t *testing.T) *namespaces {
@@ -51,7 +52,7 @@ func useNamespaces(t *testing.T) *namespaces {
 	return n
 }
 
-// serve has a node answer whatever comes with the same.
+// serve starts an echo server on a node.
 func (n *namespaces) serve(t *testing.T, node int) string {
 	t.Helper()
 	at := n.Listen(node, 7)
@@ -106,7 +107,7 @@ func (n *namespaces) visit(node int, f func() error) error {
 	return r.visit(f)
 }
 
-// ask returns how long an answer took, or an error if none came in time.
+// ask returns the round-trip time of an echo request, or an error on timeout.
 func ask(c net.Conn, within time.Duration) (time.Duration, error) {
 	began := time.Now()
 	word := []byte(strconv.FormatInt(began.UnixNano(), 10))

@@ -7,18 +7,19 @@ import (
 	"strconv"
 )
 
-// mirrors are where late messages pass. While messages between two nodes are late, each of them has a mirror of the
-// other: a room with the other's address and listeners on its ports. The node talks to that, TCP is content, and the
-// bytes are carried to the other node's mirror, from where they go on with the sender's address.
+// mirrors add latency at the byte stream level. While a link has latency, each of its nodes
+// connects to a mirror of the other: a namespace with the other node's address and listeners on its
+// ports. The mirror acknowledges data immediately, so TCP sees no delay. The bytes are then
+// forwarded to the other node's mirror, which delivers them from the sender's address.
 type mirrors struct {
 	net   *namespaces
 	pipes *pipes
-	rooms map[int]*netns            // by the node that looks into it
-	seen  map[path]struct{}         // which addresses are in which
-	ports map[endpoint]net.Listener // what is listened to
+	rooms map[int]*netns            // by the node that connects to the mirror
+	seen  map[path]struct{}         // addresses assigned to each mirror
+	ports map[endpoint]net.Listener // open listeners
 }
 
-// endpoint is a port of the node at the end of the path, as the node at its beginning sees it.
+// endpoint is a port of the path's destination node, as seen from its source node.
 type endpoint struct {
 	path
 	port int
@@ -31,7 +32,8 @@ func newMirrors(n *namespaces) *mirrors {
 	}
 }
 
-// begin makes what is missing for late messages between two nodes. All is kept for the next time but the listeners.
+// begin sets up the mirrors for a link with latency. Everything except the listeners is kept for
+// reuse.
 func (m *mirrors) begin(p path) error {
 	for _, p := range []path{p, p.back()} {
 		if err := m.show(p); err != nil {
@@ -48,7 +50,7 @@ func (m *mirrors) begin(p path) error {
 	return nil
 }
 
-// end breaks what was connected late.
+// end resets the connections that pass through the link's mirrors.
 func (m *mirrors) end(p path) {
 	for at, l := range m.ports {
 		if at.path == p || at.path == p.back() {
@@ -59,7 +61,7 @@ func (m *mirrors) end(p path) {
 	m.pipes.reset(p)
 }
 
-// show puts the address of the node at the end of the path into the mirror of that at its beginning.
+// show adds the address of the path's destination to the mirror of its source.
 func (m *mirrors) show(p path) error {
 	if _, ok := m.seen[p]; ok {
 		return nil
@@ -108,7 +110,7 @@ func (m *mirrors) listen(at endpoint) error {
 	return nil
 }
 
-// connect carries a connection on to the node itself.
+// connect forwards a connection to the real node.
 func (m *mirrors) connect(at endpoint, near *net.TCPConn, beyond *netns) {
 	var far *net.TCPConn
 	err := beyond.visit(func() (err error) {

@@ -15,32 +15,32 @@ import (
 )
 
 const (
-	// clientsInterface is the bridge itself, or what stands for it.
+	// clientsInterface is the name of the bridge, or of its substitute.
 	clientsInterface = "nodes"
 	roomInterface    = "eth0"
 	mtu              = 1500
-	// upMax is how long an interface may take to come up, and upPause is between two looks.
+	// upMax is the timeout for an interface to come up, and upPause is the polling interval.
 	upMax   = 10 * time.Second
 	upPause = 200 * time.Microsecond
 )
 
-// namespaces gives each node a network namespace, and joins them by a bridge of the kernel. Nobody asks for hardware
-// addresses: each node is told those of the others. A link that is hurt has another one, which leads to a switch in this
-// process, so that only such links cost anything.
+// namespaces gives each node a network namespace and connects them with a kernel bridge. Neighbor
+// entries are static, so there is no ARP. A faulty link uses a different MAC address, which routes
+// its packets through a switch in this process. Healthy links therefore have no overhead.
 type namespaces struct {
 	links *links
 	did   counters
 	sw    *faultySwitch
 
 	mu     sync.Mutex
-	link   *netlink.Handle // of the cell itself, where clients are
-	bridge int             // its index, or 0 if the kernel has none
+	link   *netlink.Handle // for the sandbox's namespace, where clients run
+	bridge int             // bridge index, or 0 if unsupported
 	eth    int             // the index of the clients' interface
-	plugs  []netlink.Link  // what was made here
+	plugs  []netlink.Link  // interfaces to delete on Close
 	rooms  map[int]*netns
 	late   *mirrors
-	ports  map[int]map[int]bool // of each node, those that were asked for
-	failed error                // what Listen and Addr could not say
+	ports  map[int]map[int]bool // requested ports of each node
+	failed error                // deferred error of Listen and Addr
 }
 
 func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
@@ -55,7 +55,7 @@ func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
 	return n, nil
 }
 
-// requireEmptyNetwork keeps the machine's own network from being touched.
+// requireEmptyNetwork prevents modification of the host's network.
 func requireEmptyNetwork() error {
 	addresses, err := net.InterfaceAddrs()
 	if err != nil {
@@ -84,7 +84,7 @@ func (n *namespaces) build(nodes int, bridge bool) error {
 	if err != nil {
 		return err
 	}
-	// Most of the time is spent by the kernel, which makes namespaces side by side.
+	// Create the namespaces concurrently, since the kernel's work dominates.
 	made, errs := make([]*netns, nodes+1), make([]error, nodes+1)
 	var wait sync.WaitGroup
 	for id := 1; id <= nodes; id++ {
@@ -111,7 +111,7 @@ func (n *namespaces) makeBridge() error {
 	return errors.Join(n.setUpClients(), n.sw.joinBridge(n))
 }
 
-// makeClientsEnd connects clients to the switch, as nodes are when there is no bridge.
+// makeClientsEnd connects the clients directly to the switch, for use without a bridge.
 func (n *namespaces) makeClientsEnd() error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU = "n"+strconv.Itoa(Clients), mtu
@@ -134,7 +134,7 @@ func (n *namespaces) setUpClients() error {
 	return errors.Join(n.link.AddrAdd(eth, &netlink.Addr{IPNet: here}), n.link.LinkSetUp(eth))
 }
 
-// room returns the node's room. n.mu is held.
+// room returns the node's namespace, creating it if necessary. n.mu must be held.
 func (n *namespaces) room(node int) (*netns, error) {
 	if r := n.rooms[node]; r != nil {
 		return r, nil
@@ -149,7 +149,7 @@ func (n *namespaces) room(node int) (*netns, error) {
 	return r, n.join(node, r)
 }
 
-// join connects a new room with all others.
+// join connects a new namespace to all others.
 func (n *namespaces) join(node int, r *netns) error {
 	if err := n.plug("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
 		return fmt.Errorf("connect node %d: %w", node, err)
@@ -167,7 +167,7 @@ func (n *namespaces) join(node int, r *netns) error {
 	return errors.Join(errs...)
 }
 
-// plug connects a room to the bridge, which is told what is there and needs not learn.
+// plug connects a namespace to the bridge with a static forwarding entry.
 func (n *namespaces) plug(name string, r *netns, mac net.HardwareAddr) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.MasterIndex = name, mtu, n.bridge
@@ -187,8 +187,8 @@ func (n *namespaces) plug(name string, r *netns, mac net.HardwareAddr) error {
 	return n.quiet(port, mac)
 }
 
-// awaitUp waits until packets pass. The kernel opens the end of a pair that was set up first only when it finds the time,
-// and drops what comes before: a connection would take a second.
+// awaitUp waits until an interface forwards packets. The kernel activates the first end of a veth
+// pair asynchronously and drops packets until then, which would delay a connection by a second.
 func (n *namespaces) awaitUp(name string) error {
 	for end := time.Now().Add(upMax); ; time.Sleep(upPause) {
 		port, err := n.link.LinkByName(name)
@@ -210,7 +210,7 @@ func (n *namespaces) quiet(port netlink.Link, mac net.HardwareAddr) error {
 	)
 }
 
-// direct has packets of a link go where its state wants them. n.mu is held.
+// direct routes a link's packets according to its state. n.mu must be held.
 func (n *namespaces) direct(p path) error {
 	l, _ := n.links.get(p)
 	mac := n.end(p)
@@ -223,7 +223,7 @@ func (n *namespaces) direct(p path) error {
 	return lead(n.rooms[p.from].link, n.rooms[p.from].eth, p.to, mac)
 }
 
-// end is where packets of a link go in the end.
+// end returns the final destination MAC address of a link's packets.
 func (n *namespaces) end(p path) net.HardwareAddr {
 	if n.links.late(p) {
 		return mirrorMAC(p.from)
@@ -302,7 +302,8 @@ func (n *namespaces) Close() error {
 	if n.sw != nil {
 		errs = append(errs, n.sw.close())
 	}
-	// Cables first: those of a mirror go with it, and can't be taken away afterwards.
+	// Delete the veth pairs first, because closing a mirror destroys its pair and LinkDel would
+	// fail.
 	for _, plug := range n.plugs {
 		errs = append(errs, n.link.LinkDel(plug))
 	}

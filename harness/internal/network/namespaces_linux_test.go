@@ -75,7 +75,7 @@ func TestLateMessages(t *testing.T) {
 
 		c := n.dial(t, from, at)
 		began := time.Now()
-		for range 20 { // many are under way at a time
+		for range 20 { // many writes are in flight
 			_, err = c.Write([]byte("0123456789"))
 			require.NoError(t, err)
 		}
@@ -97,7 +97,8 @@ func TestLateMessages(t *testing.T) {
 	require.Positive(t, n.Done().Late)
 }
 
-// All tests of namespaces run once more in a cell of their own, where the switch carries everything.
+// TestWithoutBridge reruns the namespace tests in a new sandbox in which the switch forwards all
+// traffic.
 func TestWithoutBridge(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(bridgeVariable) != "" {
@@ -112,7 +113,8 @@ func TestWithoutBridge(t *testing.T) {
 	require.Equal(t, 4, strings.Count(string(output), "--- PASS"))
 }
 
-// The kernel leaves the cutting of large segments, and checksums, to hardware that is not there.
+// TestMuchDataOverHurtLinks checks bulk transfers, for which the kernel offloads segmentation and
+// checksums to nonexistent hardware.
 func TestMuchDataOverHurtLinks(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)

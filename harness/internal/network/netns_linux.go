@@ -10,8 +10,8 @@ import (
 
 // netns is a network namespace.
 type netns struct {
-	space  int    // an open file that stands for the namespace
-	inside thread // stays in it
+	space  int    // descriptor of the namespace
+	inside thread // runs in the namespace
 	link   *netlink.Handle
 	eth    int // the index of its interface
 }
@@ -45,7 +45,8 @@ func (r *netns) open() (err error) {
 	return r.link.LinkSetUp(loopback)
 }
 
-// visit runs f on another thread in the room, so that nobody has to wait for it. Sockets that f opens are the room's.
+// visit runs f on a new thread in the namespace, so that f does not block other callers. Sockets
+// that f opens belong to the namespace.
 func (r *netns) visit(f func() error) error {
 	guest := newThread()
 	defer guest.end()
@@ -57,7 +58,7 @@ func (r *netns) visit(f func() error) error {
 	})
 }
 
-// furnish sets the room's interface up, which is there already.
+// furnish brings up the namespace's existing interface.
 func (r *netns) furnish() error {
 	eth, err := r.link.LinkByName(roomInterface)
 	if err != nil {
@@ -67,7 +68,7 @@ func (r *netns) furnish() error {
 	return r.link.LinkSetUp(eth)
 }
 
-// settle gives the room the address of a node.
+// settle assigns a node's address to the namespace.
 func (r *netns) settle(node int) error {
 	eth, err := r.link.LinkByIndex(r.eth)
 	if err != nil {
@@ -81,10 +82,11 @@ func (r *netns) close() {
 	if r.link != nil {
 		r.link.Close()
 	}
-	unix.Close(r.space) // fails if there is none
+	unix.Close(r.space) // fails harmlessly if never opened
 }
 
-// lead has packets for a node go to a hardware address, from the next one on, those of open connections too.
+// lead routes a node's packets to a MAC address. It takes effect immediately, including for open
+// connections.
 func lead(link *netlink.Handle, eth, to int, mac net.HardwareAddr) error {
 	return link.NeighSet(&netlink.Neigh{
 		LinkIndex: eth, Family: unix.AF_INET, State: unix.NUD_PERMANENT, IP: address(to), HardwareAddr: mac,

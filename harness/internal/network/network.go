@@ -2,29 +2,30 @@ package network
 
 import "ordeal/world"
 
-// Clients is the id of the place from which all clients dial: the process of the trial itself.
+// Clients is the node ID from which all clients dial. It stands for the harness process.
 const Clients = 100
 
-// Network joins nodes, which have ids from 1 to 99, and clients. It is safe for concurrent use.
+// Network connects clients and nodes, whose IDs range from 1 to 99. It is safe for concurrent use.
 type Network interface {
-	// Listen returns the address, host:port, that a node binds for one of its ports; Addr is what others dial. Ports are
-	// known by their usual number. Both open what is needed on the first call; if that fails, Start says so.
+	// Listen returns the host:port that a node binds for one of its ports, and Addr returns the
+	// address that others dial. Ports are identified by their default number. Both allocate
+	// resources on first use; Start reports any failure.
 	Listen(node, port int) string
 	Addr(node, port int) string
-	// Start calls start, which starts a process of the node and returns its id. That process, and those that it starts,
-	// are then in the node's network.
+	// Start calls start, which must start a process of the node and return its PID. The process and
+	// its descendants run in the node's network.
 	Start(node int, start func() (pid int, err error)) error
-	// Set says how a directed link behaves from now on. The zero Link is a good one.
+	// Set sets the behavior of a directed link. The zero Link is healthy.
 	Set(from, to int, l world.Link) error
-	// Done counts what was done to links so far: the evidence of faults.
+	// Done returns the cumulative effects of link faults.
 	Done() world.LinkEffects
 	Close() error
 }
 
-// Options say what kind of network is wanted.
+// Options configures a Network.
 type Options struct {
-	// Nodes is how many there are at the start. More may come.
+	// Nodes is the initial number of nodes. More can be added later.
 	Nodes int
-	// Proxies is set where the machine allows no namespaces: it takes none of the rights that a cell has.
+	// Proxies selects the proxy implementation, which needs no namespaces or privileges.
 	Proxies bool
 }

@@ -1,6 +1,7 @@
 package network
 
-// New joins nodes and clients. Without Proxies it must be called in a cell that has namespaces.
+// New creates a network. Unless o.Proxies is set, it must be called in a sandbox that has
+// namespaces.
 func New(o Options) (Network, error) {
 	if o.Proxies {
 		return newProxies()

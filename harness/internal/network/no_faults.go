@@ -7,14 +7,14 @@ import (
 	"ordeal/world"
 )
 
-// NoFaults is the machine's own loopback: nothing stands between nodes, so nothing can be done to their links. It is what
-// the cost of the other networks is measured against.
+// NoFaults is a Network on plain loopback that cannot inject faults. It is the baseline for
+// measuring the overhead of the other networks.
 type NoFaults struct {
 	loopback
 	start thread
 }
 
-// NewPlain finds loopback addresses that nobody uses.
+// NewPlain returns a NoFaults network on an unused range of loopback addresses.
 func NewPlain() (*NoFaults, error) {
 	l, err := takeLoopback()
 	if err != nil {

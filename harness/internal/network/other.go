@@ -4,7 +4,7 @@ package network
 
 import "errors"
 
-// New fails here.
+// New returns an error on this platform.
 func New(Options) (Network, error) {
 	return nil, errors.New("real processes can only be tried on Linux: use a container or a virtual machine")
 }

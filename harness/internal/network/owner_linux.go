@@ -12,13 +12,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// owner finds the node whose process dialled a connection. What belongs to none is the clients'.
+// owner returns the node whose process dialed a connection, or Clients if there is none.
 func (x *proxies) owner(near *net.TCPConn) int {
 	x.starting.RLock()
 	defer x.starting.RUnlock()
 	inode, err := inodeOf(near.RemoteAddr().(*net.TCPAddr), near.LocalAddr().(*net.TCPAddr))
 	if err != nil {
-		return Clients // it is closed already, and nobody will miss it
+		return Clients // already closed, so the owner is irrelevant
 	}
 	name := fmt.Sprintf("socket:[%d]", inode)
 	for pid, node := range x.processes {
@@ -34,11 +34,11 @@ func (x *proxies) owner(near *net.TCPConn) int {
 	return Clients
 }
 
-// helpers returns the processes that were started by those of nodes.
+// helpers maps the descendants of node processes to their nodes.
 func (x *proxies) helpers() map[int]int {
 	parents := make(map[int]int)
 	for _, pid := range numbers("/proc") {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if it ended
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if it exited
 		if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 {
 			parents[pid], _ = strconv.Atoi(string(fields[1]))
 		}
@@ -65,11 +65,11 @@ func hasFile(pid int, name string) bool {
 	return false
 }
 
-// numbers returns the entries of a folder that are numbers.
+// numbers returns the numeric entries of a directory.
 func numbers(dir string) []int {
 	folder, err := os.Open(dir)
 	if err != nil {
-		return nil // the process ended
+		return nil // the process exited
 	}
 	defer folder.Close()
 	names, _ := folder.Readdirnames(-1)
@@ -82,7 +82,7 @@ func numbers(dir string) []int {
 	return found
 }
 
-// socketQuery is the kernel's inet_diag_req_v2: it asks for one socket.
+// socketQuery is the kernel's inet_diag_req_v2, a query for one socket.
 type socketQuery struct {
 	Family, Protocol, More, _ uint8
 	States                    uint32
@@ -102,10 +102,10 @@ func (q *socketQuery) Serialize() []byte {
 	return b
 }
 
-// inodeAt is where the number is in the answer, which is the kernel's inet_diag_msg.
+// inodeAt is the offset of the inode in the kernel's inet_diag_msg response.
 const inodeAt = 68
 
-// inodeOf returns the number by which a process's files name a socket.
+// inodeOf returns the inode of a socket, which identifies it in /proc/PID/fd.
 func inodeOf(from, to *net.TCPAddr) (uint32, error) {
 	q := &socketQuery{Family: unix.AF_INET, Protocol: unix.IPPROTO_TCP, States: ^uint32(0)}
 	q.Cookie = [2]uint32{nl.TCPDIAG_NOCOOKIE, nl.TCPDIAG_NOCOOKIE}

@@ -12,8 +12,8 @@ import (
 	"ordeal/world"
 )
 
-// datagrams sends numbers from one node to another and returns what arrives, and how long that took. UDP shows what
-// happens to each packet.
+// datagrams sends numbered UDP packets between two nodes and returns the numbers received and the
+// elapsed time. UDP exposes the fate of each packet.
 func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []int, took time.Duration) {
 	t.Helper()
 	require.NoError(t, n.Set(from, to, l))
@@ -23,7 +23,7 @@ func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []
 			return err
 		}))
 		t.Cleanup(func() { c.Close() })
-		require.NoError(t, c.SetReadBuffer(1<<20)) // all may come at once
+		require.NoError(t, c.SetReadBuffer(1<<20)) // all packets may arrive at once
 		return c
 	}
 	sender, receiver := listen(from), listen(to)
@@ -33,7 +33,7 @@ func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []
 		require.NoError(t, err)
 	}
 	complete := l.Loss == 0 && !l.Cut
-	wait := 20 * time.Second // far more than it takes, for machines that are busy
+	wait := 20 * time.Second // generous, for busy machines
 	if l.Cut {
 		wait = 200 * time.Millisecond
 	}

@@ -14,23 +14,25 @@ import (
 
 const (
 	pieceMax = 32 << 10
-	// lateMax bounds the bytes that wait in one direction of a connection. A sender is held up beyond that.
+	// lateMax bounds the bytes buffered in one direction of a connection. Beyond it, the sender
+	// blocks.
 	lateMax = 64 << 20
-	// stallFor is what the loss of a packet costs a stream: TCP's shortest time until it sends again.
+	// stallFor is the delay that a lost packet adds to a stream: TCP's minimum retransmission
+	// timeout.
 	stallFor = 200 * time.Millisecond
-	// breaksAfter is how long bytes are held back by a cut until the sender's end of the connection breaks. It is in the
-	// range of what systems set for their connections.
+	// breaksAfter is how long a cut link holds data before the sender's side of the connection is
+	// reset. It is similar to typical connection timeouts.
 	breaksAfter = 15 * time.Second
 )
 
-// pipes carry connections as bytes, where a network can't or must not touch packets. What a link does happens to the
-// bytes, and to the end of a connection, which is a message like others.
+// pipes forwards connections as byte streams where packet-level faults are impossible or unwanted.
+// Link faults apply to the bytes and to the end of the stream alike.
 type pipes struct {
 	links *links
 	did   *counters
-	// alone is set if no packets are hurt, so that pipes have to stand for all that a link does.
+	// alone is set if there are no packet-level faults, so pipes must emulate every link fault.
 	alone bool
-	// breaks is breaksAfter but in tests.
+	// breaks is breaksAfter, except in tests.
 	breaks time.Duration
 
 	mu     sync.Mutex
@@ -42,12 +44,14 @@ func newPipes(links *links, did *counters, alone bool) *pipes {
 	return &pipes{links: links, did: did, alone: alone, breaks: breaksAfter, open: make(map[*pipe]struct{})}
 }
 
-// pipe joins two connections: there leads from the dialler to the server, and back the other way.
+// pipe joins two connections. The stream there runs from the dialer to the server, and back is the
+// reverse.
 type pipe struct {
 	there, back *stream
 }
 
-// carry joins two connections until both have ended. The first is that of the node at the beginning of the path.
+// carry forwards data between two connections until both have closed. near belongs to the path's
+// source node.
 func (s *pipes) carry(p path, near, far *net.TCPConn) {
 	j := &pipe{there: newStream(s, p, near, far), back: newStream(s, p.back(), far, near)}
 	j.there.other, j.back.other = j.back, j.there
@@ -77,13 +81,13 @@ func (j *pipe) abort() {
 	abort(j.there.to)
 }
 
-// abort ends a connection so that the other side notices: it is reset.
+// abort resets a connection.
 func abort(c *net.TCPConn) {
 	c.SetLinger(0)
 	c.Close()
 }
 
-// reset breaks the connections of a pair of nodes.
+// reset resets the connections between a pair of nodes.
 func (s *pipes) reset(p path) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -106,10 +110,10 @@ func (s *pipes) close() {
 	s.links.wake()
 }
 
-// piece is bytes, or the end of a stream.
+// piece is a chunk of data or the end of a stream.
 type piece struct {
 	data []byte
-	end  error // io.EOF, or why the connection broke
+	end  error // io.EOF or the connection's error
 	due  time.Time
 }
 
@@ -119,14 +123,14 @@ type stream struct {
 	path     path
 	from, to *net.TCPConn
 	other    *stream
-	ended    chan struct{} // closed when the end was passed on
+	ended    chan struct{} // closed once the end has been forwarded
 
 	mu       sync.Mutex
 	space    sync.Cond
 	queue    []piece
 	held     int
-	draining bool // a goroutine passes on what is in the queue
-	over     bool // the end is in the queue, or was
+	draining bool // a goroutine is draining the queue
+	over     bool // the end has been queued
 }
 
 func newStream(s *pipes, p path, from, to *net.TCPConn) *stream {
@@ -149,7 +153,7 @@ func (d *stream) run() {
 	}
 }
 
-// passNow passes bytes on at once if the link is good and none wait before them.
+// passNow forwards data immediately if the link is healthy and the queue is empty.
 func (d *stream) passNow(data []byte) bool {
 	d.mu.Lock()
 	waits := d.draining || d.over
@@ -164,12 +168,12 @@ func (d *stream) passNow(data []byte) bool {
 func (d *stream) write(data []byte) {
 	if _, err := d.to.Write(data); err == nil {
 		return
-	} else if !d.other.add(piece{end: err}) { // the sender learns it as late as all else
-		abort(d.from) // or at once, if it knows already that nothing will come any more
+	} else if !d.other.add(piece{end: err}) { // report the error with the link's delay
+		abort(d.from) // or immediately, if that direction has already ended
 	}
 }
 
-// add puts a piece behind those that wait. It returns false if the stream has ended.
+// add appends a piece to the queue. It returns false if the stream has ended.
 func (d *stream) add(p piece) bool {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -233,7 +237,7 @@ func (d *stream) drain() {
 	}
 }
 
-// await returns when a piece may pass. A link that is good again lets all pass at once.
+// await blocks until a piece may be delivered. Healing the link releases all pieces immediately.
 func (d *stream) await(p piece) {
 	breaks := time.Now().Add(d.pipes.breaks)
 	for {
@@ -248,7 +252,7 @@ func (d *stream) await(p piece) {
 		}
 		if l.Cut && wait <= 0 {
 			abort(d.from)
-			wait = breaksAfter // the other end learns nothing until the link is back
+			wait = breaksAfter // the peer is not notified until the link heals
 		}
 		timer := time.NewTimer(wait)
 		select {

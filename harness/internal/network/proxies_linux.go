@@ -14,15 +14,15 @@ import (
 )
 
 const (
-	// portTries is how many ports are tried where somebody else has the usual one on all addresses, and portStep is
-	// between them.
+	// portTries is the number of ports to try if the default one is bound on all addresses, and
+	// portStep is the distance between them.
 	portTries = 10
 	portStep  = 1000
 )
 
-// proxies is the network for machines that allow no namespaces. Each node listens on a loopback address of its own. The
-// others are told another one, where this process listens and carries what comes to the node. Who dialled is found by
-// the owner of the socket, so that links are directed whatever the protocol is.
+// proxies is the Network for machines that do not permit namespaces. Each node listens on its own
+// loopback address and advertises another, where this process accepts connections and forwards
+// them. The dialer is identified by the socket's owner, so links are directed for any protocol.
 type proxies struct {
 	links *links
 	did   counters
@@ -31,13 +31,14 @@ type proxies struct {
 	loopback
 
 	mu     sync.Mutex
-	ports  map[endpoint]int // what a node listens on instead of its usual port, mostly the same
+	ports  map[endpoint]int // actual port for each default port; usually equal
 	open   []net.Listener
-	failed error // what Listen and Addr could not say
+	failed error // deferred error of Listen and Addr
 
-	// starting is held while a process begins, so that its connections wait until it is known whose it is.
+	// starting is held while a process starts, so that its connections wait until its node is
+	// registered.
 	starting  sync.RWMutex
-	processes map[int]int // and their node
+	processes map[int]int // PID to node
 }
 
 func newProxies() (*proxies, error) {
@@ -66,7 +67,7 @@ func (x *proxies) Addr(node, port int) string {
 	return net.JoinHostPort(x.ip(node, proxyIP).String(), strconv.Itoa(x.port(node, port)))
 }
 
-// port returns what a port of a node really is, and puts a proxy before it on the first call.
+// port returns the actual number of a node's port, and starts a proxy for it on the first call.
 func (x *proxies) port(node, port int) int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
@@ -87,7 +88,7 @@ func (x *proxies) port(node, port int) int {
 func (x *proxies) listen(node, port int) (net.Listener, error) {
 	var errs []error
 	for i := range portTries {
-		// The node's own address must be free as well. It will be: nobody else has it.
+		// The port is also free on the node's own address, which nothing else uses.
 		l, err := net.ListenTCP("tcp4", &net.TCPAddr{IP: x.ip(node, proxyIP), Port: port + i*portStep})
 		if err == nil {
 			return l, nil
@@ -113,7 +114,7 @@ func (x *proxies) connect(near *net.TCPConn, node int) {
 		abort(near)
 		return
 	}
-	// The node sees an address that tells who dialled.
+	// The source address identifies the dialer to the node.
 	from := &net.TCPAddr{IP: x.ip(p.from, nodeIP)}
 	to := &net.TCPAddr{IP: x.ip(node, nodeIP), Port: near.LocalAddr().(*net.TCPAddr).Port}
 	far, err := net.DialTCP("tcp4", from, to)
@@ -124,8 +125,8 @@ func (x *proxies) connect(near *net.TCPConn, node int) {
 	x.pipes.carry(p, near, far)
 }
 
-// awaitWay returns when no direction is cut: no connection comes about before. It returns false if the dialler has given
-// up, or would have.
+// awaitWay blocks until neither direction is cut, as a TCP handshake would. It returns false if the
+// dialer has closed the connection or would have timed out.
 func (x *proxies) awaitWay(p path, near *net.TCPConn) bool {
 	gaveUp := time.After(x.pipes.breaks)
 	for waited := false; ; waited = true {
@@ -143,7 +144,7 @@ func (x *proxies) awaitWay(p path, near *net.TCPConn) bool {
 	}
 }
 
-// isOpen says whether the other side has not closed the connection.
+// isOpen reports whether the peer still has the connection open.
 func isOpen(c *net.TCPConn) bool {
 	raw, err := c.SyscallConn()
 	if err != nil {

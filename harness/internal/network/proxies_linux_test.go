@@ -15,8 +15,8 @@ import (
 	"ordeal/world"
 )
 
-// dialVariable has an address for a process of the tests to dial. What it gets on file 3 it passes on, and back. With
-// helperVariable it leaves that to a child.
+// dialVariable holds an address that a test process dials and relays to and from descriptor 3. If
+// helperVariable is set, a child process does the relaying.
 const (
 	dialVariable   = "NETWORK_TEST_DIAL"
 	helperVariable = "NETWORK_TEST_HELPER"
@@ -59,7 +59,7 @@ func (x *proxies) serve7(t *testing.T, node int) string {
 	return x.Addr(node, 7007)
 }
 
-// dial has a process of a node dial, or one that this starts.
+// dial connects from a process of a node, or from a child of that process.
 func (x *proxies) dial(t *testing.T, from int, to string, helper string) net.Conn {
 	t.Helper()
 	if from == Clients {
@@ -126,7 +126,7 @@ func TestProxiesAreLate(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	c := x.dial(t, Clients, x.serve7(t, 1), "")
-	for _, p := range []path{{Clients, 1}, {1, Clients}} { // one way is as good as the other
+	for _, p := range []path{{Clients, 1}, {1, Clients}} { // either direction delays the round trip
 		require.NoError(t, x.Set(p.from, p.to, world.Link{Latency: 100 * time.Millisecond}))
 		took, err := ask(c, 5*time.Second)
 		require.NoError(t, err)

@@ -14,18 +14,20 @@ import (
 )
 
 const (
-	// virtioHeader stands before each packet. It says what the kernel left to hardware that is not there: checksums, and
-	// the cutting of large segments. Given back unchanged, the kernel does it, or needs not.
+	// virtioHeader is the size of the header before each packet, which describes offloaded
+	// checksums and segmentation. If it is passed back unchanged, the kernel completes that work
+	// where necessary.
 	virtioHeader = 10
 	packetMax    = virtioHeader + 14 + 1<<16
-	// overtakeBy is how long a packet waits for later ones to pass.
+	// overtakeBy is the extra delay of a reordered packet.
 	overtakeBy = 3 * time.Millisecond
-	// underWayMax bounds the packets that wait. More are lost, as in a router.
+	// underWayMax bounds the number of queued packets. Further packets are dropped, as in a router.
 	underWayMax   = 1 << 14
 	receiveBuffer = 8 << 20
 )
 
-// faultySwitch carries the packets of links that are hurt, or does not. If the kernel has no bridge it carries all.
+// faultySwitch forwards or drops the packets of faulty links. If the kernel has no bridge support,
+// it forwards all packets.
 type faultySwitch struct {
 	net   *namespaces
 	wait  *delayQueue
@@ -33,7 +35,7 @@ type faultySwitch struct {
 
 	mu    sync.RWMutex
 	files []*os.File
-	ways  map[[6]byte]*os.File // to hardware addresses, if there is no bridge
+	ways  map[[6]byte]*os.File // by MAC address; used without a bridge
 }
 
 func newHurtSwitch(n *namespaces) *faultySwitch {
@@ -42,7 +44,8 @@ func newHurtSwitch(n *namespaces) *faultySwitch {
 	return s
 }
 
-// joinBridge connects the switch to the bridge, which sends it what is for no node.
+// joinBridge connects the switch to the bridge, which sends it all packets that are not addressed
+// to a node.
 func (s *faultySwitch) joinBridge(n *namespaces) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.MasterIndex = "hurt", mtu, n.bridge
@@ -64,7 +67,8 @@ func (s *faultySwitch) joinBridge(n *namespaces) error {
 	return s.attend(inner.Attrs().Index, nil)
 }
 
-// attend takes the packets that come from an interface, behind which is a hardware address, or the bridge.
+// attend starts reading packets from an interface, which leads to the given MAC address or, if mac
+// is nil, to the bridge.
 func (s *faultySwitch) attend(index int, mac net.HardwareAddr) error {
 	file, err := openPackets(index)
 	if err != nil {
@@ -93,7 +97,7 @@ func openPackets(index int) (*os.File, error) {
 			return nil, fmt.Errorf("see packets (Linux 4.20 or newer is needed): %w", err)
 		}
 	}
-	unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // less will do
+	unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // best effort
 	if err := unix.Bind(fd, &unix.SockaddrLinklayer{Protocol: all, Ifindex: index}); err != nil {
 		file.Close()
 		return nil, err
@@ -106,7 +110,7 @@ func (s *faultySwitch) read(file *os.File) {
 	for {
 		size, err := file.Read(buffer)
 		if errors.Is(err, unix.ENETDOWN) {
-			continue // it is coming up, or going
+			continue // the interface is going up or down
 		}
 		if err != nil {
 			return // closed
@@ -122,7 +126,7 @@ func (s *faultySwitch) read(file *os.File) {
 	}
 }
 
-// carry does to a packet what its link does.
+// carry applies a link's faults to a packet.
 func (s *faultySwitch) carry(p path, packet []byte) {
 	l, _ := s.net.links.get(p)
 	did := &s.net.did
@@ -164,7 +168,7 @@ func (s *faultySwitch) send(packet []byte) {
 	}
 	s.mu.RUnlock()
 	if file != nil {
-		file.Write(packet) // what the kernel does not take is lost, as on a full line
+		file.Write(packet) // a failed write is a dropped packet
 	}
 }
 

@@ -2,14 +2,14 @@ package network
 
 import "runtime"
 
-// thread is a thread of its own for work that belongs on one. Processes have to be started from such: those that want to
-// be killed with their parent are killed when the *thread* that started them ends.
+// thread runs functions on a dedicated OS thread. Processes must be started from such a thread,
+// because Pdeathsig fires when the parent thread exits, not the parent process.
 type thread chan func()
 
 func newThread() thread {
 	t := make(thread)
 	go func() {
-		runtime.LockOSThread() // for ever: it ends with the last work
+		runtime.LockOSThread() // never unlocked, so the thread exits with the goroutine
 		for f := range t {
 			f()
 		}

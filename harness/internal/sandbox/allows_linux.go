@@ -15,7 +15,7 @@ func allows(refused string) Allows {
 	return Allows{Namespaces: refused, Seccomp: whyNot(trySeccomp), Ptrace: whyNot(tryPtrace)}
 }
 
-// whyNoNamespaces finds out who refused them.
+// whyNoNamespaces returns the reason why namespaces could not be created.
 func whyNoNamespaces(err error) string {
 	switch {
 	case setting("user/max_user_namespaces") == "0":
@@ -35,13 +35,14 @@ func setting(name string) string {
 	return strings.TrimSpace(string(text))
 }
 
-// filtered says whether somebody filters the system calls of this process.
+// filtered reports whether this process has a seccomp filter.
 func filtered() bool {
 	text, _ := os.ReadFile("/proc/self/status")
 	return strings.Contains(string(text), "\nSeccomp:\t2")
 }
 
-// whyNot runs try on a thread that ends afterwards, since some of what is tried can't be taken back.
+// whyNot runs a probe and returns its error text, or "". It uses a disposable thread because some
+// probes are irreversible.
 func whyNot(try func() error) string {
 	result := make(chan error)
 	go func() {
@@ -73,7 +74,7 @@ func trySeccomp() error {
 	return errno
 }
 
-// tryPtrace starts this program as a traced child: it stops before its first instruction.
+// tryPtrace starts this program as a traced child, which stops before its first instruction.
 func tryPtrace() error {
 	pid, err := syscall.ForkExec("/proc/self/exe", []string{"probe"}, &syscall.ProcAttr{Sys: &syscall.SysProcAttr{Ptrace: true}})
 	if err != nil {

@@ -6,32 +6,33 @@ import (
 )
 
 const (
-	// Grace is how long a trial may take to end and to write its report after the first Ctrl-C. The second one ends it
-	// at once.
+	// Grace is the time that the worker has to shut down and write its report after the first
+	// Ctrl-C. A second Ctrl-C kills it immediately.
 	Grace = 5 * time.Second
-	// endPause is between two looks for processes that are left.
+	// endPause is the interval for polling for remaining processes.
 	endPause = time.Millisecond
 )
 
-// Sandbox is a trial's view of the place where it runs.
+// Sandbox is the worker's handle to the sandbox in which it runs.
 type Sandbox struct {
-	// Allows is what the machine lets a trial do.
+	// Allows lists the kernel features that are available.
 	Allows Allows
 
 	list *list
 }
 
-// Allows has a field for each power. It is "" if the machine allows it, and otherwise says in a few words why not.
+// Allows has a field for each kernel feature. A field is "" if the feature is available, and
+// otherwise holds a short reason.
 type Allows struct {
-	// Namespaces: the cell has network, mount and mostly PID namespaces of its own, with all rights in them.
+	// Namespaces covers private network, mount and usually PID namespaces, with full capabilities.
 	Namespaces string
-	// Seccomp: system calls of a child can be seen by seccomp notification.
+	// Seccomp covers interception of a child's system calls by seccomp notification.
 	Seccomp string
-	// Ptrace: a child can be traced.
+	// Ptrace covers tracing a child.
 	Ptrace string
 }
 
-// String is one line for people.
+// String returns a one-line, human-readable summary.
 func (a Allows) String() string {
 	var words []string
 	for _, row := range []struct{ name, refused string }{
@@ -46,12 +47,14 @@ func (a Allows) String() string {
 	return strings.Join(words, "; ")
 }
 
-// Temporary makes a new folder in the folder parent, "" for the system's temporary one, for data that can be large and
-// is of no use afterwards. It is removed when the trial ends, with all that is in it.
+// Temporary creates a directory for scratch data in parent, or in the system's temporary directory
+// if parent is "". The directory and its contents are removed when the sandbox exits.
 func (c *Sandbox) Temporary(parent string) (string, error) { return c.list.temporary(parent) }
 
-// RemoveAtEnd has something removed when the trial ends that is about to be made at an absolute path.
+// RemoveAtEnd registers an absolute path for removal when the sandbox exits. Call it before
+// creating the path.
 func (c *Sandbox) RemoveAtEnd(path string) error { return c.list.add(path) }
 
-// Removed says that it is gone already, and that others may use the path from now on.
+// Removed records that path was deleted, so that it is not removed again after others have reused
+// it.
 func (c *Sandbox) Removed(path string) error { return c.list.forget(path) }

@@ -20,7 +20,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// mark is a variable that all processes of one trial of these tests inherit, so that they are found from outside.
+// mark is an environment variable that all processes of one sandbox inherit, so that the test can
+// find them.
 const mark = "CELL_TEST_MARK"
 
 func TestMain(m *testing.M) {
@@ -31,7 +32,8 @@ func TestMain(m *testing.M) {
 	os.Exit(m.Run())
 }
 
-// trial is what a command does: in the cell it has a folder with data, a process, and one that has left its parents.
+// trial imitates a command. In the sandbox it creates a data directory, a child process and a
+// detached orphan.
 func trial() int {
 	here, code, err := Enter()
 	if here == nil {
@@ -67,7 +69,7 @@ func trial() int {
 	return 3
 }
 
-// leftMax is far more than it takes, for machines that are busy.
+// leftMax is a generous cleanup timeout for busy machines.
 const leftMax = 20 * time.Second
 
 type running struct {
@@ -86,7 +88,7 @@ func prepare(t *testing.T, end string, more ...string) *running {
 	return r
 }
 
-// start returns when the trial runs.
+// start starts a sandbox and waits until its worker is running.
 func start(t *testing.T, end string, more ...string) *running {
 	t.Helper()
 	r := prepare(t, end, more...)
@@ -105,7 +107,7 @@ func start(t *testing.T, end string, more ...string) *running {
 	return r
 }
 
-// processes returns the ids of all processes of the trial, and of the cell.
+// processes returns the PIDs of all processes of the sandbox.
 func (r *running) processes() []int {
 	paths, err := filepath.Glob("/proc/[0-9]*/environ")
 	require.NoError(r.t, err)
@@ -120,7 +122,7 @@ func (r *running) processes() []int {
 	return pids
 }
 
-// parts returns the ids of the front, the keeper and the trial, as far as they have begun.
+// parts returns the PIDs of the front process, the supervisor and the worker, if they have started.
 func (r *running) parts() []int {
 	parts := []int{r.front.Process.Pid}
 	all := r.processes()
@@ -180,7 +182,7 @@ func TestSecondInterruptEndsAtOnce(t *testing.T) {
 	r.requireNothingLeft()
 }
 
-// Each process that can be killed is killed once.
+// TestKillOfAnyProcessLeavesNothing kills the front process, the supervisor and the worker in turn.
 func TestKillOfAnyProcessLeavesNothing(t *testing.T) {
 	t.Parallel()
 	for i := range 3 {
@@ -194,7 +196,8 @@ func TestKillOfAnyProcessLeavesNothing(t *testing.T) {
 	}
 }
 
-// The cell is still being made when some of these are killed.
+// TestKillAtAnyMomentLeavesNothing kills a random process, sometimes while the sandbox is still
+// being set up.
 func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 	t.Parallel()
 	for i := range 10 {
@@ -211,10 +214,11 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 			victim := mathrand.IntN(len(all))
 			t.Logf("process %d of %d is killed", victim+1, len(all))
 			err := syscall.Kill(all[victim], syscall.SIGKILL)
-			gone := errors.Is(err, syscall.ESRCH) // what only helps with the start ends by itself
+			gone := errors.Is(err, syscall.ESRCH) // startup helpers exit by themselves
 			require.True(t, err == nil || gone, "%v", err)
 			killed := time.Now()
-			if gone || !slices.Contains(parts, all[victim]) { // a node may end, and the trial goes on
+			if gone || !slices.Contains(parts, all[victim]) {
+				// the worker survives the exit of a node
 				require.NoError(t, r.front.Process.Kill())
 			}
 			r.front.Wait()
@@ -224,7 +228,8 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 	}
 }
 
-// When everything is killed at once, as by a power loss, nobody is left to remove the folders but the next cell.
+// TestNextCellRemovesWhatADeadOneLeft checks that if all processes are killed at once, as in a
+// power loss, the next sandbox removes their directories.
 func TestNextCellRemovesWhatADeadOneLeft(t *testing.T) {
 	t.Parallel()
 	cache := "XDG_CACHE_HOME=" + t.TempDir()

@@ -8,8 +8,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// roleVariable tells a process that it was started as a part of a cell: the role, and for a trial after a colon why it
-// has no namespaces. It is taken out of the environment at once.
+// roleVariable marks a process as part of a sandbox. It holds the role and, after a colon, the
+// reason why namespaces are unavailable. Child unsets it immediately.
 const roleVariable = "ORDEAL_CELL"
 
 const (
@@ -17,17 +17,17 @@ const (
 	trialRole  = "trial"
 )
 
-// Files that the parts of a cell inherit.
+// Descriptors that the sandbox's processes inherit.
 const (
 	listFile  = 3
 	frontFile = 4
 )
 
-// here is the cell that this process is the trial of.
+// here is the sandbox in which this process is the worker, or nil.
 var here *Sandbox
 
-// Child must be the first call in main, and in TestMain, of a program that uses Enter. It returns, unless this process
-// was started to be the keeper of a cell.
+// Child must be the first call in main and TestMain of a program that uses Enter. It returns unless
+// this process was started as a sandbox's supervisor.
 func Child() {
 	role, refused, _ := strings.Cut(os.Getenv(roleVariable), ":")
 	if role == "" {
@@ -43,7 +43,7 @@ func Child() {
 	here = &Sandbox{Allows: allows(refused), list: l}
 }
 
-// inherited returns a file that must not be passed on to the processes of the trial.
+// inherited returns an inherited descriptor and marks it close-on-exec.
 func inherited(fd int) *os.File {
 	unix.CloseOnExec(fd)
 	path, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
@@ -53,5 +53,5 @@ func inherited(fd int) *os.File {
 	return os.NewFile(uintptr(fd), path)
 }
 
-// Inside says whether this process is a trial in a cell.
+// Inside reports whether this process is the worker of a sandbox.
 func Inside() bool { return here != nil }

@@ -1,20 +1,22 @@
-// Package sandbox is the place where all processes of a trial live. They end with it, however it ends: the process that
-// people started may be killed at any moment, and within two seconds nothing of the trial runs, is mounted or lies on
-// disk any more but its report.
+// Package sandbox contains all processes of a run and cleans up after them. The user's process may
+// be killed at any time. Within two seconds, no process, mount or file of the run remains, except
+// for its report.
 //
-// Three processes stand for that, each the same program started again: the front is what people started and what they
-// interrupt; the keeper is out of the terminal's reach, and everything below is its offspring; the trial does the work.
-// When one of them ends, the front and the keeper end all processes that are left, and then remove the folders of
-// Cell.Temporary. Where the kernel allows it, the keeper and all below live in namespaces of their own.
+// A sandbox consists of three instances of the same program. The front process is the one that the
+// user starts and interrupts. The supervisor is detached from the terminal and is the ancestor of
+// all other processes. The worker performs the run. When any of the three exits, the front process
+// and the supervisor kill all remaining processes and remove the directories created by
+// [Sandbox.Temporary]. If the kernel permits it, the supervisor and its descendants run in private
+// namespaces.
 //
 //	func main() {
-//		cell.Child()
-//		// … read the arguments, fetch what has to come from the network …
-//		here, code, err := cell.Enter()
-//		if here == nil {
-//			// report err, if there is one
+//		sandbox.Child()
+//		// Parse arguments and download dependencies.
+//		box, code, err := sandbox.Enter()
+//		if box == nil {
+//			// Report err, if any.
 //			os.Exit(code)
 //		}
-//		// … here is the trial …
+//		// Perform the run.
 //	}
 package sandbox

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endAll ends everything that this process's children, but those to spare, and their children started, and returns when
-// all of it is gone. Orphans come to this process, which has to be their reaper, so that none escapes.
+// endAll kills all descendants of this process, except for the subtrees of the children in spare,
+// and waits until they are gone. This process must be a subreaper so that no orphan escapes.
 func endAll(spare []int) {
 	for {
 		left := offspring(spare)
@@ -22,13 +22,14 @@ func endAll(spare []int) {
 			unix.Kill(pid, unix.SIGKILL)
 		}
 		for _, pid := range left {
-			unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails for those that are no children of this process yet
+			unix.Wait4(pid, nil, unix.WNOHANG, nil) // fails if not yet reparented
 		}
 		time.Sleep(endPause)
 	}
 }
 
-// offspring returns the children of this process, but those to spare, and all below them.
+// offspring returns the descendants of this process, except for the subtrees of the children in
+// spare.
 func offspring(spare []int) []int {
 	children := make(map[int][]int)
 	entries, err := os.ReadDir("/proc")
@@ -57,9 +58,9 @@ func offspring(spare []int) []int {
 func parentOf(pid int) (parent int, ok bool) {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
-		return 0, false // it ended
+		return 0, false // it exited
 	}
-	// The name of the program, in brackets, may hold anything.
+	// The parenthesized program name may contain any character.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])
 	if len(fields) < 2 {
 		return 0, false
@@ -68,5 +69,5 @@ func parentOf(pid int) (parent int, ok bool) {
 	return parent, err == nil
 }
 
-// adoptOrphans makes this process the parent of all processes below it whose own parent ended.
+// adoptOrphans makes this process the subreaper of its descendants.
 func adoptOrphans() error { return unix.Prctl(unix.PR_SET_CHILD_SUBREAPER, 1, 0, 0, 0) }

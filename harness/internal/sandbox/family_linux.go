@@ -12,19 +12,22 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Family is a process with all its descendants. A process group is not enough: PostgreSQL's children and daemons leave
-// theirs, and orphans have another parent. So the process starts with a random soft RLIMIT_LOCKS as a mark. Linux doesn't
-// enforce that limit, descendants inherit it, and /proc shows it without any rights.
+// Family is a process and all its descendants. A process group is insufficient, because daemons and
+// PostgreSQL's children leave their group, and orphans are reparented. Instead, the process is
+// marked with a random soft RLIMIT_LOCKS. Linux does not enforce that limit, descendants inherit
+// it, and /proc exposes it without privileges.
 type Family struct {
 	leader int
-	// mark is the limit as /proc prints it; nil where only the leader's process group can be reached.
+	// mark is the limit as /proc prints it, or nil if only the leader's process group can be
+	// signaled.
 	mark []byte
 }
 
-// marking is held while this process has a family's mark itself.
+// marking is held while this process temporarily carries a family's mark.
 var marking sync.Mutex
 
-// StartFamily calls start, which starts one process as the leader of a new process group.
+// StartFamily calls start, which must start one process as the leader of a new process group, and
+// returns that process's family.
 func StartFamily(start func() (pid int, err error)) (f Family, err error) {
 	marking.Lock()
 	defer marking.Unlock()
@@ -39,7 +42,7 @@ func StartFamily(start func() (pid int, err error)) (f Family, err error) {
 	return f, err
 }
 
-// Signal sends a signal to every process of the family, also to those that are forked meanwhile.
+// Signal sends a signal to every process of the family, including those forked concurrently.
 func (f Family) Signal(s syscall.Signal) {
 	unix.Kill(-f.leader, s)
 	sent := map[int]bool{}
@@ -47,26 +50,26 @@ func (f Family) Signal(s syscall.Signal) {
 		more = false
 		for _, pid := range f.Members() {
 			if !sent[pid] {
-				sent[pid], more = true, s != unix.SIGCONT // after that one they fork on
+				sent[pid], more = true, s != unix.SIGCONT // continued processes keep forking
 				unix.Kill(pid, s)
 			}
 		}
 	}
 }
 
-// End kills the family, and returns when its ports and files are free.
+// End kills the family and returns once its ports and files are released.
 func (f Family) End() {
 	for f.Signal(unix.SIGKILL); len(f.Members()) > 0; f.Signal(unix.SIGKILL) {
 		time.Sleep(endPause)
 	}
 }
 
-// Members returns the processes with the mark that have not ended.
+// Members returns the PIDs of the family's live processes.
 func (f Family) Members() (pids []int) {
 	if f.mark == nil {
 		return nil
 	}
-	entries, _ := os.ReadDir("/proc") // without it the process group is all that can be reached
+	entries, _ := os.ReadDir("/proc") // on error, only the process group is reachable
 	for _, entry := range entries {
 		pid, err := strconv.Atoi(entry.Name())
 		if err != nil || pid == os.Getpid() {
@@ -79,7 +82,7 @@ func (f Family) Members() (pids []int) {
 	return pids
 }
 
-// alive is false for a zombie whose other threads have ended too.
+// alive reports whether a process has a thread that has not exited.
 func alive(pid int) bool {
 	status, err := os.ReadFile(ProcPath(pid, "status"))
 	return err == nil && !(bytes.Contains(status, []byte("State:\tZ")) && bytes.Contains(status, []byte("Threads:\t1\n")))

@@ -10,10 +10,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// An orphan in a session of its own ends with its family, and a process of another family lives on.
+// TestFamilyEndsOrphans checks that End kills an orphan in its own session and spares another
+// family.
 //
-// The test is not parallel: StartFamily marks the whole process for a moment, so the children of
-// other tests would join the family and be killed with it.
+// The test is not parallel: StartFamily briefly marks the whole process, so the children of other
+// tests would join the family and be killed with it.
 func TestFamilyEndsOrphans(t *testing.T) {
 	if _, err := exec.LookPath("setsid"); err != nil || foreign() {
 		t.Skip("it takes setsid, and a /proc of this PID namespace")
@@ -41,7 +42,7 @@ func TestFamilyEndsOrphans(t *testing.T) {
 	other, _ := start()
 	require.Len(t, ended.Members(), 1)
 	ended.End()
-	_, err := io.ReadAll(out) // it returns once the orphan is gone
+	_, err := io.ReadAll(out) // returns once the orphan has exited
 	require.NoError(t, err)
 	require.Len(t, other.Members(), 1)
 }

@@ -17,14 +17,15 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// list is a file with the folders that a cell has to remove. All parts of the cell have it open and locked, so that
-// whoever finds one without a lock knows that its cell is gone: the machine lost power, or everything was killed at once.
+// list is a file of the paths that a sandbox must remove. All of the sandbox's processes keep it
+// open and locked, so an unlocked list is stale: the machine lost power, or all processes were
+// killed at once.
 type list struct {
 	mu   sync.Mutex
 	file *os.File
 }
 
-// newList removes what dead cells left, and makes a list for a new one.
+// newList cleans up after stale sandboxes and creates a new list.
 func newList() (*list, error) {
 	var errs []error
 	for _, dir := range listFolders() {
@@ -40,7 +41,7 @@ func newList() (*list, error) {
 				break
 			}
 			l := &list{file: file}
-			// Another cell that starts now may have taken the new file for a dead one.
+			// A concurrently starting sandbox may have removed the new file as stale.
 			if l.lock() && l.exists() {
 				return l, nil
 			}
@@ -51,7 +52,7 @@ func newList() (*list, error) {
 		errors.Join(errs...))
 }
 
-// listFolders are where lists may be, the best first. They are the user's own.
+// listFolders returns the per-user directories for lists, in order of preference.
 func listFolders() []string {
 	folders := []string{filepath.Join(os.TempDir(), fmt.Sprintf("ordeal-%d", os.Getuid()), "cells")}
 	if cache, err := os.UserCacheDir(); err == nil {
@@ -89,7 +90,7 @@ func (l *list) exists() bool {
 	return err == nil && os.SameFile(mine, there)
 }
 
-// temporary writes the name of the folder down before there is one.
+// temporary creates a temporary directory, recording its name first.
 func (l *list) temporary(parent string) (string, error) {
 	parent, err := filepath.Abs(cmp.Or(parent, os.TempDir()))
 	if err != nil {
@@ -108,7 +109,7 @@ func (l *list) temporary(parent string) (string, error) {
 	return dir, os.Mkdir(dir, 0o755)
 }
 
-// add writes down what has to be removed.
+// add records a path for removal.
 func (l *list) add(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -121,10 +122,10 @@ func (l *list) add(path string) error {
 	return nil
 }
 
-// forgotten takes the place of a line's first byte. No absolute path begins with it.
+// forgotten overwrites the first byte of a canceled entry. No absolute path starts with it.
 const forgotten = "-"
 
-// forget takes a path off the list.
+// forget removes a path from the list.
 func (l *list) forget(path string) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
@@ -138,7 +139,7 @@ func (l *list) forget(path string) error {
 	return err
 }
 
-// remove removes the folders, and then the list itself. Nobody may write into them any more.
+// remove deletes the listed paths and then the list itself. All writers must have exited.
 func (l *list) remove() error {
 	if _, err := l.file.Seek(0, io.SeekStart); err != nil {
 		return err
@@ -149,13 +150,13 @@ func (l *list) remove() error {
 	}
 	var errs []error
 	for line := range strings.Lines(string(text)) {
-		// A line without its end was not written completely, and its folder never made.
+		// An unterminated line is a partial write, so its directory was never created.
 		if dir, whole := strings.CutSuffix(line, "\n"); whole && !strings.HasPrefix(dir, forgotten) {
 			errs = append(errs, removeFolder(dir))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
-		return err // the next cell tries again
+		return err // the next sandbox retries
 	}
 	if !l.exists() {
 		return nil
@@ -168,7 +169,7 @@ func removeFolder(dir string) error {
 	if os.RemoveAll(dir) == nil {
 		return nil
 	}
-	// A folder without the right to write keeps what is in it.
+	// Entries cannot be removed from a read-only directory.
 	filepath.WalkDir(dir, func(path string, entry fs.DirEntry, _ error) error {
 		if entry != nil && entry.IsDir() {
 			os.Chmod(path, 0o700)
@@ -178,8 +179,8 @@ func removeFolder(dir string) error {
 	return os.RemoveAll(dir)
 }
 
-// unmountBelow takes mounts away that the trial made, if it could not do so itself. Mounts of others are never there:
-// the folder was made for the trial.
+// unmountBelow unmounts any mounts that the run left under dir. The directory belongs to the run,
+// so it has no other mounts.
 func unmountBelow(dir string) {
 	text, err := os.ReadFile("/proc/self/mountinfo")
 	if err != nil {

@@ -8,7 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// Trials of different cells use the same folder, one after the other.
+// TestListForgetsWhatOthersUse checks that a forgotten path is not removed, since another sandbox
+// may have reused it.
 func TestListForgetsWhatOthersUse(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -17,26 +17,26 @@ func (*list) add(string) error { return errLinux }
 
 func (*list) forget(string) error { return errLinux }
 
-// Child does nothing here.
+// Child does nothing on this platform.
 func Child() {}
 
-// Inside is false here.
+// Inside returns false on this platform.
 func Inside() bool { return false }
 
-// Enter fails here.
+// Enter returns an error on this platform.
 func Enter() (cell *Sandbox, code int, err error) { return nil, 1, errLinux }
 
-// Family has no processes here.
+// Family is a stub on this platform.
 type Family struct{}
 
 // Members returns no processes.
 func (Family) Members() []int { return nil }
 
-// StartFamily fails here.
+// StartFamily returns an error on this platform.
 func StartFamily(func() (int, error)) (Family, error) { return Family{}, errLinux }
 
-// Signal does nothing here.
+// Signal does nothing on this platform.
 func (Family) Signal(syscall.Signal) {}
 
-// End does nothing here.
+// End does nothing on this platform.
 func (Family) End() {}

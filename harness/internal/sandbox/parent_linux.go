@@ -14,11 +14,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// Enter starts this program again, with the same arguments, inside a new cell, and returns when that has ended and all
-// that it left is gone: here is nil, and code is what it ended with. In the program inside, it returns at once with the
-// cell. Inside there may be no network but the trial's own: get before what has to come from elsewhere.
+// Enter re-executes this program with the same arguments in a new sandbox. In the outer process, it
+// returns a nil sandbox and the inner exit code after cleanup has finished. In the inner process,
+// it returns the sandbox immediately. The sandbox may have no external network access, so download
+// dependencies before calling Enter.
 //
-// The first Ctrl-C is passed on: the trial has Grace to end in order. The second one ends it at once.
+// The first Ctrl-C is forwarded, and the worker has Grace to shut down. A second one kills it
+// immediately.
 func Enter() (cell *Sandbox, code int, err error) {
 	if here != nil {
 		return here, 0, nil
@@ -28,7 +30,7 @@ func Enter() (cell *Sandbox, code int, err error) {
 		return nil, 1, err
 	}
 	defer l.file.Close()
-	// If the keeper is killed, this process takes over what it leaves.
+	// If the supervisor is killed, this process inherits its descendants.
 	if err := adoptOrphans(); err != nil {
 		return nil, 1, fmt.Errorf("become the reaper of all processes of a trial: %w", err)
 	}
@@ -50,25 +52,27 @@ func Enter() (cell *Sandbox, code int, err error) {
 	return nil, exitCode(keeper.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
 }
 
-// passOn tells the keeper of each signal. The third one ends the front itself, in case that the keeper hangs.
+// passOn forwards the first two signals to the supervisor. A third terminates the front process, in
+// case the supervisor hangs.
 func passOn(signals chan os.Signal, keeper io.Writer) {
 	for range 2 {
 		if _, ok := <-signals; !ok {
 			return
 		}
-		keeper.Write([]byte{0}) // if it fails, the keeper has ended, and the front is about to
+		keeper.Write([]byte{0}) // fails only if the supervisor has exited
 	}
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }
 
-// startSupervisor tries to have all namespaces, then fewer, then none.
+// startSupervisor starts the supervisor with as many namespaces as the machine permits.
 func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	const spaces = unix.CLONE_NEWNET | unix.CLONE_NEWNS | unix.CLONE_NEWIPC
 	tries := []uintptr{
 		spaces | unix.CLONE_NEWPID | unix.CLONE_NEWUSER,
-		spaces | unix.CLONE_NEWUSER, // engines hide a part of /proc, and the kernel then refuses a new one
+		// where container engines mask /proc, a new /proc cannot be mounted
+		spaces | unix.CLONE_NEWUSER,
 	}
-	if os.Geteuid() == 0 { // who has the machine's own rights keeps them
+	if os.Geteuid() == 0 { // root needs no user namespace
 		tries = append([]uintptr{spaces | unix.CLONE_NEWPID}, tries...)
 	}
 	var refused refusal
@@ -81,7 +85,7 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	return startKeeperIn(l, 0, whyNoNamespaces(refused))
 }
 
-// refusal is an error that says that a keeper could not have the namespaces that it was to have.
+// refusal is the error for a supervisor that could not get the requested namespaces.
 type refusal struct{ error }
 
 func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
@@ -100,7 +104,8 @@ func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File,
 	if flags&unix.CLONE_NEWUSER != 0 {
 		keeper.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
 		keeper.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
-		// An ordinary user keeps his id, and so would lose with the next program what he may do to the new namespaces.
+		// An unprivileged user keeps the same UID and would lose the namespace capabilities on
+		// exec.
 		keeper.SysProcAttr.AmbientCaps = []uintptr{
 			unix.CAP_NET_ADMIN, unix.CAP_NET_RAW, unix.CAP_NET_BIND_SERVICE, unix.CAP_SYS_ADMIN, unix.CAP_SYS_PTRACE,
 		}
@@ -110,7 +115,7 @@ func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File,
 		return nil, nil, refusal{err}
 	}
 	theirs.Close()
-	answer, _ := bufio.NewReader(mine).ReadString('\n') // "" if the keeper was killed
+	answer, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
 	if answer = strings.TrimSpace(answer); answer == ready {
 		return keeper, mine, nil
 	}
@@ -129,7 +134,7 @@ func exitCode(s syscall.WaitStatus) int {
 	return s.ExitStatus()
 }
 
-// plainExit is nil if err is only that a process ended with a code.
+// plainExit returns nil if err only reports a normal exit with a status code, and err otherwise.
 func plainExit(err error) error {
 	if exit := (*exec.ExitError)(nil); errors.As(err, &exit) && exit.Exited() {
 		return nil

@@ -12,9 +12,8 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ProcPath is a file below /proc, in the folder of a process or thread, which this process knows by the number id. In a
-// PID namespace without a /proc of its own the numbers there are others than those that system calls give: then they are
-// translated.
+// ProcPath returns the path of a file in the /proc directory of a process or thread. It translates
+// id if /proc belongs to a different PID namespace than this process.
 func ProcPath(id int, name string) string {
 	if foreign() {
 		id = translate(id)
@@ -22,16 +21,16 @@ func ProcPath(id int, name string) string {
 	return "/proc/" + strconv.Itoa(id) + "/" + name
 }
 
-// foreign says whether /proc has the numbers of another namespace.
+// foreign reports whether /proc belongs to another PID namespace.
 var foreign = sync.OnceValue(func() bool {
 	self, err := os.Readlink("/proc/self")
 	return err == nil && self != strconv.Itoa(os.Getpid())
 })
 
-// threads lets a pidfd stand for a thread that is not the first of its process, since Linux 6.9.
+// threads is PIDFD_THREAD, which allows a pidfd for a non-leader thread (Linux 6.9 and later).
 const threads = unix.O_EXCL
 
-// translate returns the number in /proc, or 0, which nothing has.
+// translate returns the PID that /proc uses for id, or 0 on failure.
 func translate(id int) int {
 	fd, err := unix.PidfdOpen(id, threads)
 	if err == unix.EINVAL {
@@ -48,7 +47,7 @@ func translate(id int) int {
 	return max(0, pid(text))
 }
 
-// pid reads what /proc tells of a pidfd: the process's number there, or -1 if it has ended.
+// pid parses the PID from a pidfd's fdinfo. It is -1 if the process has exited.
 func pid(text []byte) int {
 	for line := range bytes.Lines(text) {
 		if value, ok := bytes.CutPrefix(line, []byte("Pid:")); ok {

@@ -20,7 +20,7 @@ func TestPathLeadsToTheProcess(t *testing.T) {
 func TestTranslate(t *testing.T) {
 	t.Parallel()
 	require.Zero(t, translate(1<<30), "there is no such process")
-	if n := translate(os.Getpid()); !foreign() && n != 0 { // 0 where pidfds are refused
+	if n := translate(os.Getpid()); !foreign() && n != 0 { // 0 if pidfds are not permitted
 		require.Equal(t, os.Getpid(), n)
 	}
 	require.Equal(t, 12, pid([]byte("pos:\t0\nPid:\t12\nNSpid:\t12\t1\n")))

@@ -10,12 +10,13 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// ready is what the keeper tells the front once the trial runs. Anything else is why it can't.
+// ready is the supervisor's message to the front process once the worker has started. Any other
+// message is an error.
 const ready = "ready"
 
-// supervise is the keeper's life. It returns the trial's exit code.
+// supervise is the supervisor's main function. It returns the worker's exit code.
 func supervise(l *list, front *os.File, refused string) int {
-	runtime.LockOSThread() // the trial is killed when the *thread* that started it ends
+	runtime.LockOSThread() // Pdeathsig kills the worker when this thread exits
 	trial, err := startTrial(l, refused)
 	if err != nil {
 		fmt.Fprintln(front, err)
@@ -25,7 +26,7 @@ func supervise(l *list, front *os.File, refused string) int {
 	go followParent(front, trial)
 	code := reapUntil(trial)
 	endAll(nil)
-	_ = l.remove() // what is still in use inside is removed by the front, when this process has gone, or by the next cell
+	_ = l.remove() // the front process or the next sandbox removes files that are still in use
 	return code
 }
 
@@ -45,7 +46,7 @@ func startTrial(l *list, refused string) (pid int, err error) {
 	})
 }
 
-// furnish makes new namespaces usable.
+// furnish sets up the mounts and the loopback interface of new namespaces.
 func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("keep mounts apart: %w", err)
@@ -75,17 +76,18 @@ func loopbackUp() error {
 	return nil
 }
 
-// followParent passes interrupts on to the trial, and ends it when the front has ended.
+// followParent forwards an interrupt to the worker, and kills the worker when the front process
+// exits.
 func followParent(front *os.File, trial int) {
 	if _, err := front.Read(make([]byte, 1)); err == nil {
 		unix.Kill(trial, unix.SIGINT)
 		time.AfterFunc(Grace, func() { unix.Kill(trial, unix.SIGKILL) })
-		front.Read(make([]byte, 1)) // again, or the front ended: it is the same
+		front.Read(make([]byte, 1)) // a second interrupt or the front process's exit
 	}
 	unix.Kill(trial, unix.SIGKILL)
 }
 
-// reapUntil waits for the trial, and for all orphans that end before.
+// reapUntil reaps orphans until the worker exits, and returns its exit code.
 func reapUntil(trial int) (code int) {
 	for {
 		var status syscall.WaitStatus

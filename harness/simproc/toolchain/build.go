@@ -1,13 +1,15 @@
-// Package toolchain builds Go programs that can run as processes of a simulation: with simulated time, network, disks,
-// chance and scheduling. The program and the installation of Go stay as they are. All packages are compiled as
-// `go build` does, so that they come from Go's cache; then a few of the standard library are replaced at linking.
+// Package toolchain builds Go programs that run as simulated processes, with deterministic time,
+// network, disks, randomness and scheduling. It modifies neither the program nor the Go
+// installation. All packages are compiled as by `go build`, so the build cache applies, and a few
+// standard library packages are replaced at link time.
 //
-// Not simulated are child processes, writes by pwritev, and waiting by epoll, poll or select: a program that asks for them
-// ends with exit code 97, and says where it asked. IPv6 (but for "[::]"), inotify, io_uring and what else is newer than
-// Linux 4.10 fail as on a kernel without them.
-// Code in C runs, but what it waits for stands still with all else, and it sees the real clock and network. A loss of power
-// while it has a file open for writing is refused in the same way. Assembly that calls the kernel itself sees the real machine
-// too: os.Getpid is 1, but unix.Getpid of golang.org/x/sys is the real number.
+// Child processes, pwritev, epoll, poll and select are not simulated. A program that uses them
+// exits with code 97 and prints a stack trace. IPv6 (except for "[::]"), inotify, io_uring and
+// system calls newer than Linux 4.10 fail as on a kernel without them. C code runs, but it blocks
+// the whole process when it waits, and it sees the real clock and network. A power loss while C
+// code has a file open for writing also exits with code 97. Assembly that makes system calls
+// directly sees the real machine too: os.Getpid returns 1, but unix.Getpid of golang.org/x/sys
+// returns the real PID.
 package toolchain
 
 import (
@@ -29,22 +31,23 @@ import (
 	"strings"
 )
 
-// Options say what to build.
+// Options configures Build.
 type Options struct {
-	// Dir is a folder of the module; "" is the current one.
+	// Dir is a directory in the module; "" is the current directory.
 	Dir string
-	// Package is that of the program, as `go build` takes it.
+	// Package is the main package, in the form that `go build` accepts.
 	Package string
-	// Out is the file to write.
+	// Out is the path of the executable to write.
 	Out string
-	// Flags are for `go build`, for example "-tags=x".
+	// Flags are passed to `go build`, for example "-tags=x".
 	Flags []string
-	// Env is added to the environment of `go build`, for example "CGO_ENABLED=0", with which a program starts faster.
+	// Env is added to the environment of `go build`. For example, "CGO_ENABLED=0" makes the program
+	// start faster.
 	Env []string
 }
 
-// Build writes a program that takes part in a simulation if the environment has SIM, and runs as ever otherwise. An
-// up-to-date file is left as it is.
+// Build writes an executable that runs as a simulated process if the environment variable SIM is
+// set, and normally otherwise. It leaves an up-to-date executable unchanged.
 func Build(ctx context.Context, options Options) error {
 	b := builder{ctx: ctx, Options: options}
 	out, err := filepath.Abs(options.Out)
@@ -61,11 +64,12 @@ func Build(ctx context.Context, options Options) error {
 type builder struct {
 	Options
 	ctx context.Context
-	// goroot is "" until it is known which installation of Go the module wants.
+	// goroot is "" until the module's Go installation has been determined.
 	goroot string
 }
 
-// flags are those of `go build`. Profiles and the state of a repository would change the program without its sources.
+// flags returns the flags for `go build`. PGO profiles and VCS stamps are disabled, because they
+// would change the executable without a source change.
 func (b builder) flags() []string { return append([]string{"-pgo=off", "-buildvcs=false"}, b.Flags...) }
 
 func (b builder) goCommand(environment []string, args ...string) (stdout, stderr []byte, err error) {
@@ -85,16 +89,16 @@ func (b builder) goCommand(environment []string, args ...string) (stdout, stderr
 	return out.Bytes(), errs.Bytes(), nil
 }
 
-// ID names the installed Go with the simulation that is added to it. A program that was built with another one may run
-// differently.
+// ID identifies the Go installation together with the simulation patches. Programs built with
+// different IDs may behave differently.
 func ID(ctx context.Context) (string, error) {
 	b := builder{ctx: ctx}
 	overlay, err := b.overlay()
 	return filepath.Base(filepath.Dir(overlay)), err
 }
 
-// overlay writes the sources of Go that are changed, if they are not there, and returns their list. From then on the
-// same installation of Go is used.
+// overlay writes the patched Go sources if necessary and returns the path of the overlay file.
+// Later commands use the same Go installation.
 func (b *builder) overlay() (string, error) {
 	text, _, err := b.goCommand(nil, "env", "-json", "GOVERSION", "GOROOT", "GOOS", "GOARCH", "GOMODCACHE")
 	if err != nil {
@@ -133,7 +137,7 @@ func (b *builder) build() error {
 	if buildID(b.Out) == id {
 		return nil
 	}
-	// Without cgo names are looked up in Go, which is simulated.
+	// Disable cgo to get the pure Go resolver, which is simulated.
 	args := append([]string{"-pgo=off", "-overlay=" + overlay}, changedPackages()...)
 	patched, err := b.compiled([]string{"CGO_ENABLED=0"}, args...)
 	if err != nil {
@@ -142,7 +146,7 @@ func (b *builder) build() error {
 	return b.link(plan, patched, id)
 }
 
-// compiled has packages and what they import compiled. It returns their files.
+// compiled compiles packages and their dependencies, and returns their archives by import path.
 func (b builder) compiled(environment []string, args ...string) (map[string]string, error) {
 	args = append([]string{"list", "-export", "-deps", "-f", "{{.ImportPath}} {{.Export}}"}, args...)
 	text, _, err := b.goCommand(environment, args...)
@@ -158,14 +162,14 @@ func (b builder) compiled(environment []string, args ...string) (map[string]stri
 	return files, nil
 }
 
-// linkPlan is how `go build` would link the program.
+// linkPlan describes how `go build` would link the program.
 type linkPlan struct {
 	args     []string // without -o, -importcfg and -buildid
 	packages map[string]string
 	others   []string // further lines of the linker's configuration
 }
 
-// linkPlan asks `go build -n`, which prints the linker's configuration and its command.
+// linkPlan parses the linker's configuration and command from the output of `go build -n`.
 func (b builder) linkPlan() (linkPlan, error) {
 	plan := linkPlan{packages: make(map[string]string)}
 	args := append([]string{"build", "-n", "-o", b.Out + ".unused"}, b.flags()...)
@@ -209,7 +213,7 @@ func (b builder) linkPlan() (linkPlan, error) {
 	return plan, nil
 }
 
-// splitWords takes a line of `go build -n` apart, which has Go's quotes.
+// splitWords splits a line of `go build -n` into words, which may be Go-quoted.
 func splitWords(line string) ([]string, error) {
 	var words []string
 	for line = strings.TrimSpace(line); line != ""; line = strings.TrimSpace(line) {
@@ -231,13 +235,14 @@ func splitWords(line string) ([]string, error) {
 	return words, nil
 }
 
-// id tells programs apart. The files of Go's cache are named by what is in them.
+// id returns the build ID of a program. It covers the content, because Go's cache files are
+// content-addressed.
 func (p linkPlan) id(overlay string) string {
-	text, _ := json.Marshal([]any{overlay, p.args, p.packages, p.others}) // strings can always be written
+	text, _ := json.Marshal([]any{overlay, p.args, p.packages, p.others}) // cannot fail
 	return fmt.Sprintf(idPrefix+"%x", sha256.Sum256(text))
 }
 
-// Check returns nil if a program can take part in a simulation, and otherwise why not.
+// Check returns nil if a program was built for simulation, and otherwise an error with the reason.
 func Check(program string) error {
 	if strings.HasPrefix(buildID(program), idPrefix) {
 		return nil
@@ -253,14 +258,14 @@ func Check(program string) error {
 
 const idPrefix = "simproc/"
 
-// buildID returns what the linker wrote into a program, or "".
+// buildID returns the Go build ID of an executable, or "".
 func buildID(program string) string {
 	file, err := elf.Open(program)
 	if err != nil {
 		return ""
 	}
 	defer file.Close()
-	const header = 16 // of the note, with its length in the second word
+	const header = 16 // note header size; its second word is the length
 	section := file.Section(".note.go.buildid")
 	if section == nil {
 		return ""
@@ -308,7 +313,7 @@ func (b builder) link(plan linkPlan, patched map[string]string, id string) error
 	if err := os.WriteFile(file, configuration.Bytes(), 0o600); err != nil {
 		return err
 	}
-	// The overlay uses names of other packages that Go's linker wants to be kept private.
+	// The overlay uses linknames that the linker rejects by default.
 	args := []string{"tool", "link", "-o", program, "-importcfg", file, "-buildid=" + id, "-checklinkname=0", "-w"}
 	if _, _, err := b.goCommand(nil, append(args, plan.args...)...); err != nil {
 		return err

@@ -33,7 +33,8 @@ func TestProgramLivesInSimulatedTime(t *testing.T) {
 	require.NotEqual(t, first, simulate(2))
 }
 
-// A new version of Go, or an edit that is missing, can spoil replay without any other sign.
+// TestEqualSeedsTakeEqualMemoryAndChance detects nondeterminism from a new Go version or a missing
+// edit, which may have no other symptom.
 func TestEqualSeedsTakeEqualMemoryAndChance(t *testing.T) {
 	t.Parallel()
 	program := build(t, "busy")
@@ -145,10 +146,10 @@ func build(t *testing.T, name string) string {
 	return program
 }
 
-// goroutinePauses holds up goroutines at one of so many allocations.
+// goroutinePauses delays a goroutine at one in this many allocations.
 const goroutinePauses = 500
 
-// process is a simulated one that talks to nobody but itself.
+// process is a simulated process without peers.
 type process struct {
 	t       *testing.T
 	command *exec.Cmd
@@ -177,7 +178,7 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	p.command.Env = []string{"SIM_HOSTS=" + hosts, "GOMAXPROCS=1", "GOGC=off", "SIM_IP=10.0.0.1", "SIM_LIFE=1",
 		fmt.Sprintf("SIM=%d %d %d 1", seed, p.now, goroutinePauses)}
 	require.NoError(t, p.command.Start())
-	t.Cleanup(func() { _ = p.turns.Close() }) // which ends it
+	t.Cleanup(func() { _ = p.turns.Close() }) // makes the process exit
 	require.NoError(t, turnsOut.Close())
 	require.NoError(t, reportsIn.Close())
 	require.NoError(t, p.notes.Close())
@@ -185,7 +186,7 @@ func start(t *testing.T, program string, seed int, args ...string) *process {
 	return p
 }
 
-// report takes what the process says after a turn. It is false if the process has ended.
+// report reads the process's report after a turn. It returns false if the process has exited.
 func (p *process) report() bool {
 	var header [24]byte
 	if _, err := io.ReadFull(p.reports, header[:]); err != nil {
@@ -197,7 +198,7 @@ func (p *process) report() bool {
 	return true
 }
 
-// give gives a turn until p.now.
+// give runs a turn that ends at p.now.
 func (p *process) give(packet []byte) bool {
 	turn := binary.LittleEndian.AppendUint64(nil, uint64(p.now))
 	turn = binary.LittleEndian.AppendUint64(turn, uint64(len(packet)))

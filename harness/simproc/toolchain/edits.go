@@ -1,56 +1,59 @@
 package toolchain
 
-// edits are all changes of Go's own sources. What they call is in the overlay's files.
+// edits lists all patches to Go's sources. The functions that they call are defined in the overlay
+// files.
 var edits = []edit{
-	// What is drawn before the bubble exists (hash keys, the base of the heap) is the same in each process.
+	// Random values from before the bubble exists (hash keys, the heap base) are fixed.
 	{"runtime/os_linux.go", "osinit", entry, "", "simReadEnvironment()"},
 	{"runtime/os_linux.go", "osinit", after, "numCPUStartup", "if simOn { numCPUStartup = 1 }"},
 	{"runtime/rand.go", "randinit", before, "state Init", "if simOn { *seed = [32]byte{1} }"},
-	// The collector starts a thread now and then. That must not take chance.
+	// The collector occasionally starts a thread, which must not consume randomness.
 	{"runtime/rand.go", "mrandinit", after, "chacha8 Init64", "if simOn { return }"},
 	{"runtime/rand.go", "rand", entry, "", "if simOn && getg().bubble != nil { return simDraw() }"},
 	{"runtime/select.go", "selectgo", entry, "", "cheaprandn := simRandn"},
-	// Type assertions and switches remember what they found, now and then, which takes memory.
+	// Type assertions and switches update their caches at random, which allocates.
 	{"runtime/iface.go", "typeAssert", entry, "", "cheaprand := simCheaprand"},
 	{"runtime/iface.go", "interfaceSwitch", entry, "", "cheaprand := simCheaprand"},
-	// Once for each timer: whether one is taken out of the heap and put in again doesn't always follow from the seed.
+	// Draw once per timer, because removal from and reinsertion into the heap is not deterministic.
 	{"runtime/time.go", "timer.maybeAdd", instead, "rand cheaprand", "if t.rand == 0 { t.rand = 1 + simRandn(1<<31) }"},
-	// Selects lock, and wait, in the order of addresses.
+	// Select locks and waits in address order.
 	{"runtime/chan.go", "hchan", field, "", "simID uintptr"},
 	{"runtime/chan.go", "makechan", after, "c elemsize Size_", "if simOn { c.simID = simChan() }"},
 	{"runtime/select.go", "hchan.sortkey", entry, "", "if simOn { return c.simID }"},
 
-	// No time slices, and no new order by slow system calls.
+	// Disable preemption and rescheduling after slow system calls.
 	{"runtime/proc.go", "main", instead, "newm sysmon", ""},
 	{"runtime/proc.go", "runExitHooks", entry, "", "if simOn { simEnd() }"},
 	{"runtime/panic.go", "fatalpanic", entry, "", "if simOn { simEnd() }"},
 	{"runtime/panic.go", "fatalthrow", entry, "", "if simOn { simEnd() }"},
-	// Each 61st time the global queue comes first, but what runs outside of the bubble counts too.
+	// The global queue has priority on every 61st tick, but ticks outside the bubble count too.
 	{"runtime/proc.go", "findRunnable", instead, "schedtick runq", ""},
 	{"runtime/proc.go", "runqput", entry, "", "if next && simShuffle(gp) { next = false }"},
 	{"runtime/runtime2.go", "waitReason.isIdleInSynctest", entry, "", "if simIdle(w) { return true }"},
-	// Waiting would hand the processor to another thread, and it is chance whether that is a new one.
+	// A locked thread would hand off its processor when it waits, nondeterministically to a new
+	// thread.
 	{"runtime/proc.go", "main", instead, "lockOSThread", ""},
 	{"runtime/proc.go", "unlockOSThread", entry, "", "if simOn && getg().m.lockedInt == 0 { return }"},
 	{"runtime/proc.go", "main", before, "firstmoduledata doInit", "if simOn { simEnter() }"},
 
-	// The clocks of the runtime itself, which many programs use too.
+	// The runtime's own clocks, which many programs use too.
 	{"runtime/time_nofake.go", "nanotime", entry, "", "if simOn { return simNow() }"},
 	{"runtime/time.go", "time_runtimeNow", entry, "", "if simOn { return simTime() }"},
-	// Without it the kernel is asked for chance.
+	// Without vgetrandom, random bytes come from the simulated system call.
 	{"runtime/vgetrandom_linux.go", "vgetrandomInit", entry, "", "if simOn { return }"},
 
-	// Simulated sockets become ready when package syscall says so.
+	// Package syscall signals the readiness of simulated sockets.
 	{"runtime/netpoll_epoll.go", "netpollinit", entry, "", "if simOn { return }"},
 	{"runtime/netpoll_epoll.go", "netpollopen", entry, "", "if simOn { return simPollOpen(fd, pd) }"},
 	{"runtime/netpoll_epoll.go", "netpollclose", entry, "", "if simOn { return simPollClose(fd) }"},
 	{"runtime/netpoll.go", "netpollAdjustWaiters", entry, "", "if simOn { return }"},
 
-	// It waits, spinning, for a goroutine that isn't there.
+	// This function would spin, waiting for a goroutine that does not exist.
 	{"runtime/sigqueue.go", "signalWaitUntilIdle", entry, "", "if simOn { return }"},
-	// It gives memory back by real time, and takes some for that.
+	// The scavenger runs in real time and allocates.
 	{"runtime/mgcscavenge.go", "bgscavenge", before, "scavenger run", "for simOn { scavenger.park() }"},
-	// Short lives take most of their memory anew, and a fault for each page costs more than clearing a large one.
+	// Short-lived processes mostly touch fresh memory, and a fault per page costs more than zeroing
+	// a huge page.
 	{"runtime/mem_linux.go", "sysMapOS", after, "mmap", "if simOn { sysHugePageOS(v, n) }"},
 	{"runtime/malloc.go", "mallocgc", before, "gcBlackenEnabled deductAssistCredit",
 		"if simArgs.pause != 0 { simPause() }"},
@@ -63,13 +66,13 @@ var edits = []edit{
 	{"os/signal/signal_unix.go", "disableSignal", entry, "", "if simOn { return }"},
 	{"os/signal/signal_unix.go", "ignoreSignal", entry, "", "if simOn { return }"},
 
-	// All calls of the kernel, also those of other packages. Only what can't be inlined into packages that are not
-	// compiled again can be changed.
+	// Intercept all system calls, including those of other packages. Only functions that cannot be
+	// inlined into unpatched packages can be changed.
 	{"syscall/syscall_linux.go", "Syscall", entry, "", "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }"},
 	{"syscall/syscall_linux.go", "Syscall6", entry, "", "if simOn { return simSyscall(trap, a1, a2, a3, a4, a5, a6) }"},
 	{"syscall/syscall_linux.go", "RawSyscall", entry, "", "if simOn { return simSyscall(trap, a1, a2, a3, 0, 0, 0) }"},
 	{"syscall/exec_unix.go", "forkExec", entry, "", "if simOn { simFatal(\"starting another program (os/exec)\") }"},
-	// Package os asks for the number of the process without any function of Go that was not inlined.
+	// Package os gets the PID without calling any Go function that is not inlined.
 	{"syscall/asm_linux_amd64.s", "rawSyscallNoError", before, "SYSCALL",
 		"\tCMPQ\tAX, $39\n\tJNE\treal\n\tCMPB\t·simOn(SB), $1\n\tJNE\treal\n\tMOVQ\t$1, r1+32(FP)\n\tRET\nreal:\n"},
 
@@ -80,7 +83,7 @@ var edits = []edit{
 
 	{"net/interface_linux.go", "interfaceTable", entry, "", "if simOn { return simInterfaces(ifindex), nil }"},
 	{"net/interface_linux.go", "interfaceAddrTable", entry, "", "if simOn { return simAddresses(ifi), nil }"},
-	// Names are those of /etc/hosts.
+	// Resolve names from /etc/hosts only.
 	{"net/conf.go", "conf.hostLookupOrder", entry, "", "if simOn { return hostLookupFiles, nil }"},
 	{"net/conf.go", "conf.addrLookupOrder", entry, "", "if simOn { return hostLookupFiles, nil }"},
 }

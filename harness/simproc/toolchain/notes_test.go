@@ -10,16 +10,17 @@ import (
 	"strings"
 )
 
-// A simulated process can note who drew chance or took memory, when and where: the fourth number of SIM is 1 then, and
-// file descriptor 5 gets the notes. A note is 12 words: time, goroutine, address or 0 for chance, and callers.
+// If the fourth number of SIM is 1, a simulated process logs each random draw and allocation to
+// file descriptor 5. A note has 12 words: the time, the goroutine, the address (0 for a random
+// draw) and the callers.
 const (
 	noteWords   = 12
 	noteSize    = 8 * noteWords
 	noteCallers = 3
 )
 
-// firstDifference compares what two runs of a program have noted. If they are not equal, it describes the first difference,
-// which is the cause of all others. An address that no earlier note has belonged to a stack before.
+// firstDifference compares the notes of two runs and describes the first difference, which causes
+// all later ones. An address that appears in no earlier note was previously part of a stack.
 func firstDifference(ctx context.Context, program string, notes, others string) (string, error) {
 	a, err := os.ReadFile(notes)
 	if err != nil {

@@ -38,19 +38,20 @@ const (
 	fingerprintSize  = 8
 	symbolSize       = 21
 	relocationSize   = 23
-	relocationTarget = 15 // where a relocation says what it refers to
+	relocationTarget = 15 // offset of a relocation's target symbol
 	auxSize          = 9
 	hashSize         = 16
 	archiveHeader    = 60
 
-	// Symbols are named by package and place. These stand for the lists of the file itself.
+	// Symbols are identified by package and index. These pseudo-packages refer to the file's own
+	// lists.
 	selfPackage     = 1<<31 - 5
 	hashedPackage   = selfPackage + 2
 	hashed64Package = selfPackage + 3
 	otherPackage    = selfPackage + 4
 )
 
-// symbolKey tells symbols of two compilations of a package apart: the name with its ABI, and which one of that name.
+// symbolKey identifies a symbol across two compilations of a package, by name, ABI and occurrence.
 type symbolKey struct {
 	name string
 	abi  uint16
@@ -105,7 +106,7 @@ func (o *object) block(i int) []byte { return o.data[o.offsets[i]:o.offsets[i+1]
 
 func (o *object) fingerprint() []byte { return o.data[fingerprintAt : fingerprintAt+fingerprintSize] }
 
-// hashes calls f for each symbol that is known by what it holds, with the hash of that.
+// hashes calls f with the name and hash of each content-addressed symbol.
 func (o *object) hashes(f func(name string, hash []byte)) {
 	hashes := o.block(blockHash)
 	for i, at := 0, o.offsets[blockHashedSymbols]; at < o.offsets[blockOtherSymbols]; i, at = i+hashSize, at+symbolSize {

@@ -15,18 +15,19 @@ import (
 	"strings"
 )
 
-// supported are the versions of Go that were tried. A new one has to be tried with pairs of runs, since it can spoil
-// replay without any edit failing.
+// supported lists the tested Go versions. Test a new version with pairs of runs, since it can break
+// determinism even if all edits apply.
 var supported = []string{"go1.25", "go1.26", "go1.27"}
 
-// added has files for packages of the standard library, in folders named like them.
+// added holds the files that are added to standard library packages, in directories named after the
+// packages.
 //
 //go:embed _overlay
 var added embed.FS
 
 const addedRoot = "_overlay"
 
-// changedPackages are those that differ from Go's.
+// changedPackages returns the import paths of the patched packages.
 func changedPackages() []string {
 	var all []string
 	for _, e := range edits {
@@ -36,12 +37,12 @@ func changedPackages() []string {
 	return slices.Compact(all)
 }
 
-// goInstallation is what `go env` says in the folder of a module.
+// goInstallation is the output of `go env` in a module's directory.
 type goInstallation struct {
 	GOVERSION, GOROOT, GOOS, GOARCH, GOMODCACHE string
 }
 
-// version is that of a release, without experiments.
+// version returns the release version without experiment tags.
 func (g goInstallation) version() string { return strings.Fields(g.GOVERSION)[0] }
 
 func (g goInstallation) check() error {
@@ -57,7 +58,7 @@ func (g goInstallation) check() error {
 	return nil
 }
 
-// CacheFolder returns a folder of the user's cache, made if need be, for what can be made again.
+// CacheFolder returns the named subdirectory of Ordeal's cache directory, creating it if necessary.
 func CacheFolder(names ...string) (string, error) {
 	cache, err := os.UserCacheDir()
 	dir := filepath.Join(cache, "ordeal", filepath.Join(names...))
@@ -70,8 +71,8 @@ func CacheFolder(names ...string) (string, error) {
 	return dir, nil
 }
 
-// outsideModuleCache gives an installation that Go has downloaded itself another name: files in the cache of modules
-// can't be replaced.
+// outsideModuleCache accesses a downloaded toolchain through a symbolic link, because overlays
+// cannot replace files in the module cache.
 func (g *goInstallation) outsideModuleCache() error {
 	if !strings.HasPrefix(g.GOROOT, g.GOMODCACHE+string(filepath.Separator)) {
 		return nil
@@ -82,7 +83,7 @@ func (g *goInstallation) outsideModuleCache() error {
 	}
 	link := filepath.Join(cache, g.version())
 	if target, err := os.Readlink(link); err != nil || target != g.GOROOT {
-		_ = os.Remove(link) // Symlink says what is wrong
+		_ = os.Remove(link) // Symlink reports any problem
 		if err := os.Symlink(g.GOROOT, link); err != nil && !errors.Is(err, fs.ErrExist) {
 			return err
 		}
@@ -118,8 +119,8 @@ func (g goInstallation) patchedSources() (map[string][]byte, error) {
 	})
 }
 
-// writeOverlay returns the file for `go build -overlay`. It is in a folder of the user's cache that is named by what is
-// in it, so that Go's own cache knows the packages again.
+// writeOverlay returns the file for `go build -overlay`. It is in a content-addressed cache
+// directory, so that Go's build cache can reuse the compiled packages.
 func (g goInstallation) writeOverlay() (string, error) {
 	sources, err := g.patchedSources()
 	if err != nil {
@@ -134,7 +135,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 	if err != nil {
 		return "", err
 	}
-	// The installation's folder is part of it, as the overlay names files there.
+	// Include GOROOT in the hash, because the overlay refers to files in it.
 	fmt.Fprint(hash, g.GOROOT)
 	folder := filepath.Join(cache, fmt.Sprintf("%s-%x", g.version(), hash.Sum(nil)[:8]))
 	overlay := filepath.Join(folder, "overlay.json")
@@ -161,7 +162,8 @@ func (g goInstallation) writeOverlay() (string, error) {
 	if err := os.WriteFile(filepath.Join(temporary, "overlay.json"), text, 0o644); err != nil {
 		return "", err
 	}
-	if err := os.Rename(temporary, folder); err != nil && !errors.Is(err, fs.ErrExist) { // another process was faster
+	if err := os.Rename(temporary, folder); err != nil && !errors.Is(err, fs.ErrExist) {
+		// ErrExist means that another process won the race
 		return "", err
 	}
 	return overlay, nil

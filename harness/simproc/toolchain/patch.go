@@ -10,7 +10,7 @@ import (
 	"strings"
 )
 
-// place says what an edit does with the statement that it finds.
+// place specifies where an edit inserts its code, relative to the matched statement.
 type place int
 
 const (
@@ -18,21 +18,23 @@ const (
 	entry place = iota
 	before
 	after
-	// instead has the simulation run code in place of the statement, which stays for all others.
+	// instead runs code in place of the statement when the simulation is on.
 	instead
-	// field adds code as the last field of a struct: compiled packages know where those before it are.
+	// field appends a struct field. It must be last, because compiled packages depend on the
+	// offsets of the existing fields.
 	field
 )
 
-// An edit changes one place in a source of Go's standard library. Places are found by syntax, so that an edit holds for
-// several versions of Go; what is inserted stays on one line, so that stack traces have Go's own line numbers.
+// An edit is one patch to a source file of Go's standard library. It matches by syntax, so that it
+// applies to several Go versions. The inserted code stays on one line, so that stack traces keep
+// their line numbers.
 type edit struct {
-	// file is below GOROOT/src.
+	// file is relative to GOROOT/src.
 	file string
 	// in is the function ("rand", "netFD.Read") or the type.
 	in string
 	at place
-	// near has names which the statement mentions. The innermost statement that has all of them is meant.
+	// near lists identifiers. The edit matches the innermost statement that contains all of them.
 	near string
 	code string
 }
@@ -44,13 +46,13 @@ func (e edit) String() string {
 	return fmt.Sprintf("the statement with %q of %s in %s", e.near, e.in, e.file)
 }
 
-// insertion is text for an offset of a source.
+// insertion is text to insert at a source offset.
 type insertion struct {
 	offset int
 	text   string
 }
 
-// apply makes all edits of one file.
+// apply applies all edits of one file.
 func apply(source []byte, edits []edit) ([]byte, error) {
 	if strings.HasSuffix(edits[0].file, ".s") {
 		return applyAssembly(source, edits)
@@ -124,7 +126,7 @@ func functionNamed(file *ast.File, e edit) (*ast.FuncDecl, error) {
 	return found[0], nil
 }
 
-// functionName is Function or Type.Method.
+// functionName returns "Function" or "Type.Method".
 func functionName(f *ast.FuncDecl) string {
 	if f.Recv == nil {
 		return f.Name.Name
@@ -156,7 +158,7 @@ func structType(file *ast.File, e edit) (*ast.FieldList, error) {
 	return nil, fmt.Errorf("there is no struct %s in %s", e.in, e.file)
 }
 
-// innermost returns the statements of blocks that mention all names, and have no such statement within.
+// innermost returns the innermost statements that contain all the names.
 func innermost(body *ast.BlockStmt, names []string) []ast.Stmt {
 	var found []ast.Stmt
 	var search func(n ast.Node) bool // whether a statement was found in n
@@ -184,7 +186,7 @@ func innermost(body *ast.BlockStmt, names []string) []ast.Stmt {
 	return found
 }
 
-// statements are those of a block or a case.
+// statements returns the statements of a block or case clause.
 func statements(n ast.Node) []ast.Stmt {
 	switch n := n.(type) {
 	case *ast.BlockStmt:
@@ -208,7 +210,8 @@ func mentions(s ast.Stmt, names []string) bool {
 	return len(missing) == 0
 }
 
-// applyAssembly puts code before the only line of a function that starts with the instruction e.near.
+// applyAssembly puts code before the only line of a function that starts with the instruction
+// e.near.
 func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 	lines := strings.SplitAfter(string(source), "\n")
 	for _, e := range edits {

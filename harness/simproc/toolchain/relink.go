@@ -8,15 +8,18 @@ import (
 	"strings"
 )
 
-// A relinker fits packages that were compiled from patched sources to others that were compiled with Go's own. Object
-// files name the symbols of other packages by their places in a list. So the symbols of a patched package are brought
-// into the order of Go's, and what it refers to itself is looked up again by name.
+// A relinker makes packages compiled from patched sources linkable with packages compiled against
+// the original ones. Object files refer to symbols of other packages by index. The relinker
+// therefore reorders a patched package's symbols to match the original, and resolves the package's
+// own references again by name.
 type relinker struct {
-	ordinary map[string]*object // by package: as Go's sources gave them
-	patched  map[string]*object // the packages that patched ones were compiled with, and they themselves
-	// final is where symbols end up: those of Go's package first, then those that only the patched one has.
+	ordinary map[string]*object // by package; compiled from the original sources
+	patched  map[string]*object // the patched packages and their dependencies
+	// final holds the final symbol indexes: the original symbols first, then those added by
+	// patches.
 	final map[string]map[symbolKey]int
-	// methodTables has the hashes by which other packages know them. Places of symbols went into a hash.
+	// methodTables holds the hashes by which other packages refer to itabs. The hashes depend on
+	// symbol indexes.
 	methodTables map[string][]byte
 }
 
@@ -60,23 +63,23 @@ func newRelinker(ordinary, patched map[string]string, changed []string) (*relink
 	return r, nil
 }
 
-// layout is an object file taken apart.
+// layout is a parsed object file.
 type layout struct {
 	name     string
 	o        *object
-	packages []string // names of those that it refers to, by their numbers
+	packages []string // referenced packages, by index
 	blocks   [blockEnd][]byte
 	indexes  map[int][]uint32 // blockRelocationIndex, blockAuxIndex, blockDataIndex
 }
 
-// indexed are the blocks that have something for each symbol, by the block which says where that starts.
+// indexed lists the blocks with per-symbol content, each with its index block.
 var indexed = []struct{ index, content, size int }{
 	{blockRelocationIndex, blockRelocations, relocationSize},
 	{blockAuxIndex, blockAux, auxSize},
 	{blockDataIndex, blockData, 1},
 }
 
-// rewrite returns the archive of a patched package, fit for the others.
+// rewrite returns the archive of a patched package, adjusted to link with the others.
 func (r *relinker) rewrite(name string) ([]byte, error) {
 	o := r.patched[name]
 	l := &layout{name: name, o: o, indexes: make(map[int][]uint32)}
@@ -112,7 +115,7 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	return o.repack(l.join(r.ordinary[name].fingerprint()))
 }
 
-// mendReferences looks up all symbols again to which a package refers.
+// mendReferences resolves all of a package's symbol references again.
 func (r *relinker) mendReferences(l *layout) error {
 	var failed error
 	mend := func(b []byte) {
@@ -130,7 +133,7 @@ func (r *relinker) mendReferences(l *layout) error {
 			mend(l.blocks[b.block][at+b.at:])
 		}
 	}
-	// What was inlined into a function is said in the data of a symbol of its own.
+	// A function's inlining tree is stored in the data of a separate symbol.
 	first := func(block int) uint32 { return (l.o.offsets[block] - l.o.offsets[blockSymbols]) / symbolSize }
 	firsts := map[uint32]uint32{selfPackage: 0, hashed64Package: first(blockHashed64Symbols),
 		hashedPackage: first(blockHashedSymbols), otherPackage: first(blockOtherSymbols)}
@@ -152,13 +155,14 @@ func (r *relinker) mendReferences(l *layout) error {
 	return failed
 }
 
-// mendReference changes the place of a symbol. b is the number of its package, then the place.
+// mendReference updates the symbol index of a reference. b holds the package index followed by the
+// symbol index.
 func (r *relinker) mendReference(l *layout, b []byte) error {
 	number, place := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	name := l.name
 	if number != selfPackage {
 		if number == 0 || int(number) >= len(l.packages) {
-			return nil // known by name
+			return nil // referenced by name
 		}
 		name = l.packages[number]
 	}
@@ -171,7 +175,8 @@ func (r *relinker) mendReference(l *layout, b []byte) error {
 	return nil
 }
 
-// reorder brings symbols into the order of Go's package. A symbol that is gone keeps its place, without a name.
+// reorder sorts symbols into the order of the original package. A removed symbol leaves an unnamed
+// placeholder.
 func (r *relinker) reorder(l *layout) {
 	const gone = -1
 	ordinary := r.ordinary[l.name]
@@ -213,7 +218,7 @@ func (r *relinker) reorder(l *layout) {
 	}
 }
 
-// join puts the blocks together again. Strings stay where they are, between the header and the first block.
+// join reassembles the blocks. The string table stays between the header and the first block.
 func (l *layout) join(fingerprint []byte) []byte {
 	out := slices.Clone(l.o.data[:l.o.offsets[0]])
 	copy(out[fingerprintAt:], fingerprint)

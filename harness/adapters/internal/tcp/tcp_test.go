@@ -15,7 +15,7 @@ import (
 
 func TestDo(t *testing.T) {
 	t.Parallel()
-	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts for it
+	silent, err := net.Listen("tcp", "127.0.0.1:0") // the kernel completes the handshake
 	require.NoError(t, err)
 	defer silent.Close()
 	c, dials := &Conn{IdleMax: time.Hour}, 0

@@ -1,5 +1,5 @@
-// Files runs the way that its argument names, or else the argument as a script of package disktest.
-// Then it prints "done" and waits.
+// Files runs the scenario that its argument names, or else the argument as a disktest script. It
+// then prints "done" and sleeps.
 package main
 
 import (
@@ -16,7 +16,7 @@ import (
 const unsynced = "create f old; write f new"
 
 var ways = map[string]func(){
-	// Two syncs of a new file at the same time: the first to return promises as much as the other.
+	// Two concurrent syncs of a new file. Either one guarantees durability when it returns.
 	"race": func() {
 		f, err := os.Create("f")
 		check(err)

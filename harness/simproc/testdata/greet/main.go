@@ -1,4 +1,4 @@
-// Greet answers over HTTP, or asks five times.
+// Greet runs an HTTP server or, given a URL, sends five requests.
 package main
 
 import (

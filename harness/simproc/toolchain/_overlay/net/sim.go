@@ -1,5 +1,5 @@
-// Package net gets the interfaces of a simulated machine, and names from a file. Sockets are simulated below it, where
-// the program calls the kernel.
+// Package net is patched to report the interfaces of a simulated machine and to resolve names from
+// a file. Sockets are simulated at the system call layer.
 package net
 
 import (

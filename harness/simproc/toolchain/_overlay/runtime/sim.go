@@ -1,7 +1,7 @@
-// Package runtime gets what a simulated process has instead of real time and real chance. All of the program, from the
-// first init of a package on, runs in one bubble of testing/synctest, whose timers and draws follow from the seed. The
-// rule behind each edit: what takes memory or chance at a moment that real time decides spoils replay, since maps go by
-// addresses.
+// Package runtime is patched to give a simulated process deterministic time and randomness. The
+// whole program, including package initialization, runs in one testing/synctest bubble whose timers
+// and random numbers are derived from the seed. Every edit follows one rule: no allocation or
+// random draw may depend on real time, because map order depends on addresses.
 package runtime
 
 import (
@@ -10,31 +10,31 @@ import (
 	"unsafe"
 )
 
-// simOn is set before anything else happens, and stays as it is.
+// simOn is set at startup and never changes.
 var simOn bool
 
-// simArgs is what the environment says: SIM="SEED TIME PAUSE NOTES".
+// simArgs holds the values of the environment variable SIM="SEED TIME PAUSE NOTES".
 var simArgs struct {
 	seed uint64
-	// time is that of the start, in ns since 1970.
+	// time is the start time in Unix nanoseconds.
 	time uint64
-	// pause holds a goroutine up at one of so many allocations; 0 means never.
+	// pause delays a goroutine at one in this many allocations; 0 disables it.
 	pause uint64
-	// notes, if not 0, has each draw and each allocation written to file descriptor 5.
+	// notes, if not 0, logs each random draw and allocation to file descriptor 5.
 	notes uint64
 }
 
 var (
 	simChance uint64 // state of simDraw
-	simDriver *g     // the goroutine that takes turns is never held up
-	simHeld   int    // nor is whoever has what it needs
+	simDriver *g     // the driver goroutine, which is never delayed
+	simHeld   int    // positive while delays are disabled
 	simChans  uintptr
 	simCaches uint32
 )
 
 func simStarted() bool { return simOn }
 
-// simReadEnvironment is called before the runtime has its own view of the environment.
+// simReadEnvironment parses SIM. It runs before the runtime has initialized its environment.
 func simReadEnvironment() {
 	const prefix = "SIM="
 	for i := argc + 1; argv_index(argv, i) != nil; i++ {
@@ -56,7 +56,7 @@ func simReadEnvironment() {
 	}
 }
 
-// simDraw is splitmix64.
+// simDraw returns the next random number, using splitmix64.
 //
 //go:nosplit
 func simDraw() uint64 {
@@ -70,7 +70,7 @@ func simDraw() uint64 {
 	return z ^ (z >> 31)
 }
 
-// simRandn is cheaprandn for what the program can see.
+// simRandn replaces cheaprandn where the program can observe the result.
 func simRandn(n uint32) uint32 {
 	if simOn && getg().bubble != nil {
 		return uint32(uint64(uint32(simDraw())) * uint64(n) >> 32)
@@ -78,7 +78,7 @@ func simRandn(n uint32) uint32 {
 	return cheaprandn(n)
 }
 
-// simCheaprand is cheaprand for caches that take memory.
+// simCheaprand replaces cheaprand for caches that allocate.
 func simCheaprand() uint32 {
 	if !simOn {
 		return cheaprand()
@@ -90,27 +90,29 @@ func simCheaprand() uint32 {
 	return simCaches * 0x9e3779b1 >> 9
 }
 
-// simShuffle says whether a goroutine that could run next has to queue, which is so in half of all runs now and then.
+// simShuffle reports whether a goroutine that would run next must queue instead. This happens at
+// random, and only for odd seeds.
 func simShuffle(gp *g) bool {
 	return simOn && simArgs.seed&1 == 1 && gp.bubble != nil && simDraw()&1 == 0
 }
 
-// simIdle says whether time may go on while a goroutine waits for w: who has the lock may be asleep.
+// simIdle reports whether time may advance while a goroutine waits for w. The holder of a lock may
+// be sleeping.
 func simIdle(w waitReason) bool {
 	return simOn && (w == waitReasonSyncMutexLock || w == waitReasonSyncRWMutexLock || w == waitReasonSyncRWMutexRLock ||
 		w == waitReasonSyncWaitGroupWait || w == waitReasonIOWait)
 }
 
-// simChan numbers channels, since selects lock them in the order of sortkey.
+// simChan returns the next channel ID. Select locks channels in sortkey order.
 func simChan() uintptr {
 	simChans++
 	return simChans
 }
 
-// simBubble is the one that the program lives in.
+// simBubble is the bubble in which the program runs.
 var simBubble *synctestBubble
 
-// simNow is the simulated time, also for goroutines of the runtime.
+// simNow returns the simulated time, also in runtime goroutines.
 //
 //go:nosplit
 func simNow() int64 {
@@ -120,7 +122,7 @@ func simNow() int64 {
 	return simBubble.now
 }
 
-// simAhead is how far the wall clock is ahead of simNow, which never jumps.
+// simAhead is the offset of the wall clock from simNow, which never jumps.
 var simAhead int64
 
 func simSetAhead(ns int64) { simAhead = ns }
@@ -130,13 +132,13 @@ func simSetChance(state uint64) { simChance = state }
 //go:nosplit
 func simWallNow() int64 { return simNow() + simAhead }
 
-// simTime is what package time gets.
+// simTime returns the current time for package time.
 func simTime() (sec int64, nsec int32, mono int64) {
 	wall := simWallNow()
 	return wall / 1e9, int32(wall % 1e9), simNow()
 }
 
-// simNext says when the next timer is due.
+// simNext returns the time of the next timer.
 func simNext() int64 {
 	simFlushNotes()
 	return simBubble.timers.wakeTime()
@@ -144,14 +146,15 @@ func simNext() int64 {
 
 func simWait() { synctestWait() }
 
-// simSleep takes no time for goroutines of the runtime, which live in real time.
+// simSleep sleeps in simulated time. It returns immediately in runtime goroutines, which are
+// outside the bubble.
 func simSleep(ns int64) {
 	if ns > 0 && getg().bubble != nil {
 		timeSleep(ns)
 	}
 }
 
-// simJump has all timers that are due until a later time fire at that time.
+// simJump advances the clock to now and fires all timers that are due.
 func simJump(now int64) {
 	b := simBubble
 	if now <= b.now {
@@ -167,7 +170,7 @@ func simJump(now int64) {
 	})
 }
 
-// simCollect runs the collector when memory has grown, at a moment that follows from the seed.
+// simCollect runs the garbage collector at a deterministic point if the heap has grown.
 func simCollect() {
 	const least = 64 << 20
 	if gcController.heapLive.Load() < max(2*simLive, least) {
@@ -175,7 +178,7 @@ func simCollect() {
 	}
 	GC()
 	for range 10 {
-		Gosched() // what waits for the collector to clean up comes first
+		Gosched() // let finalizers and cleanups run first
 	}
 	synctestWait()
 	simLive = gcController.heapLive.Load()
@@ -183,7 +186,8 @@ func simCollect() {
 
 var simLive uint64
 
-// simFatal ends the process because it asks for what is not simulated. The scheduler knows the exit code.
+// simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
+// code.
 func simFatal(what string) {
 	print("simproc: ", what, " is not simulated. The program asks for it here:\n")
 	pc, sp, gp := sys.GetCallerPC(), sys.GetCallerSP(), getg()
@@ -191,12 +195,12 @@ func simFatal(what string) {
 	exit(97)
 }
 
-// simEnding is called before the process ends.
+// simEnding is called before the process exits.
 var simEnding func()
 
 func simAtEnd(f func()) { simEnding = f }
 
-// simEnd calls it, unless the runtime itself is at fault: then no code of Go can run any more.
+// simEnd calls simEnding, unless the runtime itself has failed and cannot run Go code.
 //
 //go:yeswritebarrierrec
 func simEnd() {
@@ -207,10 +211,10 @@ func simEnd() {
 	}
 }
 
-// simDrives says that the caller is the goroutine that takes turns.
+// simDrives registers the calling goroutine as the driver.
 func simDrives() { simDriver = getg() }
 
-// simHold says that the caller must not be held up, since the driver needs what it has.
+// simHold disables or re-enables delays while the caller holds state that the driver needs.
 func simHold(held bool) {
 	if held {
 		simHeld++
@@ -219,8 +223,8 @@ func simHold(held bool) {
 	}
 }
 
-// simPause is called where memory is taken, at a place where the collector might hold a goroutine up too: now and then
-// it needs time, so that others come first.
+// simPause occasionally delays the calling goroutine so that others run first. It is called on
+// allocation, where the garbage collector could also delay it.
 func simPause() {
 	if simHeld > 0 {
 		return
@@ -231,14 +235,15 @@ func simPause() {
 	}
 }
 
-// simEnter puts the main goroutine into a new bubble, before any package's init.
+// simEnter moves the main goroutine into a new bubble before any package is initialized.
 func simEnter() {
 	simStartThreads()
 	MemProfileRate = 0
-	startingStackSize = 8 << 10 // most goroutines of servers would have to grow theirs
-	// The collector does all at once: how much of it is done later, and what memory that takes, goes by real time.
+	startingStackSize = 8 << 10 // avoids stack growth in most server goroutines
+	// Collect synchronously, because the timing and allocations of background work depend on real
+	// time.
 	debug.gcstoptheworld = 2
-	// Which stacks it finds small enough to shrink differs from run to run, and so what memory is free after that.
+	// Stack shrinking is nondeterministic and changes which memory is free.
 	debug.gcshrinkstackoff = 1
 	simMainGoroutine = getg()
 	go synctestRun(simRoot)
@@ -247,7 +252,8 @@ func simEnter() {
 
 var simMainGoroutine *g
 
-// simRoot keeps the bubble alive. It has a name outside of runtime, as the goroutines of runtime belong to no bubble.
+// simRoot keeps the bubble alive. It is linked under a name outside package runtime, because
+// runtime goroutines cannot belong to a bubble.
 //
 //go:linkname simRoot sim.root
 func simRoot() {
@@ -263,8 +269,8 @@ func simRoot() {
 	gopark(nil, nil, waitReasonSelectNoCases, traceBlockForever, 1)
 }
 
-// simParked are as many threads as the runtime may ever want. Each is an object in the heap, and one that came later
-// would move what comes after it.
+// simParked is used to start all threads that the runtime may need in advance. Each thread is a
+// heap object, so starting one later would shift subsequent allocations.
 var (
 	simParked                    [8]note
 	simThreadsUp, simThreadsDown int
@@ -292,11 +298,11 @@ func simThread() {
 	simThreadsDown++
 }
 
-// A note is who took memory at x, or drew chance if x is 0, when, and with which callers. Where the notes of two runs
-// part, the first difference is the cause.
+// A note records the time, goroutine and callers of an allocation at x, or of a random draw if x is
+// 0. The first differing note of two runs identifies the cause of a divergence.
 const (
 	simNoteWords   = 12
-	simNoteCallers = 3 // where they start
+	simNoteCallers = 3 // index of the first caller
 )
 
 var (

@@ -1,6 +1,6 @@
 package runtime
 
-// simPolled are the descriptors of simulated sockets. No other can be waited for.
+// simPolled holds the descriptors of simulated sockets. No other descriptor can be polled.
 var simPolled []simPoll
 
 type simPoll struct {
@@ -15,7 +15,8 @@ func simPollable(fd int, is bool) {
 	simPolled[fd].is = is
 }
 
-// simPollOpen is netpollopen. Whoever waits first is told to look once more, as epoll would do if there were something.
+// simPollOpen replaces netpollopen. The descriptor starts as ready, so the first waiter retries, as
+// it would after an initial epoll event.
 func simPollOpen(fd uintptr, pd *pollDesc) uintptr {
 	if fd >= uintptr(len(simPolled)) || !simPolled[fd].is {
 		return 1 // EPERM
@@ -32,7 +33,7 @@ func simPollClose(fd uintptr) uintptr {
 	return 0
 }
 
-// simReady wakes up who waits to read from a descriptor ('r') or to write to it ('w').
+// simReady wakes the goroutines that wait to read from a descriptor ('r') or write to it ('w').
 func simReady(fd int, mode int32) {
 	pd := simPolled[fd].descriptor
 	if pd == nil {

@@ -7,7 +7,7 @@ type simDatagram struct {
 	data []byte
 }
 
-// simGramsMost is how many datagrams wait to be read. Others are lost.
+// simGramsMost is the capacity of a socket's receive queue. Further datagrams are dropped.
 const simGramsMost = 1000
 
 func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, Errno) {
@@ -79,7 +79,7 @@ func simReceiveFrom(fd int, p unsafe.Pointer, n, flags int, from unsafe.Pointer,
 	return s.readStream(p, n, flags&MSG_PEEK != 0)
 }
 
-// simMessage is sendmsg or recvmsg, without control data.
+// simMessage implements sendmsg and recvmsg, without control data.
 func simMessage(fd int, m *Msghdr, flags int, send bool) (uintptr, Errno) {
 	s := simSocketOf(fd)
 	if s.kind != SOCK_DGRAM || m.Iovlen != 1 {

@@ -2,64 +2,65 @@ package syscall
 
 import "unsafe"
 
-// The disk keeps what the page cache of Linux with ext4 would have written: all that was synced, and of later writes a
-// part. Each write remembers what it changed, so that a loss of power can take it back.
+// The simulated disk keeps the data that Linux with ext4 could have written: all synced data and
+// some later writes. Each write saves the previous content so that a power loss can undo it.
 
-// simDisk is what the scheduler can do to it.
+// simDisk holds the disk faults that the scheduler has set.
 var simDisk struct {
-	slow    int64 // ns that a sync takes longer
+	slow    int64 // extra sync latency in ns
 	trouble byte
 }
 
 const (
-	simSyncsHang = 1 << iota // until the disk changes
-	simSyncFails             // the next one
-	simDiskFull              // for writes that need room
+	simSyncsHang = 1 << iota // until the fault is cleared
+	simSyncFails             // the next sync only
+	simDiskFull              // for writes that extend a file
 	simWritesFail
 )
 
 const (
 	simPage = 4096
-	// simWrittenBack is the time after which the kernel has written dirty pages without being asked to: they expire
-	// after 30 s, and whoever writes them looks each 5 s.
+	// simWrittenBack is the age at which the kernel has written back a dirty page. Pages expire
+	// after 30 s, and writeback runs every 5 s.
 	simWrittenBack = 35e9
 )
 
-// simFile is a file that the program has opened to write to it.
+// simFile is a file that the program has opened for writing.
 type simFile struct {
 	next     *simFile
 	key      [2]uint64 // device and inode
-	fd       int       // of our own, as the program may have closed its; -1 if nothing can be lost
+	fd       int       // private descriptor, or -1 if nothing can be lost
 	uses     int
 	size     int64
-	blank    int64 // from here on the file has zeros
+	blank    int64 // offset after which the file is all zeros
 	modified int64
-	names    int // changes of names before it got its newest size, which must be written for that
-	synced   int // writes so far
+	names    int // directory changes that must be committed with the latest size
+	synced   int // number of durable changes
 	changes  []simChange
 	lost     []simLostPage
 	listed   bool // in simWritten
-	resized  bool // by one of the changes, without writing
+	resized  bool // a change resized it without writing
 }
 
-// simChange is one write that was not synced.
+// simChange is an unsynced write.
 type simChange struct {
-	at     int64 // when
+	at     int64 // time of the write
 	offset int64
 	old    []byte
-	zeros  int64 // that were there after old
-	size   int64 // of the file before, or -1 if it didn't change
-	end    int64 // of what was written
-	cut    bool  // the file got shorter
+	zeros  int64 // number of zero bytes that followed old
+	size   int64 // previous file size, or -1 if unchanged
+	end    int64 // end offset of the write
+	cut    bool  // the file was truncated
 }
 
-// simLostPage is a page whose sync has failed. The kernel takes it for written: only writing to it again helps.
+// simLostPage is a page whose sync failed. The kernel marks it clean, so it becomes durable only if
+// it is rewritten.
 type simLostPage struct {
 	number int64
 	old    []byte
 }
 
-// simWriteFile writes at an offset, or where the descriptor is if that is negative.
+// simWriteFile writes at an offset, or at the descriptor's position if offset is negative.
 func simWriteFile(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 	d := simDescribed(fd)
 	f := d.file
@@ -99,7 +100,7 @@ func simPwrite(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 	return simWriteFile(fd, p, n, offset)
 }
 
-// change remembers n bytes from an offset on, before they are changed and the file has at least the given size.
+// change saves n bytes at offset before they are overwritten and the file grows to at least size.
 func (f *simFile) change(offset, n, size int64) Errno {
 	if simDisk.trouble&simWritesFail != 0 {
 		return EIO
@@ -127,19 +128,20 @@ func (f *simFile) remember(offset, n, size int64) {
 	f.append(c)
 }
 
-// read returns what is in the file. Holes are read as well: where they are also depends on what the real kernel has written.
+// read returns a range of the file. It also reads holes, because their position depends on the real
+// kernel.
 func (f *simFile) read(offset, n int64) []byte {
 	all := make([]byte, n)
 	simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&all[0])), uintptr(n), uintptr(offset), 0, 0)
 	return all
 }
 
-// simChunk is what findBlank reads at once.
+// simChunk is the read buffer of findBlank.
 var simChunk [1 << 16]byte
 
-// findBlank returns from where on a file has only zeros. Logs that get their room in advance have 64 MiB of them, which
-// must not take memory when they are cut off. Holes are not read, but what is found does not depend on them: whether there is
-// one also depends on what the real kernel has cached.
+// findBlank returns the offset after which a file contains only zeros. Preallocated logs have 64
+// MiB of zeros, which must not be saved on truncation. Holes are skipped, but the result is
+// independent of them, because their presence depends on the real kernel's cache.
 func (f *simFile) findBlank() int64 {
 	const seekData = 3
 	for end := f.size; end > 0; {
@@ -170,7 +172,7 @@ func (f *simFile) append(c simChange) {
 	f.changes = append(f.changes, c)
 }
 
-// drop forgets the first changes, as they are on the disk.
+// drop discards the first n changes, which are durable.
 func (f *simFile) drop(n int) {
 	if n <= 0 {
 		return
@@ -230,7 +232,7 @@ func simAllocate(fd int, mode uintptr, offset, n int64) (uintptr, Errno) {
 		if mode&(punchHole|zeroRange) != 0 {
 			changed = max(min(offset+n, f.size)-offset, 0)
 		} else if mode&^keepSize != 0 {
-			return 0, EOPNOTSUPP // it would move what is in the file
+			return 0, EOPNOTSUPP // these modes shift the file's content
 		}
 		if err := f.change(offset, changed, size); err != 0 {
 			return 0, err

@@ -2,23 +2,23 @@ package syscall
 
 import "unsafe"
 
-// simDescriptor is what is known of a descriptor for a file that can be written.
+// simDescriptor is the state of a descriptor for a writable file.
 type simDescriptor struct {
 	file   *simFile
 	flags  int
-	offset int64 // where it is, or -1 if that has to be asked
-	copied bool  // another descriptor moves with it
+	offset int64 // file offset, or -1 if unknown
+	copied bool  // the offset is shared with a duplicate
 }
 
 var (
-	simDescriptors []simDescriptor // by descriptor, for files that can be written
-	simFiles       [256]*simFile   // by inode, those with the same place by next
-	simWritten     []*simFile      // with changes, in the order of their first
+	simDescriptors []simDescriptor // by descriptor; writable files only
+	simFiles       [256]*simFile   // hash table by inode, chained through next
+	simWritten     []*simFile      // files with changes, in order of their first change
 
 	simHosts string
 )
 
-// simOpen opens a file, unless it tells of the real machine.
+// simOpen opens a file, unless it would reveal the real machine.
 func simOpen(folder int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	name := unsafe.String(path, simLength(path))
 	switch {
@@ -70,7 +70,8 @@ func simOpen(folder int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	return fd, err
 }
 
-// simKnown finds a file. A map would take memory as the numbers of inodes want, which are others in each run.
+// simKnown looks up a file. It avoids a map, whose allocations would depend on inode numbers, which
+// differ between runs.
 func simKnown(key [2]uint64) **simFile {
 	at := &simFiles[key[1]%uint64(len(simFiles))]
 	for *at != nil && (*at).key != key {
@@ -81,7 +82,8 @@ func simKnown(key [2]uint64) **simFile {
 
 var simStart = simWallNow()
 
-// simDate replaces the real times of a file. One that this life has not written seems to be as old as the life.
+// simDate replaces the real timestamps of a file. A file that this incarnation has not written gets
+// the incarnation's start time.
 func simDate(st *Stat_t) {
 	at, key := simStart, [2]uint64{st.Dev, st.Ino}
 	if f := *simKnown(key); f != nil && f.modified != 0 {
@@ -89,10 +91,12 @@ func simDate(st *Stat_t) {
 	}
 	st.Mtim = Timespec{Sec: at / 1e9, Nsec: at % 1e9}
 	st.Atim, st.Ctim = st.Mtim, st.Mtim
-	st.Blocks = (st.Size + simPage - 1) / simPage * (simPage / 512) // the real kernel gives files room when it likes
+	// real block allocation is nondeterministic
+	st.Blocks = (st.Size + simPage - 1) / simPage * (simPage / 512)
 }
 
-// simStat describes a file, unless it tells of the real machine: the size of /proc/1/fd is how many files are open there.
+// simStat returns a file's status, unless it would reveal the real machine. For example, the size
+// of /proc/1/fd is the number of open files.
 func simStat(folder int, path *byte, st *Stat_t, flags uintptr) Errno {
 	if simHidden(unsafe.String(path, simLength(path))) {
 		return ENOENT
@@ -123,7 +127,7 @@ func simCopyDescriptor(from, to int) {
 	}
 }
 
-// simHidden says whether a file tells of the real machine.
+// simHidden reports whether a file would reveal the real machine.
 func simHidden(name string) bool {
 	in := func(folder string) bool { return len(name) > len(folder) && name[:len(folder)] == folder }
 	return in("/proc/") && !in("/proc/self/fd/") || in("/sys/") ||
@@ -137,7 +141,7 @@ func simLength(p *byte) (n int) {
 	return n
 }
 
-// simRemember finds the file of a descriptor, or nil if it is no regular one.
+// simRemember returns the tracked file of a descriptor, or nil if it is not a regular file.
 func simRemember(fd int) *simFile {
 	var st Stat_t
 	_, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0)
@@ -177,7 +181,7 @@ func simForget(fd int) {
 	f.forget()
 }
 
-// forget lets go of a file that has nothing to lose.
+// forget stops tracking a file that has no unsynced changes.
 func (f *simFile) forget() {
 	if len(f.changes) > 0 || len(f.lost) > 0 {
 		return
@@ -196,7 +200,7 @@ func (f *simFile) forget() {
 	simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 }
 
-// simRemoved forgets when a file was written that has no name any more, before another one gets its inode.
+// simRemoved drops the modification time of an unlinked file before its inode is reused.
 func simRemoved(fd int) {
 	var st Stat_t
 	if _, _, err := simKernel(SYS_FSTAT, uintptr(fd), uintptr(unsafe.Pointer(&st)), 0, 0, 0, 0); err != 0 || st.Nlink > 0 {
@@ -207,7 +211,8 @@ func simRemoved(fd int) {
 	}
 }
 
-// simDescribed returns what is known of a descriptor. Without a file that is nothing.
+// simDescribed returns the state of a descriptor. The state is empty if the descriptor is not
+// tracked.
 func simDescribed(fd int) *simDescriptor {
 	if uint(fd) < uint(len(simDescriptors)) {
 		return &simDescriptors[fd]
@@ -217,7 +222,7 @@ func simDescribed(fd int) *simDescriptor {
 
 var simNoDescriptor simDescriptor
 
-// simMoved is called when a descriptor was used in a way that changes its offset.
+// simMoved invalidates a descriptor's cached offset.
 func simMoved(fd int) {
 	if d := simDescribed(fd); d.file != nil {
 		d.offset = -1

@@ -2,33 +2,34 @@ package syscall
 
 import "unsafe"
 
-// Folders change as in ext4, which writes all changes of names in their order. So what a loss of power takes back are the
-// last ones. Any sync of a file with a new name or size, or of a folder, writes all before it, and so does time.
+// Directory changes follow ext4, which journals them in order, so a power loss undoes a suffix of
+// them. Syncing a directory, or a file with a new name or size, commits all earlier changes. So
+// does the periodic journal commit.
 
 type simNameChange struct {
 	at       int64
 	call     uintptr // SYS_OPENAT for a new file, SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT
 	path     string
-	new      string // what a rename made of it
-	folder   bool   // that was removed
+	new      string // target of a rename
+	folder   bool   // a directory was removed
 	lost     int    // descriptor of the file that had this name, or -1
 	replaced *simFile
-	upto     int // of replaced's changes: a rename over another file writes the new one first
+	upto     int // changes of replaced that are written before the rename
 }
 
 var (
 	simNames     []simNameChange
-	simNamesGone int // how many were in front of them
+	simNamesGone int // number of committed changes
 )
 
 const (
-	// simNamesWritten is how long ext4 waits until it writes names on its own.
+	// simNamesWritten is ext4's journal commit interval.
 	simNamesWritten = 5e9
-	// simNamesMost bounds descriptors of removed files that are kept.
+	// simNamesMost bounds the number of descriptors kept for removed files.
 	simNamesMost = 200
 )
 
-// simAbsolute returns the whole path of a name in a folder.
+// simAbsolute returns the absolute path of a name in a directory.
 func simAbsolute(folder int, name string) string {
 	if name != "" && name[0] == '/' {
 		return name
@@ -39,7 +40,7 @@ func simAbsolute(folder int, name string) string {
 	return name
 }
 
-// simPathOf returns the path of an open file or folder.
+// simPathOf returns the path of an open file or directory.
 func simPathOf(fd int) string {
 	link := "/proc/self/cwd\x00"
 	if fd != simCurrentFolder {
@@ -57,7 +58,7 @@ func simPathOf(fd int) string {
 
 func simString(p *byte) string { return string(unsafe.Slice(p, simLength(p))) }
 
-// simPathCall calls the kernel with an absolute path.
+// simPathCall makes a real system call with an absolute path.
 func simPathCall(trap uintptr, path string, a3, a4 uintptr) (uintptr, Errno) {
 	at := simCurrentFolder
 	path += "\x00"
@@ -70,7 +71,7 @@ func simExists(path string) bool {
 	return err == 0
 }
 
-// simKeep keeps a regular file open that is about to lose its name.
+// simKeep opens a regular file that is about to be unlinked, so that it can be restored.
 func simKeep(path string) int {
 	var st Stat_t
 	const noFollow = 0x100
@@ -85,7 +86,7 @@ func simKeep(path string) int {
 	return int(fd)
 }
 
-// simChangeNames is called for mkdirat, unlinkat and renameat.
+// simChangeNames implements mkdirat, unlinkat and renameat.
 func simChangeNames(trap uintptr, folder int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
@@ -133,7 +134,7 @@ func simChangeNames(trap uintptr, folder int, name *byte, a3 uintptr, newName *b
 	return n, 0
 }
 
-// simLink is called for linkat and symlinkat. A loss of power takes the new name back as it does that of a new file.
+// simLink implements linkat and symlinkat. A power loss undoes a link like the creation of a file.
 func simLink(trap, folder uintptr, old *byte, newFolder int, name *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
@@ -152,7 +153,7 @@ func simLink(trap, folder uintptr, old *byte, newFolder int, name *byte, flags u
 	return 0, err
 }
 
-// simWriteNames says that the first n changes are on the disk.
+// simWriteNames marks the first n directory changes as durable.
 func simWriteNames(n int) {
 	if n <= 0 {
 		return
@@ -175,8 +176,8 @@ func (c *simNameChange) written() {
 	}
 }
 
-// simLoseNames takes the last changes back, as many as chance wants. It returns how many those were, and when the journal
-// was written.
+// simLoseNames selects a random suffix of the directory changes to lose. It returns their number
+// and the time of the last journal commit.
 func simLoseNames() (lost int, journal int64) {
 	journal = simNow() - simNamesWritten
 	for len(simNames) > 0 && simNames[0].at < simNow()-simNamesWritten {
@@ -190,7 +191,7 @@ func simLoseNames() (lost int, journal int64) {
 	return lost, journal
 }
 
-// undo is called when the contents of files are as the disk has them.
+// undo reverts a directory change. File contents must already have been reverted.
 func (c *simNameChange) undo() {
 	switch {
 	case c.call == SYS_OPENAT:
@@ -209,7 +210,7 @@ func (c *simNameChange) undo() {
 	}
 }
 
-// simRestoreFile gives a file that has lost its name a new one, which takes a copy.
+// simRestoreFile restores an unlinked file by copying it.
 func simRestoreFile(path string, fd int) {
 	var st Stat_t
 	if fd < 0 {

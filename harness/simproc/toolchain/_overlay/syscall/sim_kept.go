@@ -2,16 +2,18 @@ package syscall
 
 import "unsafe"
 
-// The page cache outlives a process: what it wrote and didn't sync can still be lost with the power. So what is needed to
-// take that back goes to the node's next process, by a file. Names count as written.
+// The page cache outlives a process, so its unsynced writes can still be lost in a later power
+// failure. The undo state is therefore passed to the node's next process through a file. Directory
+// changes are considered durable.
 
-// simKeptFile is that file.
+// simKeptFile is the path of the file with the undo state.
 var simKeptFile string
 
-// simEnds is the timer in a process's last report: what it prints after that is read when it has ended.
+// simEnds is the timer value in a process's last report. Any later output is read after the process
+// exits.
 const simEnds = 1
 
-// simEnd is called when the process is about to end, however that comes. What it has sent still goes out.
+// simEnd is called before the process exits for any reason. Pending packets are still sent.
 func simEnd() {
 	simHold(true)
 	simKeepUnsynced()
@@ -38,7 +40,8 @@ func simKeepUnsynced() {
 	}
 }
 
-// keep writes down a file, unless it has no name any more. Its time shows whether it has changed since.
+// keep serializes a file's undo state, unless the file is unlinked. Its modification time detects
+// later changes.
 func (f *simFile) keep(out []byte) []byte {
 	var st Stat_t
 	f.drop(f.writtenBack())
@@ -63,7 +66,7 @@ func (f *simFile) keep(out []byte) []byte {
 	return out
 }
 
-// simAppend appends a text and numbers.
+// simAppend serializes a string and integers.
 func simAppend(out []byte, text string, numbers ...int64) []byte {
 	var b [8]byte
 	for _, n := range append(numbers, int64(len(text))) {
@@ -73,7 +76,7 @@ func simAppend(out []byte, text string, numbers ...int64) []byte {
 	return append(out, text...)
 }
 
-// simTake is the opposite of simAppend.
+// simTake is the inverse of simAppend.
 func simTake(in *[]byte, numbers ...*int64) []byte {
 	var size int64
 	for _, n := range append(numbers, &size) {
@@ -85,7 +88,7 @@ func simTake(in *[]byte, numbers ...*int64) []byte {
 	return text
 }
 
-// simRemind takes over what the node's last process has kept.
+// simRemind loads the undo state of the node's previous process.
 func simRemind() {
 	fd, err := simPathCall(SYS_OPENAT, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {

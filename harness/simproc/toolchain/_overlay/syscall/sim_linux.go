@@ -1,5 +1,6 @@
-// Package syscall gets a small kernel for simulated processes: sockets, pipes, a disk that can lose its power, and a
-// machine that is always the same. All calls of the program to the kernel come through simSyscall.
+// Package syscall is patched with a small kernel for simulated processes: sockets, pipes, a disk
+// that can lose power, and fixed machine properties. All of the program's system calls go through
+// simSyscall.
 package syscall
 
 import "unsafe"
@@ -30,11 +31,11 @@ var simOn = simStarted()
 // SimIP is the address of the simulated machine.
 var SimIP [4]byte
 
-// SimSignal tells the program of a signal, if it wants to know.
+// SimSignal delivers a signal and reports whether the program handles it.
 var SimSignal func(int) bool
 
-// simSyscall is called in place of the kernel. It must not let the stack grow while an argument is a pointer that looks
-// like a number; functions that it calls get a pointer, which moves with the stack.
+// simSyscall replaces the kernel. It must not grow the stack while pointer arguments are held as
+// uintptr. The functions that it calls receive real pointers, which move with the stack.
 //
 //go:nosplit
 //go:norace
@@ -102,11 +103,11 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 	if err != 0 {
 		r1 = ^uintptr(0)
 	}
-	return r1, a3, err // the kernel leaves that register as it is, and some look at it
+	return r1, a3, err // the kernel preserves this register, and some callers read it
 }
 
-// simNewForm returns what Go calls for changes of folders in place of the calls that C has, also when it was translated to
-// Go, as SQLite.
+// simNewForm converts the legacy file system calls of C to the forms that Go uses. C code
+// translated to Go, such as SQLite, makes them too.
 //
 //go:nosplit
 //go:norace
@@ -135,7 +136,8 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 	return trap, a1, a2, a3, a4, a5
 }
 
-// simKernel calls the real kernel. The runtime isn't told, as no other goroutine could run meanwhile.
+// simKernel makes a real system call. It does not notify the runtime, since no other goroutine
+// could run meanwhile.
 //
 //go:nosplit
 //go:norace
@@ -143,18 +145,18 @@ func simKernel(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno)
 	return RawSyscall6(trap, a1, a2, a3, a4, a5, a6)
 }
 
-// Calls that the package has no names for.
+// System call numbers and constants that package syscall lacks.
 const (
 	simSyncfs        = 306
 	simGetrandom     = 318
 	simRenameat2     = 316
 	simCopyFileRange = 326
 	simPwritev2      = 328
-	simStatx         = 332  // from here on there are no calls: Linux 4.10 has none either
+	simStatx         = 332  // this and later calls are missing, as in Linux 4.10
 	simCurrentFolder = -100 // AT_FDCWD
 )
 
-// simChanceDevice is the kind of descriptor that /dev/urandom has.
+// simChanceDevice is the descriptor kind of /dev/urandom.
 const simChanceDevice = -1
 
 func simDrawBytes(p unsafe.Pointer, n int) uintptr {
@@ -164,7 +166,7 @@ func simDrawBytes(p unsafe.Pointer, n int) uintptr {
 	return uintptr(n)
 }
 
-// simOther has calls that ask for the real machine, and those that are not simulated.
+// simOther handles the system calls that query the machine or are unsupported.
 //
 //go:nosplit
 //go:norace
@@ -175,7 +177,7 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	}
 	switch trap {
 	case SYS_SENDFILE, SYS_SPLICE, SYS_TEE, simCopyFileRange:
-		return failed, 0, EINVAL // programs then read and write
+		return failed, 0, EINVAL // programs fall back to read and write
 	case SYS_LSEEK:
 		simMoved(int(a1))
 	case SYS_INOTIFY_INIT, SYS_INOTIFY_INIT1, SYS_IO_SETUP, SYS_TIMERFD_CREATE:
@@ -186,7 +188,7 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 			return failed, 0, EOPNOTSUPP // as on ext4
 		}
 	case SYS_SYNC_FILE_RANGE:
-		return 0, 0, 0 // it promises nothing
+		return 0, 0, 0 // it guarantees no durability
 	case SYS_PWRITEV, simPwritev2, SYS_VMSPLICE:
 		simFatal("writing by pwritev or vmsplice")
 	case SYS_KILL, SYS_TGKILL, SYS_TKILL:
@@ -222,7 +224,7 @@ func simOther(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno) 
 	return r1, r2, err
 }
 
-// simDescribeMachine replaces what the kernel says of the real machine.
+// simDescribeMachine replaces the kernel's information about the real machine with fixed values.
 //
 //go:nosplit
 //go:norace
@@ -258,10 +260,10 @@ func simClock(id uintptr) int64 {
 	if id == realtime || id == realtimeCoarse {
 		return simWallNow()
 	}
-	return simNow() - 1_799_999_000e9 // since the machine was started
+	return simNow() - 1_799_999_000e9 // time since boot
 }
 
-// simTimeOfDay is the answer of gettimeofday, which calls simGetTimeOfDay first.
+// simTimeOfDay is the result of gettimeofday, which calls simGetTimeOfDay first.
 var simTimeOfDay Timeval
 
 //go:nosplit
@@ -270,7 +272,7 @@ func simGetTimeOfDay() {
 	simTimeOfDay = Timeval{Sec: now / 1e9, Usec: now % 1e9 / 1000}
 }
 
-// simKill never reaches the kernel: the process believes that it has number 1.
+// simKill implements kill without the real kernel, because the process appears to have PID 1.
 func simKill(pid, signal int, whole bool) Errno {
 	if pid != 1 && pid != 0 && whole {
 		return ESRCH

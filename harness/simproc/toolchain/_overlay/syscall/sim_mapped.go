@@ -1,7 +1,7 @@
 package syscall
 
-// A program changes a file that it has mapped without any call of the kernel. So what is there is remembered when it is
-// mapped, at each sync, and as often as the kernel looks for pages that it should write.
+// A program can modify a mapped file without a system call. The content is therefore saved when the
+// file is mapped, at each sync, and at each writeback interval.
 
 type simMapping struct {
 	address, size uintptr
@@ -11,11 +11,11 @@ type simMapping struct {
 
 var (
 	simMappings []simMapping
-	// simMappedSeen is when all of them were remembered.
+	// simMappedSeen is when all mappings were last saved.
 	simMappedSeen int64
 )
 
-// simMap maps memory, or a file, which the program may write then.
+// simMap implements mmap and tracks shared, writable file mappings.
 func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uintptr, Errno) {
 	at, _, err := simKernel(SYS_MMAP, address, size, protection, flags, uintptr(fd), uintptr(offset))
 	written := protection&PROT_WRITE != 0 && flags&MAP_SHARED != 0
@@ -29,7 +29,7 @@ func simMap(address, size, protection, flags uintptr, fd int, offset int64) (uin
 	return at, err
 }
 
-// simMappingAt returns the index of the mapping that has an address, or -1.
+// simMappingAt returns the index of the mapping that contains an address, or -1.
 func simMappingAt(address uintptr) int {
 	for i := range simMappings {
 		if address-simMappings[i].address < simMappings[i].size {
@@ -72,7 +72,7 @@ func simSyncMapped(address, size, flags uintptr) (uintptr, Errno) {
 	return n, err
 }
 
-// simWatchMapped is called between turns.
+// simWatchMapped periodically saves the mapped files. It is called between turns.
 func simWatchMapped() {
 	if len(simMappings) == 0 || simNow()-simMappedSeen < simNamesWritten {
 		return
@@ -85,7 +85,7 @@ func simWatchMapped() {
 	}
 }
 
-// rememberMapped remembers the mapped parts of a file as if they were about to be written.
+// rememberMapped saves the mapped ranges of a file as if they were about to be written.
 func (f *simFile) rememberMapped() {
 	seen := false
 	for i := range simMappings {

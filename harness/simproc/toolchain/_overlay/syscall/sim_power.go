@@ -2,7 +2,7 @@ package syscall
 
 import "unsafe"
 
-// simCrash ends the process as a loss of power does. It reports how many writes were lost.
+// simCrash simulates a power loss, reports the number of lost writes and exits.
 func simCrash() {
 	simHold(true)
 	if path := simUnknownFile(); path != "" {
@@ -24,11 +24,11 @@ func simCrash() {
 }
 
 const (
-	simFirstDescriptor = 6 // those before are for the scheduler and for what is printed
+	simFirstDescriptor = 6 // lower ones are for the scheduler and for output
 	simDescriptorsMost = 1 << 10
 )
 
-// simUnknownFile returns the path of a file that can be written and was opened past the simulation, or "".
+// simUnknownFile returns the path of a writable file that was opened outside the simulation, or "".
 func simUnknownFile() string {
 	for fd := simFirstDescriptor; fd < simDescriptorsMost; fd++ {
 		flags, _, err := simKernel(SYS_FCNTL, uintptr(fd), F_GETFL, 0, 0, 0, 0)
@@ -44,7 +44,7 @@ func simUnknownFile() string {
 	return ""
 }
 
-// writtenBack is how many changes are on the disk because time has passed.
+// writtenBack returns the number of changes that are old enough to have been written back.
 func (f *simFile) writtenBack() int {
 	n := f.journaled(simNow() - simNamesWritten)
 	for n < len(f.changes) && f.changes[n].at < simNow()-simWrittenBack {
@@ -53,9 +53,9 @@ func (f *simFile) writtenBack() int {
 	return n
 }
 
-// crash takes changes back, the last one first. A file grows in the order in which it was written: ext4 never shows
-// blocks that a file got and that were not written. In one that has kept its size, pages are written in any order, each as
-// it was at some time.
+// crash undoes a random part of the changes, newest first. A file grows in write order, because
+// ext4 never exposes allocated but unwritten blocks. If the size is unchanged, pages may be written
+// in any order, each in some past state.
 func (f *simFile) crash() (lost int) {
 	most := uint64(len(f.changes) + 1)
 	inOrder := int(simDraw() % most)
@@ -88,7 +88,7 @@ func (f *simFile) crash() (lost int) {
 	return lost + f.loseLost()
 }
 
-// undo takes back a change, but for the pages on which it is kept.
+// undo reverts a change, except on the pages where it is kept.
 func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 	if c.size >= 0 && !kept(0) {
 		simKernel(SYS_FTRUNCATE, uintptr(f.fd), uintptr(c.size), 0, 0, 0, 0)
@@ -106,7 +106,7 @@ func (f *simFile) undo(c *simChange, kept func(page int64) bool) (undone bool) {
 	return undone
 }
 
-// loseLost puts pages back whose syncs have failed.
+// loseLost reverts the pages whose syncs failed.
 func (f *simFile) loseLost() int {
 	for _, l := range f.lost {
 		if start := l.number * simPage; start < f.size {
@@ -116,7 +116,7 @@ func (f *simFile) loseLost() int {
 	return len(f.lost)
 }
 
-// restore writes what was there before a change. The bytes are all on one page.
+// restore writes back the bytes that a change overwrote. The range must be within one page.
 func (f *simFile) restore(c *simChange, from, to int64) {
 	var page [simPage]byte
 	if from < c.offset+int64(len(c.old)) {

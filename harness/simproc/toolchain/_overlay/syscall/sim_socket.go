@@ -12,17 +12,17 @@ func (a simAddress) local() bool {
 	return a.path != "" || a.ip[0] == 127 || a.ip == SimIP || a.ip == [4]byte{}
 }
 
-// simSocket is a socket or an end of a pipe. Its descriptors are real ones of the same kind that are never connected, so
-// that their options and flags work.
+// simSocket is a socket or one end of a pipe. Its descriptors are real but unconnected, so that
+// socket options and flags work.
 type simSocket struct {
 	domain, kind int
 	fds          []int
 	self, peer   simAddress
 	bound        bool
 	listening    bool
-	accepted     []*simSocket // by the kernel, and not yet by the program
-	failure      Errno        // what the next call is told
-	blocks       bool         // calls wait until they can be answered
+	accepted     []*simSocket // connections waiting for accept
+	failure      Errno        // pending error for the next call
+	blocks       bool         // blocking mode
 	simStream
 	grams []simDatagram
 }
@@ -33,7 +33,8 @@ var (
 	simLastPort = 32768
 )
 
-// simLocalDelay is how many ns it takes to talk within the machine: whoever asks until time passes must end.
+// simLocalDelay is the latency of local connections in ns. It must be positive so that polling
+// loops advance time.
 const simLocalDelay = 10_000
 
 //go:linkname simPollable runtime.simPollable
@@ -49,7 +50,7 @@ func simSocketOf(fd int) *simSocket {
 	return nil
 }
 
-// describe gives a socket a descriptor.
+// describe attaches a descriptor to the socket.
 func (s *simSocket) describe(fd int) {
 	for len(simFDs) <= fd {
 		simFDs = append(simFDs, nil)
@@ -59,7 +60,7 @@ func (s *simSocket) describe(fd int) {
 	simPollable(fd, true)
 }
 
-// ready wakes up who waits to read ('r') or to write ('w').
+// ready wakes the goroutines that wait to read ('r') or write ('w').
 func (s *simSocket) ready(mode int32) {
 	for _, fd := range s.fds {
 		simReady(fd, mode)
@@ -106,7 +107,7 @@ func (s *simSocket) close() {
 	s.closeStream()
 }
 
-// simSocketCall has all calls that make or ask sockets.
+// simSocketCall handles the system calls that create or use sockets.
 //
 //go:nosplit
 //go:norace
@@ -176,7 +177,7 @@ func simSocketCall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Er
 	return r1, 0, err
 }
 
-// simCopies says whether a call makes one more descriptor for what another one is for.
+// simCopies reports whether a system call duplicates a descriptor.
 //
 //go:nosplit
 func simCopies(trap, command uintptr) bool {
@@ -200,7 +201,7 @@ func simNewSocket(domain, kind, protocol int) (uintptr, Errno) {
 }
 
 func simNewPipe(fds *[2]int32, flags uintptr) Errno {
-	var own [2]int32 // the caller's may be on a stack that moves
+	var own [2]int32 // the caller's array may be on a moving stack
 	if _, _, err := simKernel(SYS_PIPE2, uintptr(unsafe.Pointer(&own)), flags, 0, 0, 0, 0); err != 0 {
 		return err
 	}
@@ -219,7 +220,7 @@ func simBind(fd int, p unsafe.Pointer, size int) Errno {
 	if !at.local() {
 		return EADDRNOTAVAIL
 	}
-	if at.path != "" { // so that the file is there
+	if at.path != "" { // create the socket file
 		if _, _, err := simKernel(SYS_BIND, uintptr(fd), uintptr(p), uintptr(size), 0, 0, 0); err != 0 {
 			return err
 		}
@@ -255,7 +256,7 @@ func simFreePort() int {
 	}
 }
 
-// simBoundTo finds who gets what comes to an address of this machine.
+// simBoundTo returns the socket that is bound to a local address, or nil.
 func simBoundTo(kind int, to simAddress) *simSocket {
 	for i := len(simBound) - 1; i >= 0; i-- {
 		s := simBound[i]
@@ -339,7 +340,7 @@ func simWriteAddress(domain int, a simAddress, p unsafe.Pointer, size *uint32) {
 	}
 }
 
-// await returns when a call can be answered, or at once if the descriptor doesn't block.
+// await blocks until ready returns true. For a nonblocking descriptor, it returns EAGAIN instead.
 func (s *simSocket) await(mode int32, ready func() bool) Errno {
 	for delay := int64(1000); !ready(); delay = min(2*delay, 10e6) {
 		if !s.blocks {

@@ -2,34 +2,34 @@ package syscall
 
 import "unsafe"
 
-// simStream is what a socket has to carry bytes in order: over packets, or to its mate on the same machine.
+// simStream is the state of an ordered byte stream, carried by packets or directly to a local peer.
 type simStream struct {
-	id      uint64 // of the connection; 0 within the machine
+	id      uint64 // connection ID; 0 if local
 	side    byte
 	mate    *simSocket
-	in      []byte // what has come
-	read    int    // of in
-	up      bool   // it is connected
+	in      []byte // received data
+	read    int    // read offset within in
+	up      bool   // connected
 	broken  bool
-	inDone  bool // the other end writes nothing more
+	inDone  bool // the peer has finished writing
 	outDone bool
-	resets  bool // when it is closed
+	resets  bool // close sends a reset
 
-	sent, confirmed uint64 // written here, and of that read at the other end
-	taken, told     uint64 // read here, and of that told to the other end
+	sent, confirmed uint64 // bytes written, and those that the peer has read
+	taken, told     uint64 // bytes read, and those reported to the peer
 }
 
-// simWindowSize bounds what is on its way, as the buffers of both ends do.
+// simWindowSize bounds the bytes in flight, like the buffers of both endpoints.
 const simWindowSize = 1 << 20
 
 var (
-	simConnections uint64 // the last one's number
+	simConnections uint64 // number of the latest connection
 	simConnected   = map[uint64]*simSocket{}
 )
 
 func (s *simSocket) key() uint64 { return s.id<<1 | uint64(s.side) }
 
-// simOpenConnections are all to other machines, in the order of their descriptors.
+// simOpenConnections returns the connections to other machines, in descriptor order.
 func simOpenConnections() []*simSocket {
 	var all []*simSocket
 	for fd, s := range simFDs {
@@ -47,7 +47,7 @@ func simOpenConnections() []*simSocket {
 	return all
 }
 
-// simPair makes two sockets that are connected with each other.
+// simPair returns a pair of connected sockets.
 func simPair(domain int) (a, b *simSocket) {
 	a, b = &simSocket{domain: domain, kind: SOCK_STREAM}, &simSocket{domain: domain, kind: SOCK_STREAM}
 	a.mate, b.mate, a.up, b.up = b, a, true, true
@@ -226,7 +226,8 @@ func (s *simSocket) shutdown(how int) Errno {
 	return 0
 }
 
-// closeStream resets the connection if something was not read, as TCP does, or if the program wants that (SO_LINGER).
+// closeStream closes a stream. As in TCP, it resets the connection if data is unread or SO_LINGER
+// requests it.
 func (s *simSocket) closeStream() {
 	if s.id != 0 {
 		delete(simConnected, s.key())
@@ -236,7 +237,7 @@ func (s *simSocket) closeStream() {
 		return
 	}
 	if s.shutdown(SHUT_WR); s.mate != nil {
-		s.mate.broken = true // who writes to it gets EPIPE, but may read what has come
+		s.mate.broken = true // writes get EPIPE, but buffered data stays readable
 		s.mate.ready('w')
 	}
 }
@@ -271,7 +272,7 @@ func simStreamArrives(p simPacket) {
 	}
 	switch p[4] {
 	case simAck:
-		if s.broken { // by the end of the process that was there before
+		if s.broken { // reset when the peer's previous process exited
 			simSend(simReset, side^1, id, p.address(), 0, nil)
 			return
 		}
@@ -309,7 +310,7 @@ func simSynArrives(p simPacket) {
 	simSend(simAck, 0, s.id, from, 0, nil)
 }
 
-// simVector is readv or writev.
+// simVector implements readv and writev.
 func simVector(fd int, p unsafe.Pointer, parts int, write bool) (uintptr, Errno) {
 	total := uintptr(0)
 	for _, part := range unsafe.Slice((*Iovec)(p), parts) {

@@ -2,11 +2,12 @@ package syscall
 
 import "unsafe"
 
-// simSync writes a file. If only its data is asked for, and it has no other size, names are not written.
+// simSync syncs a file. If onlyData is set and the size is unchanged, it does not commit directory
+// changes.
 func simSync(fd int, onlyData bool) Errno {
 	simHold(true)
 	f := simDescribed(fd).file
-	if f == nil { // opened to read, which is enough to sync
+	if f == nil { // a read-only descriptor can sync too
 		f = simRemember(fd)
 	}
 	simHold(false)
@@ -21,7 +22,7 @@ func simSync(fd int, onlyData bool) Errno {
 	return err
 }
 
-// simSyncAll writes all files.
+// simSyncAll syncs all files.
 func simSyncAll() (err Errno) {
 	names := simNamesGone + len(simNames)
 	for _, f := range append([]*simFile(nil), simWritten...) {
@@ -33,7 +34,8 @@ func simSyncAll() (err Errno) {
 	return err
 }
 
-// simDiskSyncs takes the time of a sync: 0.1 to 13 ms on a healthy disk.
+// simDiskSyncs waits for the duration of a sync, which is 0.1 to 13 ms on a healthy disk, and
+// applies disk faults.
 func simDiskSyncs() Errno {
 	simSleep(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
 	for simDisk.trouble&simSyncsHang != 0 {
@@ -53,7 +55,7 @@ func (f *simFile) sync(onlyData bool) Errno {
 	}
 	f.uses++
 	simHold(true)
-	f.rememberMapped() // what is written from now on may come too late
+	f.rememberMapped() // later stores may miss this sync
 	simHold(false)
 	err := simDiskSyncs()
 	simHold(true)
@@ -69,7 +71,7 @@ func (f *simFile) sync(onlyData bool) Errno {
 	return err
 }
 
-// simCommit writes the journal: changes of names up to a number, and with them files that got shorter.
+// simCommit commits the journal: the directory changes up to the given number, and all truncations.
 func simCommit(names int) {
 	simWriteNames(names - simNamesGone)
 	for i := len(simWritten) - 1; i >= 0; i-- {
@@ -79,9 +81,10 @@ func simCommit(names int) {
 	}
 }
 
-// journaled is how many changes are on the disk if the journal was written at some time: up to the last one that made the
-// file shorter, and the first ones if they only made it longer. What a program writes after it has emptied a file comes
-// before the journal, so that files that are replaced in this way are not found empty.
+// journaled returns the number of changes that are durable if the journal was committed at the
+// given time: all up to the last truncation, and any leading ones that only extend the file. Writes
+// after a truncation to zero precede the commit, so that a file that is replaced this way is not
+// found empty.
 func (f *simFile) journaled(at int64) (n int) {
 	if !f.resized {
 		return 0
@@ -101,10 +104,10 @@ func (f *simFile) journaled(at int64) (n int) {
 
 func (c *simChange) empties() bool { return c.cut && c.offset == 0 }
 
-// grows says that the file got longer without a write, as by ftruncate.
+// grows reports whether the change extended the file without writing, as ftruncate does.
 func (c *simChange) grows() bool { return c.size >= 0 && c.end == c.offset }
 
-// lose is called when a sync of the first n changes has failed. The file stays as long as it is.
+// lose records that a sync of the first n changes failed. The file keeps its size.
 func (f *simFile) lose(n int) {
 	if n <= 0 {
 		return
@@ -132,7 +135,7 @@ func (f *simFile) isLost(page int64) bool {
 	return false
 }
 
-// written returns what the disk has of a page.
+// written returns the durable content of a page.
 func (f *simFile) written(page int64) []byte {
 	b, start := make([]byte, simPage), page*simPage
 	simKernel(SYS_PREAD64, uintptr(f.fd), uintptr(unsafe.Pointer(&b[0])), simPage, uintptr(start), 0, 0)
@@ -150,7 +153,7 @@ func (f *simFile) written(page int64) []byte {
 	return b
 }
 
-// rewritten is called when a change is on the disk, with all of its pages.
+// rewritten removes the pages of a durable change from the lost pages.
 func (f *simFile) rewritten(c *simChange) {
 	left := f.lost[:0]
 	for _, l := range f.lost {

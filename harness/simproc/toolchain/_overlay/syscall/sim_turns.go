@@ -26,24 +26,24 @@ func simSetAhead(ns int64)
 //go:linkname simSetChance runtime.simSetChance
 func simSetChance(state uint64)
 
-// Kinds of packets.
+// Packet kinds.
 const (
-	simSyn      = 'S' // port: where to, port2: from
+	simSyn      = 'S' // port: destination, port2: source
 	simAck      = 'K'
 	simReset    = 'R'
 	simData     = 'D'
-	simWindow   = 'W' // data: [8] how much was read in all
-	simFin      = 'F' // nothing more is written
+	simWindow   = 'W' // data: [8] total bytes read
+	simFin      = 'F' // end of stream
 	simGone     = 'Z' // all connections with this address are reset
-	simGram     = 'U' // a datagram; port: where to, port2: from
-	simPower    = 'P' // the power goes
-	simKilled   = 'Q' // the process ends as by SIGKILL
-	simLost     = 'L' // the answer to it; data: [8] writes that were lost
+	simGram     = 'U' // datagram; port: destination, port2: source
+	simPower    = 'P' // power loss
+	simKilled   = 'Q' // exit as on SIGKILL
+	simLost     = 'L' // response to a power loss; data: [8] lost writes
 	simSignaled = 'T' // port: a signal
-	simJumps    = 'J' // the process was stopped until now
-	simAhead    = 'C' // data: [8] how far the wall clock is ahead
-	simDiskIs   = 'I' // data: [8] ns that a sync takes longer, [1] flags
-	simChanceIs = 'X' // data: [8] from which all chance follows from now on
+	simJumps    = 'J' // the process was paused until now
+	simAhead    = 'C' // data: [8] wall clock offset
+	simDiskIs   = 'I' // data: [8] extra sync latency in ns, [1] flags
+	simChanceIs = 'X' // data: [8] new random seed
 )
 
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
@@ -63,7 +63,8 @@ func simPut64(b []byte, v uint64) { *(*uint64)(unsafe.Pointer(&b[:8][0])) = v }
 
 func simGet64(b []byte) uint64 { return *(*uint64)(unsafe.Pointer(&b[:8][0])) }
 
-// simOut is the next report: room for its header, and what was sent since the last one.
+// simOut is the next report: space for its header, followed by the packets sent since the last
+// report.
 var simOut = make([]byte, simReportHeader, 1<<12)
 
 const (
@@ -87,7 +88,8 @@ func init() {
 	if !simOn {
 		return
 	}
-	for fd := simFirstDescriptor; fd < simDescriptorsMost; fd++ { // what the scheduler itself has inherited
+	for fd := simFirstDescriptor; fd < simDescriptorsMost; fd++ {
+		// close descriptors leaked by the scheduler
 		simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 	}
 	ip, _ := Getenv("SIM_IP")
@@ -100,7 +102,7 @@ func init() {
 		}
 	}
 	life, _ := Getenv("SIM_LIFE")
-	simConnections = uint64(simAtoi(life)) << 32 // those of two lives have different numbers
+	simConnections = uint64(simAtoi(life)) << 32 // unique across incarnations
 	simHosts, _ = Getenv("SIM_HOSTS")
 	ahead, _ := Getenv("SIM_AHEAD")
 	simSetAhead(simAtoi(ahead))
@@ -127,8 +129,8 @@ func simAtoi(s string) (n int64) {
 	return n
 }
 
-// simDrive takes turns. A report is [8]next timer, [8]length, [8]chance (which shows where two runs part), packets; a
-// turn is [8]until, [8]length, packets.
+// simDrive is the driver's loop, which executes turns. A report is [8]next timer, [8]length,
+// [8]random draw (to detect divergence), packets. A turn is [8]until, [8]length, packets.
 func simDrive() {
 	simDrives()
 	in := make([]byte, 1<<14)
@@ -169,7 +171,8 @@ func simReport(next int64) {
 	simOut = simOut[:simReportHeader]
 }
 
-// simReceive reads a turn, most often with one call. Nothing follows it before it was answered.
+// simReceive reads a turn, usually with one system call. No data follows until the turn's report is
+// sent.
 func simReceive(b []byte) []byte {
 	b = b[:cap(b)]
 	for got, size := 0, simTurnHeader; got < size; {

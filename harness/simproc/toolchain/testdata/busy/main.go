@@ -1,4 +1,5 @@
-// Busy uses much of what could differ from run to run: maps, selects, timers, locks, chance, memory, HTTP and files.
+// Busy exercises likely sources of nondeterminism: maps, selects, timers, locks, randomness,
+// allocation, HTTP and files.
 package main
 
 import (
@@ -36,7 +37,7 @@ func main() {
 				var all map[string]int
 				check(json.NewDecoder(response.Body).Decode(&all))
 				check(response.Body.Close())
-				for path := range all { // any
+				for path := range all { // pick an arbitrary key
 					results <- fmt.Sprint(client, path)
 					break
 				}
@@ -60,7 +61,7 @@ func main() {
 	}
 }
 
-// churn has many files open, and always other ones.
+// churn keeps many files open and constantly replaces them.
 func churn() {
 	var files [30]*os.File
 	for i := range 1000 {

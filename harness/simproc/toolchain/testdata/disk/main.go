@@ -1,4 +1,4 @@
-// Disk leaves files in all states between written and synced, and waits for the power to go.
+// Disk leaves files in every state between written and synced, and waits for a power loss.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Echo serves and asks over TCP, and says how long that and an hour of sleep took.
+// Echo exchanges a message over TCP, sleeps for an hour and prints the elapsed time.
 package main
 
 import (

@@ -1,4 +1,4 @@
-// Machine prints what a program sees of the machine that it runs on, and tries its kinds of connections.
+// Machine prints a program's view of its machine and exercises each kind of connection.
 package main
 
 import (
@@ -61,7 +61,7 @@ func main() {
 	fmt.Println("calls of C:", names, process, slept)
 }
 
-// callsOfC makes calls of the kernel that only C has, and so SQLite that was translated to Go.
+// callsOfC makes legacy system calls that only C code uses, including SQLite translated to Go.
 func callsOfC() (names []string, process uintptr, slept time.Duration) {
 	path := func(name string) uintptr {
 		p, err := syscall.BytePtrFromString(name)
@@ -90,7 +90,7 @@ func callsOfC() (names []string, process uintptr, slept time.Duration) {
 	return names, call(syscall.SYS_GETPID, 0, 0, 0, 0), time.Since(started).Round(time.Minute)
 }
 
-// talk answers what one side of a connection has written to the other.
+// talk returns the message that one side of a connection sent to the other.
 func talk(network, address string) string {
 	listener, err := net.Listen(network, address)
 	check(err)
@@ -107,7 +107,7 @@ func talk(network, address string) string {
 	return word
 }
 
-// pressure writes to somebody who doesn't read.
+// pressure writes to a peer that does not read.
 func pressure() (timeout bool, mebibytes int) {
 	listener, err := net.Listen("tcp", ":82")
 	check(err)
@@ -118,7 +118,7 @@ func pressure() (timeout bool, mebibytes int) {
 	return errors.Is(err, os.ErrDeadlineExceeded), n >> 20
 }
 
-// reset says what a client hears when the server wants no lingering.
+// reset returns the error that a client sees when the server closes with a zero linger time.
 func reset() error {
 	listener, err := net.Listen("tcp", "localhost:84")
 	check(err)

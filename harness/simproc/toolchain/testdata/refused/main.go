@@ -1,4 +1,4 @@
-// Refused asks for what is not simulated, as its argument says.
+// Refused uses the unsupported feature that its argument names.
 package main
 
 import (

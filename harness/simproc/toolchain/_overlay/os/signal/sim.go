@@ -1,4 +1,5 @@
-// Package signal gets signals from the scheduler of the simulation. Those of the kernel would come at any time.
+// Package signal is patched to receive signals from the simulation's scheduler, because kernel
+// signals arrive at nondeterministic times.
 package signal
 
 import (
@@ -15,7 +16,8 @@ func init() {
 	syscall.SimSignal = simSignal
 }
 
-// simSignal is called when the scheduler sends a signal. It says whether the program wants to know of it.
+// simSignal is called when the scheduler sends a signal. It reports whether the program handles the
+// signal.
 func simSignal(n int) bool {
 	handlers.Lock()
 	wanted := handlers.ref[n] > 0
