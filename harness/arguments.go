@@ -55,7 +55,7 @@ func flagError(fs *flag.FlagSet, err error) error {
 	if name, ok := strings.CutPrefix(text, undefinedFlag); ok {
 		var allowed []string
 		fs.VisitAll(func(f *flag.Flag) { allowed = append(allowed, "-"+f.Name) })
-		return fmt.Errorf("unknown flag %s: allowed are %s", name, strings.Join(allowed, " "))
+		return fmt.Errorf("unknown flag %s (valid: %s)", name, strings.Join(allowed, " "))
 	}
 	return errors.New(wrongValue.ReplaceAllString(text, "-$2=$1: "))
 }
@@ -89,7 +89,7 @@ func Number[T int | uint64](to *T, lo, hi uint64) func(string) error {
 	return func(text string) error {
 		n, err := strconv.ParseUint(text, 10, 64)
 		if err != nil || n < lo || n > hi {
-			return fmt.Errorf("want a whole number from %d to %d", lo, hi)
+			return fmt.Errorf("want an integer from %d to %d", lo, hi)
 		}
 		*to = T(n)
 		return nil

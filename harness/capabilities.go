@@ -27,10 +27,10 @@ func checkPowers(s System) error {
 			switch {
 			case !have.IsValid():
 			case have.Type() != want.Type:
-				return fmt.Errorf("%v has %s, a %v, but nemesis.%s wants a %v: rename it, or give it that form",
+				return fmt.Errorf("%v: method %s has type %v, but nemesis.%s requires %v; rename it or change its signature",
 					is, want.Name, have.Type(), power.Name(), want.Type)
 			case power.NumMethod() > 1:
-				return fmt.Errorf("%v has %s, but not all of nemesis.%s: see go doc %s %s",
+				return fmt.Errorf("%v has %s but does not fully implement nemesis.%s; see go doc %s %s",
 					is, want.Name, power.Name(), power.PkgPath(), power.Name())
 			}
 		}

@@ -24,10 +24,10 @@ func (halfMember) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
 func TestPowersOfAnotherForm(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: numbersLeader{}})
-	require.EqualError(t, err, "harness_test.numbersLeader has Leader, a func() uint64, but nemesis.Leaders wants a "+
-		"func() world.NodeID: rename it, or give it that form")
+	require.EqualError(t, err, "harness_test.numbersLeader: method Leader has type func() uint64, but nemesis.Leaders requires "+
+		"func() world.NodeID; rename it or change its signature")
 	_, err = harness.Run(harness.Config{System: halfMember{}})
 	require.EqualError(t, err,
-		"harness_test.halfMember has AddPeer, but not all of nemesis.Members: see go doc "+
+		"harness_test.halfMember has AddPeer but does not fully implement nemesis.Members; see go doc "+
 			reflect.TypeFor[nemesis.Members]().PkgPath()+" Members")
 }

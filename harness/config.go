@@ -137,10 +137,10 @@ func (c Config) check() error {
 // checkSystem returns an error if the system cannot run in this process.
 func (c Config) checkSystem() error {
 	if c.System == nil {
-		return errors.New("a run needs a System")
+		return errors.New("invalid config: missing System")
 	}
 	if _, ownNodes := c.System.(nemesis.Target); c.Wall && !ownNodes {
-		return errors.New("a run in wall time needs a System that implements nemesis.Target")
+		return errors.New("invalid config: Wall requires a System that implements nemesis.Target")
 	}
 	return checkPowers(c.System)
 }

@@ -16,9 +16,9 @@ func TestConsoleOverwritesOnlyOnTerminals(t *testing.T) {
 	c := &Console{w: &out, terminal: true}
 	c.Status("long status")
 	c.Status("short")
-	c.Line("said %d", 1)
+	c.Line("line %d", 1)
 	c.Done()
-	require.Equal(t, "long status\r           \rshort\r     \rsaid 1\n", out.String())
+	require.Equal(t, "long status\r           \rshort\r     \rline 1\n", out.String())
 	out.Reset()
 	c = NewConsole(&out)
 	c.Status("not yet")

@@ -42,7 +42,7 @@ func RemoveRun(dir string) error {
 		return Usagef("directory %s cannot be used: %v; choose another -out", dir, err)
 	}
 	if len(entries) > 0 && !slices.ContainsFunc(entries, func(e fs.DirEntry) bool { return strings.HasPrefix(e.Name(), SummaryFile) }) {
-		return Usagef("directory %s exists and has no %s, so it is not replaced: move it, or choose another -out", dir, SummaryFile)
+		return Usagef("refusing to replace directory %s, which has no %s: move it or choose another -out", dir, SummaryFile)
 	}
 	for _, e := range entries {
 		if ext := filepath.Ext(e.Name()); slices.Contains(runFiles, e.Name()) || ext == ".log" || ext == partSuffix {
@@ -93,11 +93,11 @@ func ReadSummary(dir string) (*Summary, error) {
 	}
 	s := &Summary{}
 	if err := json.Unmarshal(text, s); err != nil {
-		return nil, Usagef("%s is damaged: %v", file, err)
+		return nil, Usagef("%s is corrupt: %v", file, err)
 	}
 	switch {
 	case !slices.Contains(Verdicts, s.Verdict):
-		return nil, Usagef("%s is damaged: verdict %q is none of %v", file, s.Verdict, Verdicts)
+		return nil, Usagef("%s is corrupt: unknown verdict %q (valid: %v)", file, s.Verdict, Verdicts)
 	case s.Config.Duration == 0:
 		return nil, Usagef("%s was written by another version of Ordeal; use that version to replay it", file)
 	}

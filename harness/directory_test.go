@@ -71,8 +71,8 @@ func TestOnlyDirectoriesOfRunsAreReplaced(t *testing.T) {
 
 	c.Out = t.TempDir()
 	mine := filepath.Join(c.Out, harness.ReportFile)
-	require.NoError(t, os.WriteFile(mine, []byte("years of work"), 0o644))
-	require.ErrorContains(t, run(), "so it is not replaced")
+	require.NoError(t, os.WriteFile(mine, []byte("user data"), 0o644))
+	require.ErrorContains(t, run(), "refusing to replace")
 	require.True(t, harness.IsUsage(run()))
 	require.FileExists(t, mine)
 	c.Out = mine
@@ -83,13 +83,13 @@ func TestDamagedDirectories(t *testing.T) {
 	t.Parallel()
 	good := `{"verdict":"OK","config":{"workload":"scan","seed":7,"nemesis":"none","duration_ns":20000000000,"clients":8}}`
 	for _, c := range []struct{ summary, schedule, want string }{
-		{good[:40], "", "is damaged: unexpected end"},
-		{"", "", "is damaged: unexpected end"},
-		{"hello", "", "is damaged"},
+		{good[:40], "", "is corrupt: unexpected end"},
+		{"", "", "is corrupt: unexpected end"},
+		{"hello", "", "is corrupt"},
 		{`{"verdict":"OK","flags":{}}`, "", "another version of Ordeal"},
 		{strings.Replace(good, "scan", "scam", 1), "", `unknown workload "scam"`},
 		{strings.Replace(good, "scan", "all", 1), "", `unknown workload "all"`},
-		{strings.Replace(good, "OK", "FINE", 1), "", `verdict "FINE" is none of`},
+		{strings.Replace(good, "OK", "FINE", 1), "", `unknown verdict "FINE"`},
 		{strings.Replace(good, "20000000000", "-20", 1), "", "invalid duration -20ns"},
 		{good, "+1.000s for 1.000s kill all\n+2s dance\n", "schedule, line 2, column 5"},
 	} {

@@ -128,7 +128,7 @@ func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
 		if err := os.MkdirAll(c.Out, 0o755); err != nil {
 			return nil, Usagef("%v; choose another -out", err)
 		}
-		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, "the run has not ended")); err != nil {
+		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, "the run has not finished")); err != nil {
 			return nil, err
 		}
 	}

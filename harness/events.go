@@ -82,7 +82,7 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 		if at == checker.Never {
 			at = o.Invoke
 		}
-		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, asked at %s", o.Who(), o.Call(), o.Answer(), checker.Clock(o.Invoke))})
+		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, invoked at %s", o.Who(), o.Call(), o.Answer(), checker.Clock(o.Invoke))})
 	})
 	sortEvents(all)
 	return all, err
@@ -92,7 +92,7 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 // the directories of two runs in simulated time.
 func PrintDifference(w io.Writer, recorded, repeated string) {
 	if err := printDifference(w, os.DirFS(recorded), os.DirFS(repeated)); err != nil {
-		fmt.Fprintf(w, "the first difference is not known: %v\n", err)
+		fmt.Fprintf(w, "cannot find the first difference: %v\n", err)
 	}
 }
 
@@ -115,7 +115,7 @@ func printDifference(w io.Writer, recorded, repeated fs.FS) error {
 			fmt.Fprintf(w, "%-8s %v\n", label, e)
 		}
 	}
-	fmt.Fprintln(w, "the last events that both have, and the first that differ:")
+	fmt.Fprintln(w, "last common events and first differing events:")
 	show("", a[max(0, same-beforeMax):same], beforeMax)
 	show("recorded", a[same:], afterMax)
 	show("replayed", b[same:], afterMax)

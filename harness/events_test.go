@@ -43,8 +43,8 @@ func TestFirstDifference(t *testing.T) {
 	}
 	require.Equal(t, []string{
 		"0.500000 s1 region 1 elected term=2", "1.000000 n1 started", "2.000000 fault kill s1",
-		"recorded 2.500000 c3 get x → absent, asked at 1.000 s", "recorded 3.000000 s2 region 1 elected term=3",
-		"replayed 2.600000 c3 get x → absent, asked at 1.000 s",
+		"recorded 2.500000 c3 get x → absent, invoked at 1.000 s", "recorded 3.000000 s2 region 1 elected term=3",
+		"replayed 2.600000 c3 get x → absent, invoked at 1.000 s",
 	}, text[1:])
 
 	require.ErrorContains(t, printDifference(&out, one, fstest.MapFS{}), SummaryFile)

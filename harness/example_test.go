@@ -11,7 +11,7 @@ import (
 func ExampleRun() {
 	result, err := harness.Run(harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: 2 * time.Second})
 	if err != nil {
-		fmt.Println("the call was wrong:", err)
+		fmt.Println("invalid configuration:", err)
 		return
 	}
 	fmt.Println(result.Verdict, result.Kind)

@@ -81,11 +81,11 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 	DefineFlag(fs, "nemesis", d.Nemesis, "comma-separated `names` of fault families, all or none; list prints them", d.setNemesis)
 	DefineFlag(fs, "seed", d.Seed, "first `seed`", Number(&d.Seed, 0, math.MaxUint64))
 	DefineFlag(fs, "seeds", 1, "`number` of consecutive seeds", Number(&d.Seeds, 1, SeedsMax))
-	DefineFlag(fs, "duration", d.Duration, "`time` under faults in each run", timeFlag(&d.Duration, shrink.DurationMin, DurationMax))
+	DefineFlag(fs, "duration", d.Duration, "`duration` of fault injection in each run", timeFlag(&d.Duration, shrink.DurationMin, DurationMax))
 	DefineFlag(fs, "clients", d.Clients, "`number` of concurrent clients", Number(&d.Clients, 1, clientsMax))
 
 	fs.BoolVar(&d.UntilFail, "until-fail", false, "try seeds until a run fails; -seeds is then an upper bound")
-	DefineFlag(fs, "for", time.Duration(0), "try seeds for this `time`; -seeds is then an upper bound", timeFlag(&d.For, 0, searchMax))
+	DefineFlag(fs, "for", time.Duration(0), "try seeds for this `duration`; -seeds is then an upper bound", timeFlag(&d.For, 0, searchMax))
 	DefineFlag(fs, "shrink", defaultShrink, "`time` to spend on shrinking a failure; 0 disables it", timeFlag(&d.ShrinkFor, 0, searchMax))
 	fs.StringVar(&d.ReplayOf, "replay", "", "`directory` of a run to repeat")
 	DefineFlag(fs, "again", 1, "`number` of runs of each seed, with the same faults; real time only", Number(&d.Again, 1, againMax))
@@ -99,7 +99,7 @@ func NewDriver(name string, fs *flag.FlagSet, c Config) *Driver {
 	fs.Var(&checkedFlag{set: d.readSchedule}, "schedule", "`file` with the faults to inject, such as schedule.txt of an earlier run")
 	DefineFlag(fs, "second-seed", d.SecondSeed, "`seed` that changes all random choices except settings and faults",
 		Number(&d.SecondSeed, 0, math.MaxUint64))
-	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed, "end each run with its faults, without checking that the system recovers")
+	fs.BoolVar(&d.Unhealed, "no-heal", d.Unhealed, "end each run after the fault phase, without checking that the system recovers")
 	fs.IntVar(&d.Knobs.Rate, "rate", d.Knobs.Rate, fmt.Sprintf("`operations` per second of all clients, %d to %d; 0 for the system's default",
 		workloads.RateMin, workloads.RateMax))
 	fs.IntVar(&d.Knobs.Readers, "readers", d.Knobs.Readers, "`number` of clients that only read; 0 for the system's default, -1 for none")
@@ -223,7 +223,7 @@ func (d *Driver) readSchedule(file string) error {
 func timeFlag(to *time.Duration, lo, hi time.Duration) func(string) error {
 	return func(text string) (err error) {
 		if *to, err = time.ParseDuration(text); err != nil || *to < lo || *to > hi {
-			return fmt.Errorf("want a time from %v to %v, such as 30s or 2m", lo, hi)
+			return fmt.Errorf("want a duration from %v to %v, such as 30s or 2m", lo, hi)
 		}
 		return nil
 	}

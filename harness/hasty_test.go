@@ -34,6 +34,6 @@ func TestHastyClientsEnd(t *testing.T) {
 		r, err := harness.Run(trial)
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
-		require.Contains(t, r.Err().Error(), "can't be read")
+		require.Contains(t, r.Err().Error(), "cannot be read")
 	}
 }

@@ -28,7 +28,7 @@ func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
 func TestMistakesAreNoVerdicts(t *testing.T) {
 	t.Parallel()
 	for want, trial := range map[string]harness.Config{
-		"a run needs a System":                         {},
+		"invalid config: missing System":               {},
 		`unknown workload "nonsense", want one of`:     {System: toy{}, Workload: "nonsense"},
 		`unknown nemesis "nonsense": want all, none`:   {System: toy{}, Nemesis: "nonsense"},
 		"schedule, line 1, column 1: want a time":      {System: toy{}, Schedule: "nonsense"},
@@ -38,7 +38,7 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 		"this system has no placement driver":          {System: toy{}, Nemesis: "pd-kill"},
 		"workload scan needs a client that scans":      {System: toy{}, Workload: "scan"},
 		"workload batch needs a client that reads and": {System: rangesOnly{newInstant()}, Workload: "batch", Wall: true},
-		"a run in wall time needs a System that":       {System: toy{}, Wall: true},
+		"Wall requires a System that":                  {System: toy{}, Wall: true},
 	} {
 		_, err := harness.Run(trial)
 		require.ErrorContains(t, err, want)
@@ -49,10 +49,10 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 func TestExitCodesOfMistakes(t *testing.T) {
 	t.Parallel()
 	for argument, want := range map[string]string{
-		"-seeds=0":        "-seeds=0: want a whole number from 1",
+		"-seeds=0":        "-seeds=0: want an integer from 1",
 		"-workload=scan":  "workload scan needs a client that scans",
 		"-schedule=/none": "open /none",
-		"-duration=soon":  "-duration=soon: want a time",
+		"-duration=soon":  "-duration=soon: want a duration",
 		"-again=2":        "use -seeds=2",
 		"more":            `unexpected argument "more"`,
 	} {

@@ -18,10 +18,10 @@ func (t *Config) promised(load workloads.Workload) (level txn.Level, err error) 
 		return level, fmt.Errorf("reads: %w", err)
 	}
 	if t.Reads == checker.EventualReads {
-		return level, fmt.Errorf("reads %q: only `ordeal check` judges that, in recorded histories", t.Reads)
+		return level, fmt.Errorf("reads %q: only supported by `ordeal check`, for recorded histories", t.Reads)
 	}
 	if t.Reads != "" && load.Model != "" {
-		return level, fmt.Errorf("reads %q: this is about registers, and workload %s has none", t.Reads, t.Workload)
+		return level, fmt.Errorf("reads %q: applies only to registers, and workload %s has none", t.Reads, t.Workload)
 	}
 	if t.Consistency != "" {
 		if level, err = txn.ParseLevel(t.Consistency); err != nil {

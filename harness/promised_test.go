@@ -61,7 +61,7 @@ func (c snapshotClient) Transact(ctx context.Context, keys []string, change func
 	writes := change(seen)
 	for _, w := range writes {
 		if now, _ := c.Get(ctx, w.Key); now != before[w.Key] {
-			return nil, workloads.NoEffect(errors.New("another transaction was faster"))
+			return nil, workloads.NoEffect(errors.New("write conflict"))
 		}
 	}
 	for _, w := range writes {

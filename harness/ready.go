@@ -16,7 +16,7 @@ func (r *Session) awaitReady() error {
 	if !ok {
 		return nil
 	}
-	err, given := errors.New("it has not answered yet"), hopeless{}
+	err, given := errors.New("no response yet"), hopeless{}
 	r.Stage.GoBlocking(r.Places.Helper, "ready", func(p world.Proc, turn func(func())) {
 		for again := true; again; {
 			now := s.Ready(p)

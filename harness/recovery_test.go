@@ -15,7 +15,7 @@ import (
 type looping struct{ toy }
 
 func (looping) Supervise() bool  { return true }
-func (looping) Diagnose() string { return "n2 has ended 10 times in a row" }
+func (looping) Diagnose() string { return "n2 exited 10 times in a row" }
 
 func (looping) Documented(_, message string) string {
 	if strings.Contains(message, "n2") {
@@ -29,7 +29,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 	r, err := harness.Run(harness.Config{System: looping{}, Nemesis: "none", Duration: harness.DefaultDuration / 100})
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
-	require.Contains(t, r.Reasons[0], "n2 has ended 10 times in a row")
+	require.Contains(t, r.Reasons[0], "n2 exited 10 times in a row")
 	require.Equal(t, "documented (the system does not recover): see its manual", r.Reasons[1])
 }
 

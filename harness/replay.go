@@ -79,7 +79,7 @@ func (d *Driver) replay(ctx context.Context) (checker.Verdict, error) {
 			return "", err
 		}
 		if c.Schedule == "" && was.Schedule != "" && s.Schedule != was.Schedule {
-			d.Console.Line("the seed now generates other faults; repeating the run with the recorded ones")
+			d.Console.Line("the seed now generates different faults; replaying the recorded ones")
 			c.Schedule, s, try = was.Schedule, nil, try-1
 		} else if d.Console.Done(); !d.JSON {
 			fmt.Fprintln(d.Stdout, s)
@@ -125,7 +125,7 @@ func (d *Driver) printComparison(c Comparison) error {
 		fmt.Fprintln(w, "the traces agree: this is the same run, event by event")
 	default:
 		fmt.Fprintf(w, "replay diverged: the recorded run ended %s with trace %s\n"+
-			"The code, Go or the schedule has changed since; otherwise the simulation is not deterministic.\n", was.Verdict, was.TraceHash)
+			"The code, Go version or schedule has changed, or the simulation is not deterministic.\n", was.Verdict, was.TraceHash)
 		PrintDifference(w, d.ReplayOf, s.RunDir)
 	}
 	return nil

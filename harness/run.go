@@ -209,11 +209,11 @@ func (s *Session) Finish() (*Summary, error) {
 		return nil, Usagef("%s", s.unsupported)
 	}
 	if err := errors.Join(s.err, s.stopSystem()); err != nil {
-		return nil, fmt.Errorf("end the run: %w", err)
+		return nil, fmt.Errorf("finish run: %w", err)
 	}
 	result, err := s.JudgeHistory()
 	if err != nil {
-		return nil, fmt.Errorf("check the history: %w", err)
+		return nil, fmt.Errorf("check history: %w", err)
 	}
 	started := len(s.recs) > 0 // otherwise the only reason is that the system did not start
 	if started {

@@ -103,7 +103,7 @@ func (d *Driver) progress(t *Tally, planned int, elapsed time.Duration) string {
 func (d *Driver) describeUnavailable(reasons []string) []string {
 	const listedMax = 3
 	if len(reasons) > 0 && !d.Verbose && (d.Nemesis == DefaultNemesis || len(reasons) > listedMax) {
-		return []string{fmt.Sprintf("fault families that are not available: %d (-v gives the reasons)", len(reasons))}
+		return []string{fmt.Sprintf("unavailable fault families: %d (-v lists the reasons)", len(reasons))}
 	}
 	return reasons
 }

@@ -119,7 +119,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	case err != nil:
 		fmt.Fprintf(d.Stdout, "\nshrinking failed: %v\n", err)
 	case small == s:
-		fmt.Fprintln(d.Stdout, "\nno smaller run was found that fails in the same way")
+		fmt.Fprintln(d.Stdout, "\nfound no smaller run that fails in the same way")
 	default:
 		fmt.Fprintf(d.Stdout, "\nshrunk to %s, from %s\n", small.size(), s.size())
 		for _, f := range small.Faults {

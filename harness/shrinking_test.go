@@ -20,8 +20,8 @@ import (
 func TestShrink(t *testing.T) {
 	t.Parallel()
 	for name, large := range map[string]harness.Config{
-		"stale reads":   {System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
-		"loses in kill": {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
+		"stale reads": {System: toy{anyReads: true}, Nemesis: "partition", Duration: 3 * time.Second},
+		"data loss":   {System: toy{}, Nemesis: "kill", Duration: 3 * time.Second},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -34,7 +34,7 @@ func TestShrink(t *testing.T) {
 			require.NoError(t, err)
 			t.Logf("%v\n%v\n%v", r, found, found.Err())
 			require.Equal(t, checker.FAIL, found.Verdict)
-			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only without a crash nothing is lost")
+			require.Equal(t, large.Nemesis == "kill", len(found.Faults) > 0, "only the data loss requires a fault")
 			require.LessOrEqual(t, len(found.Faults), 3)
 			require.Less(t, found.Ops.All(), 100)
 			for _, f := range []string{harness.SummaryFile, harness.ReportFile, harness.ScheduleFile} {
@@ -95,7 +95,7 @@ func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
 	t.Log(text)
 	require.Regexp(t, `shrunk to \d\d operations of 1 client and 1 fault in \d+ms, `+
 		`from \d+ operations of 5 clients and \d+ faults in 3s`, text)
-	require.Equal(t, 1, strings.Count(text, "shrunk to"), "the first only")
+	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
 	small, err := os.ReadFile(filepath.Join(out, "register-1", harness.SmallDir, harness.SummaryFile))
 	require.NoError(t, err)
 
@@ -110,7 +110,7 @@ func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
 // TestLosesData fails on purpose and only runs as a subprocess of another test.
 func TestLosesData(t *testing.T) {
 	if os.Getenv("TOY_LOSES_DATA") == "" {
-		t.Skip("TestTestMakesTheFirstFailureSmaller runs it")
+		t.Skip("only runs as a subprocess")
 	}
 	harness.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
 }
@@ -127,7 +127,7 @@ func TestTestMakesTheFirstFailureSmaller(t *testing.T) {
 	}
 	text := run("^TestLosesData$", "-duration=3s -shrink=1m")
 	t.Log(text)
-	require.Equal(t, 1, strings.Count(text, "shrunk to"), "the first only")
+	require.Equal(t, 1, strings.Count(text, "shrunk to"), "only the first failure is shrunk")
 	_, text, _ = strings.Cut(text, "shrunk to")
 	words := regexp.MustCompile(`replay: ORDEAL_FLAGS=(.*) go test -run '(.*)'`).FindStringSubmatch(text)
 	require.NotNil(t, words)
@@ -140,5 +140,5 @@ func TestTestMakesTheFirstFailureSmaller(t *testing.T) {
 		return err
 	}))
 
-	require.Contains(t, run("^TestLosesData$", "-clients=many"), `-clients=many: want a whole number`)
+	require.Contains(t, run("^TestLosesData$", "-clients=many"), `-clients=many: want an integer`)
 }

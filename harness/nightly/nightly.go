@@ -76,13 +76,13 @@ func Main(d *harness.Driver, args []string, inner bool) int {
 func (c *command) define(now time.Time) {
 	fs := c.FlagSet
 	harness.DefineFlag(fs, "shard", "0/1", "`i/n` selects shard i of n, counted from 0; no two shards share a seed", c.setShard)
-	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs of this shard in one night", harness.Number(&c.runs, 0, math.MaxInt32))
+	harness.DefineFlag(fs, "runs", 0, "maximum `number` of runs of this shard per session", harness.Number(&c.runs, 0, math.MaxInt32))
 	fs.BoolVar(&c.merge, "merge", false, "perform no runs; merge the shards below -out into one page, JUnit file and exit code")
-	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on its input, "+
+	fs.StringVar(&c.notify, "notify", "", "shell `command` to run for each new kind of failure, with JSON on stdin "+
 		"and ORDEAL_KIND and ORDEAL_REPLAY in its environment")
 	year, month, day := now.UTC().Date()
 	c.SetDefault("seed", uint64(year*10_000+int(month)*100+day)*seedsPerDay)
-	fs.Lookup("seed").Usage = "first `seed` of the first night; the default is the date followed by nine zeros"
+	fs.Lookup("seed").Usage = "first `seed` of the first session; the default is the date followed by nine zeros"
 	c.SetDefault("seeds", harness.SeedsMax)
 	c.SetDefault("for", defaultLength)
 	c.SetDefault("workload", "all")
@@ -111,7 +111,7 @@ func (c *command) open(inner bool) error {
 	case err != nil:
 		return err
 	case c.root == "" || c.For == 0:
-		return harness.Usagef("-for=%v -out=%s: a nightly run needs a time above 0 and a directory", c.For, c.root)
+		return harness.Usagef("-for=%v -out=%s: a nightly run requires a positive duration and a directory", c.For, c.root)
 	case c.merge:
 		return c.mergeShards()
 	case inner:
@@ -150,7 +150,7 @@ func (c *command) checkRoot() error {
 		if e.Name() == results.StateFile {
 			return harness.Usagef("%s is the directory of a single shard, or of an older version: choose another -out", c.root)
 		} else if len(shards)+len(problems) == 0 && !strings.HasPrefix(e.Name(), "shard-") && e.Name() != "lost+found" {
-			return harness.Usagef("directory %s exists and has no %s below it, so it is not used: move it, or choose another -out", c.root, results.StateFile)
+			return harness.Usagef("refusing to use directory %s, which contains no %s: move it or choose another -out", c.root, results.StateFile)
 		}
 	}
 	return nil
@@ -198,7 +198,7 @@ func (c *command) mergeShards() error {
 	if len(p.Problems) > 0 {
 		return harness.Usagef("nothing was merged in %s: %v; move that shard's directory away to merge the others", c.root, p.Problems[0])
 	} else if p.Nightly == nil {
-		return harness.Usagef("there is no %s below %s: -out must be the directory that holds the shards", results.StateFile, c.root)
+		return harness.Usagef("no %s found under %s: -out must be the directory that holds the shards", results.StateFile, c.root)
 	}
 	r := p.Nightly
 	for _, s := range r.Shards {
@@ -218,7 +218,7 @@ func (c *command) mergeShards() error {
 }
 
 func describe(n results.Night) string {
-	return fmt.Sprintf("night %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
+	return fmt.Sprintf("session %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
 // print prints a report in the form of any other series of runs.
@@ -237,7 +237,7 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 		}})
 	}
 	if c.States = r.States; len(r.Nights) > 1 {
-		notes = append([]string{"these totals include the earlier nights"}, notes...)
+		notes = append([]string{"totals include earlier sessions"}, notes...)
 	}
 	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)
 	open.Print(c.Stdout)

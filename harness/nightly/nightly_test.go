@@ -130,7 +130,7 @@ func TestShardsPartitionTheSeeds(t *testing.T) {
 		want = append(want, fmt.Sprint("register-", seed), fmt.Sprint("set-", seed))
 	}
 	require.ElementsMatch(t, want, s.performed)
-	require.Contains(t, s.main(harness.ExitOK, "-merge"), "night 1: 60 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(harness.ExitOK, "-merge"), "session 1: 60 runs; 3 of 3 shards finished\n")
 }
 
 func TestShardsWithDifferentFirstSeedsDoNotOverlap(t *testing.T) {
@@ -152,7 +152,7 @@ func TestMergeMatchesNightsByTime(t *testing.T) {
 	b.main(harness.ExitOK, "-shard=1/2 -runs=1")
 	require.NoError(t, os.CopyFS(all.dir, os.DirFS(a.dir)))
 	require.NoError(t, os.Symlink(filepath.Join(b.dir, "shard-1"), filepath.Join(all.dir, "shard-1")))
-	require.Contains(t, all.main(harness.ExitOK, "-merge"), "night 2: 2 runs; 2 of 2 shards finished\n")
+	require.Contains(t, all.main(harness.ExitOK, "-merge"), "session 2: 2 runs; 2 of 2 shards finished\n")
 
 	// If no shard has started recently, old results must not be reported as current.
 	a.edit("shard-0", func(state *results.Shard) { state.Updated = time.Now().Add(-26 * time.Hour) })
@@ -212,12 +212,12 @@ func TestNightIsResumed(t *testing.T) {
 	// Runs finish out of order. Simulate that the fourth has finished and the third has not.
 	s.edit("shard-0", func(state *results.Shard) { state.Next, state.Ahead = 2, []uint64{3} })
 	s.hook, s.performed = nil, nil
-	require.Contains(t, s.main(harness.ExitOK, "-runs=6"), "night 1: 6 runs")
+	require.Contains(t, s.main(harness.ExitOK, "-runs=6"), "session 1: 6 runs")
 	require.Equal(t, []string{"register-102", "register-104", "register-105"}, s.performed)
 	require.Empty(t, s.report().Shards[0].Ahead)
 
-	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "night 2: 1 run;")
-	require.Equal(t, "register-106", s.performed[3], "the next night takes the seeds that follow")
+	require.Contains(t, s.main(harness.ExitOK, "-runs=1"), "session 2: 1 run;")
+	require.Equal(t, "register-106", s.performed[3], "the next session continues with the following seeds")
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
 	require.Equal(t, 7, r.Tally.Reached["split"])
@@ -244,7 +244,7 @@ func TestFailuresBecomeKnownAndFixed(t *testing.T) {
 	night(harness.ExitFail, 1, "known", 1)
 	s.kinds = map[uint64]string{202: "stale read"}
 	night(harness.ExitOK, 1, "fixed", 1)
-	require.Equal(t, "its run is OK now", s.report().Failures[0].Fixed)
+	require.Equal(t, "its saved run now passes", s.report().Failures[0].Fixed)
 	require.Contains(t, s.read(results.IndexFile), `<tr class="fixed">`)
 	night(harness.ExitFail, 1, "new", 2)
 }
@@ -326,7 +326,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	// A shard that skips the second session is missing, although it finished the first.
 	s.main(harness.ExitOK, "-shard=0/3 -runs=1")
 	s.main(harness.ExitOK, "-shard=1/3 -runs=1")
-	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "night 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
+	require.Contains(t, s.main(harness.ExitUnknown, "-merge"), "session 2: 2 runs; 2 of 3 shards finished; shard 2: missing\n")
 
 	// A day later that shard starts first, and the others join its session.
 	for _, dir := range []string{"shard-0", "shard-1"} {
@@ -335,7 +335,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 	for _, shard := range []int{2, 0, 1} {
 		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))
 	}
-	require.Contains(t, s.main(harness.ExitOK, "-merge"), "night 3: 3 runs; 3 of 3 shards finished\n")
+	require.Contains(t, s.main(harness.ExitOK, "-merge"), "session 3: 3 runs; 3 of 3 shards finished\n")
 }
 
 func TestSameShardTwice(t *testing.T) {
@@ -372,16 +372,16 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 		strings.Replace(good, `"shard":0`, `"shard":2`, 1), strings.Replace(good, `"dir":"runs/`, `"dir":"../`, 1),
 	} {
 		require.NoError(t, os.WriteFile(filepath.Join(s.dir, "shard-0/nightly.json"), []byte(damaged), 0o644))
-		refused("-shard=0/2", "shard-0/nightly.json is damaged")
-		refused("-merge", "shard-0/nightly.json is damaged")
+		refused("-shard=0/2", "shard-0/nightly.json is corrupt")
+		refused("-merge", "shard-0/nightly.json is corrupt")
 	}
 	page := s.read(results.IndexFile)
-	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is damaged", "other shards run, with a warning")
+	require.Contains(t, s.main(harness.ExitOK, "-shard=1/2 -runs=1"), "shard-0/nightly.json is corrupt", "other shards run, with a warning")
 	require.Equal(t, page, s.read(results.IndexFile))
 
 	s = newSite(t, nil)
 	require.NoError(t, errors.Join(os.Mkdir(s.dir, 0o755), os.WriteFile(filepath.Join(s.dir, results.IndexFile), []byte("mine"), 0o644)))
-	refused("", "so it is not used")
+	refused("", "refusing to use")
 }
 
 // TestBrowserLeadsFromNightToViolation checks that clicking a failure opens its report at the

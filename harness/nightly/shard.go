@@ -74,7 +74,7 @@ func (c *command) load(now time.Time) (*shard, error) {
 		c.Console.Line("ordeal: in %s: %v; %s and %s are not updated until it is moved away", c.root, err, results.IndexFile, results.JUnitFile)
 	}
 	if harness.IsSet(c.FlagSet, "seed") && c.Seed != state.Base {
-		c.Console.Line("-seed is not used: this shard continues the seeds that it began at %d", state.Base)
+		c.Console.Line("-seed is not used: this shard continues the sequence that it started at %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
 	switch behind := len(s.Nights) == 0 || s.Tonight().Number < latest.Number; {
@@ -266,7 +266,7 @@ func (s *shard) retry(ctx context.Context) error {
 		}
 		sum, err := harness.ReadSummary(s.path(f.Run.Dir))
 		if err != nil {
-			s.c.Console.Line("%s is not repeated: %v", f.Kind, err)
+			s.c.Console.Line("cannot rerun %s: %v", f.Kind, err)
 			continue
 		}
 		sum.Config.System = s.c.System
@@ -274,7 +274,7 @@ func (s *shard) retry(ctx context.Context) error {
 	}
 	return s.c.Each(ctx, slices.Values(configs), func(i int, sum *harness.Summary) bool {
 		if sum.Verdict == checker.OK {
-			failures[i].Fixed = "its run is OK now"
+			failures[i].Fixed = "its saved run now passes"
 		} else {
 			failures[i].Confirmed = s.Tonight().Number
 		}

@@ -51,7 +51,7 @@ func mainFolder() (string, error) {
 			return dir, nil
 		}
 		if !more {
-			return "", errors.New("a simulated trial must be started by main")
+			return "", errors.New("a simulated run must be started from main")
 		}
 	}
 }

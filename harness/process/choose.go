@@ -30,11 +30,11 @@ func (t *test) choose(a sandbox.Allows) {
 	if kind == netAuto {
 		if kind = netNamespaces; a.Namespaces != "" {
 			kind = netProxies
-			missing("packets that are lost or overtaken", a.Namespaces)
+			missing("packet loss and reordering", a.Namespaces)
 		}
 	}
 	t.Network = networkOf(kind, t.Nodes)
-	has = append(has, "network by "+kind)
+	has = append(has, "network faults using "+kind)
 	switch {
 	case t.noDisk:
 		missing("disks", "-no-disk")
@@ -42,16 +42,16 @@ func (t *test) choose(a sandbox.Allows) {
 		missing("disks", a.Seccomp)
 	default:
 		t.Disks = true
-		has = append(has, "disks that lose what was not synced")
+		has = append(has, "disk faults")
 	}
 	if t.Clocks = a.Ptrace == ""; t.Clocks {
-		has = append(has, "clocks that jump")
+		has = append(has, "clock jumps")
 	} else {
 		missing("clocks", a.Ptrace)
 	}
-	text := "this machine allows: " + strings.Join(has, ", ")
+	text := "available on this machine: " + strings.Join(has, ", ")
 	if len(lacks) > 0 {
-		text += "; not " + strings.Join(lacks, ", ")
+		text += "; unavailable: " + strings.Join(lacks, ", ")
 	}
 	fmt.Fprintln(t.status, text)
 }

@@ -99,7 +99,7 @@ func (t *test) chooseWorkloads(trial *harness.Config) error {
 	}
 	for _, name := range workloads.Select(trial.Workload) {
 		if !slices.Contains(supported, name) {
-			return fmt.Errorf("-workload=%s: the client of this system can run only %s", name, strings.Join(supported, ", "))
+			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s)", name, strings.Join(supported, ", "))
 		}
 	}
 	return nil

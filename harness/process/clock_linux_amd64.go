@@ -61,7 +61,7 @@ func startClocked(c *exec.Cmd, execs int) (*wallClock, error) {
 	close(k.untraced)
 	why = k.install(pid)
 	if err := syscall.PtraceDetach(pid); err != nil {
-		return nil, fmt.Errorf("let the process run: %w", err)
+		return nil, fmt.Errorf("detach from process: %w", err)
 	}
 	if why != nil {
 		return nil, noClock(why)
@@ -81,7 +81,7 @@ func (c *wallClock) install(pid int) (err error) {
 }
 
 func noClock(why error) error {
-	return fmt.Errorf("the process has the machine's own clock: %w: %w", why, errors.ErrUnsupported)
+	return fmt.Errorf("cannot adjust the process's clock: %w: %w", why, errors.ErrUnsupported)
 }
 
 // clockAllowed probes once, with a process that never runs, whether clocks can be installed.
@@ -116,10 +116,10 @@ func trace(c *exec.Cmd, execs int) error {
 	}
 	for signal := 0; execs > 0; {
 		if err := syscall.PtraceSetOptions(pid, syscall.PTRACE_O_TRACEEXEC); err != nil {
-			return fmt.Errorf("follow the process: %w", err)
+			return fmt.Errorf("trace process: %w", err)
 		}
 		if err := syscall.PtraceCont(pid, signal); err != nil {
-			return fmt.Errorf("let the process go on: %w", err)
+			return fmt.Errorf("continue process: %w", err)
 		}
 		status, err := stopped(pid)
 		if err != nil {
@@ -145,15 +145,15 @@ func stopped(pid int) (syscall.WaitStatus, error) {
 			continue
 		}
 		if err != nil {
-			return 0, fmt.Errorf("wait for the process: %w", err)
+			return 0, fmt.Errorf("wait for process: %w", err)
 		}
 		const exited, killed, dumped = 1, 2, 3 // CLD_EXITED and so on
 		if info.Code == exited || info.Code == killed || info.Code == dumped {
-			return 0, errors.New("the process ended before it became its program")
+			return 0, errors.New("process exited before exec")
 		}
 		if _, err = syscall.Wait4(pid, &status, syscall.WALL, nil); err != syscall.EINTR {
 			if err == nil && !status.Stopped() {
-				err = errors.New("the process was killed before it became its program")
+				err = errors.New("process was killed before exec")
 			}
 			return status, err
 		}

@@ -18,7 +18,7 @@ func startClocked(c *exec.Cmd, _ int) (*wallClock, error) {
 	if err := c.Start(); err != nil {
 		return nil, err
 	}
-	return nil, fmt.Errorf("clocks that can be moved need Linux on amd64: %w", errors.ErrUnsupported)
+	return nil, fmt.Errorf("clock faults require Linux on amd64: %w", errors.ErrUnsupported)
 }
 
 func (*wallClock) set(time.Duration, ...int) error { return errors.ErrUnsupported }

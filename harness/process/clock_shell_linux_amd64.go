@@ -27,7 +27,7 @@ func isShell(pid int) bool {
 // thread. SIGSTOP holds the shell during the handover.
 func (c *wallClock) followShell(pid int) error {
 	if err := errors.Join(syscall.Kill(pid, syscall.SIGSTOP), syscall.PtraceDetach(pid)); err != nil {
-		return fmt.Errorf("hold the shell: %w", err)
+		return fmt.Errorf("stop shell: %w", err)
 	}
 	seized := make(chan error)
 	go func() {

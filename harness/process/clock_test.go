@@ -70,7 +70,7 @@ func self(t *testing.T) string {
 func (a *clockTeller) ahead() (ahead, passed time.Duration) {
 	a.t.Helper()
 	fmt.Fprintln(a.in)
-	require.True(a.t, a.lines.Scan(), "the process ended")
+	require.True(a.t, a.lines.Scan(), "process exited")
 	var wall int64
 	_, err := fmt.Sscan(a.lines.Text(), &wall, &passed)
 	require.NoError(a.t, err)
@@ -175,7 +175,7 @@ func TestClockOfProgramThatIsNotThere(t *testing.T) {
 	require.NotErrorIs(t, err, errors.ErrUnsupported)
 	c := exec.Command("true")
 	_, err = startClocked(c, 1)
-	require.Error(t, err, "it never becomes another program")
+	require.Error(t, err, "the program never calls exec")
 	require.NoError(t, c.Wait())
 }
 
@@ -198,5 +198,5 @@ func TestBinaryIsWhatTheSourceSays(t *testing.T) {
 	require.NoError(t, err)
 	got, err := os.ReadFile("clock.bin")
 	require.NoError(t, err)
-	require.Equal(t, want, got, "assemble clock.asm again: its head says how")
+	require.Equal(t, want, got, "reassemble clock.asm as described in its header")
 }

@@ -55,7 +55,7 @@ func redirect(pid int) (memory *os.File, at int64, err error) {
 	}
 	room := int64(len(image)-len(clockCode)) &^ 15
 	if room < 0 || len(bytes.Trim(image[room:], "\x00")) > 0 {
-		return nil, 0, errors.New("this kernel's vDSO has no room for it")
+		return nil, 0, errors.New("no free space in this kernel's vDSO")
 	}
 	patches, err := patchVDSO(image, from, room)
 	if err != nil {

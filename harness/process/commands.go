@@ -41,7 +41,7 @@ type transfers struct{ sys *System }
 func (s transfers) TransferLeader(_ world.Proc, _ uint64, to world.NodeID) error {
 	from := s.sys.leaders.current()
 	if from == 0 {
-		return errors.New("nobody is known to lead")
+		return errors.New("no known leader")
 	}
 	return within(commandMax, func(ctx context.Context) error {
 		return s.sys.cfg.Adapter.(Transfer).Transfer(ctx, s.sys.node(world.NodeID(from)).Node, s.sys.node(to).Node)
@@ -84,7 +84,7 @@ func (s renewals) ReplaceMember(_ world.Proc, id world.NodeID) error {
 	m, members := s.sys.node(id), s.sys.cfg.Adapter.(Members)
 	via := s.sys.other(m)
 	if via == nil {
-		return errors.New("no other node serves that could be asked")
+		return errors.New("no other node is serving")
 	}
 	if err := within(commandMax, func(ctx context.Context) error { return members.Remove(ctx, via.Node, m.Node) }); err != nil {
 		return fmt.Errorf("remove %s: %w", m.Name, err)
@@ -109,7 +109,7 @@ const (
 // rejoin adds a removed node as a new member and starts it. Each restart retries this until it
 // succeeds.
 func (s *System) rejoin(m *machine) error {
-	err := errors.New("no other node serves that could be asked")
+	err := errors.New("no other node is serving")
 	for end := time.Now().Add(letInMax); err != nil && time.Now().Before(end); time.Sleep(leadersEvery) {
 		if via := s.other(m); via != nil {
 			err = within(letInTry, func(ctx context.Context) error { return s.cfg.Adapter.(Members).Add(ctx, via.Node, m.Node) })

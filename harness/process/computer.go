@@ -253,7 +253,7 @@ func (s *System) localComputer(n *Node, log *journal) (computer, error) {
 	}
 	var err error
 	if l.disk, err = disk.New(n.Dir); err != nil {
-		return nil, fmt.Errorf("the disk of %s: %w", n.Name, err)
+		return nil, fmt.Errorf("create disk of %s: %w", n.Name, err)
 	}
 	return l, nil
 }

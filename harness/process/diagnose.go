@@ -38,7 +38,7 @@ func (s *System) Diagnose() string {
 		case e.inRow > 0:
 			ending = append(ending, m.Name+" "+e.String())
 		default:
-			others = append(others, fmt.Sprintf("%s does not serve (%v)%s", m.Name, err, quoted(m.tellingLine())))
+			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, quoted(m.tellingLine())))
 		}
 	}
 	if len(ending) == 0 {
@@ -61,14 +61,14 @@ func (e exits) String() string {
 	if e.inRow > 1 {
 		times = fmt.Sprintf(" %d times in a row, last", e.inRow)
 	}
-	return fmt.Sprintf("has ended%s with %s%s", times, e.how, quoted(e.line))
+	return fmt.Sprintf("exited%s with %s%s", times, e.how, quoted(e.line))
 }
 
 func quoted(line string) string {
 	if line == "" {
 		return ""
 	}
-	return fmt.Sprintf(", saying %q", line)
+	return fmt.Sprintf(", log: %q", line)
 }
 
 // tellingLine returns the node's log line that most likely explains a failure. In real time, it

@@ -33,7 +33,7 @@ func (t *test) fetch() error {
 	v, ok := t.Adapter.(Versions)
 	if !ok {
 		if t.version != "" {
-			return errors.New("no version of this system can be fetched: install one, and name its program with -bin")
+			return errors.New("this system cannot be fetched by version: install it and set -bin")
 		}
 		return nil // the adapter searches the default locations
 	}

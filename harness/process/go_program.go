@@ -31,8 +31,8 @@ type GoProgram struct {
 // atomically, so concurrent builds are safe.
 func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, error) {
 	if _, err := exec.LookPath("go"); err != nil {
-		return "", fmt.Errorf("%s %s is built from its source, and there is no go command in PATH: install Go from "+
-			"go.dev, or give the path of a program that is there with -bin", p.Name, p.Version)
+		return "", fmt.Errorf("build %s %s: go command not found in PATH; install Go from "+
+			"go.dev, or set -bin to an existing executable", p.Name, p.Version)
 	}
 	work, err := os.MkdirTemp(dir, "build-")
 	if err != nil {
@@ -49,11 +49,11 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 	if err := goCommand(work, "mod", "init", "built"); err != nil {
 		return "", err
 	}
-	fmt.Fprintf(status, "%s %s: fetching its source\n", p.Name, p.Version)
+	fmt.Fprintf(status, "%s %s: fetching source\n", p.Name, p.Version)
 	if err := goCommand(work, "get", pkg+"@"+p.Version); err != nil {
-		return "", fmt.Errorf("%s %s can't be had: is there such a version? %w", p.Name, p.Version, err)
+		return "", fmt.Errorf("fetch %s %s (check that the version exists): %w", p.Name, p.Version, err)
 	}
-	fmt.Fprintf(status, "%s %s: compiling it, which takes a minute or two, but only once\n", p.Name, p.Version)
+	fmt.Fprintf(status, "%s %s: compiling (takes a minute or two; the result is cached)\n", p.Name, p.Version)
 	built := filepath.Join(work, "program")
 	if simulated {
 		err = toolchain.Build(context.Background(),
@@ -62,7 +62,7 @@ func (p GoProgram) Build(dir string, simulated bool, status io.Writer) (string, 
 		err = goCommand(work, "build", "-ldflags=-s -w", "-o", built, target)
 	}
 	if err != nil {
-		return "", fmt.Errorf("%s %s does not build with this Go: %w", p.Name, p.Version, err)
+		return "", fmt.Errorf("build %s %s: %w", p.Name, p.Version, err)
 	}
 	path := filepath.Join(dir, p.Name+"-"+p.Version)
 	return path, os.Rename(built, path)

@@ -13,8 +13,8 @@ func TestGoProgramErrors(t *testing.T) {
 	t.Setenv("GOPROXY", "off")
 	var status strings.Builder
 	_, err := p.Build(t.TempDir(), false, &status)
-	require.ErrorContains(t, err, "is there such a version?")
-	require.Equal(t, "etcd v3.999.0: fetching its source\n", status.String())
+	require.ErrorContains(t, err, "check that the version exists")
+	require.Equal(t, "etcd v3.999.0: fetching source\n", status.String())
 
 	t.Setenv("PATH", "")
 	_, err = p.Build(t.TempDir(), false, &status)

@@ -104,18 +104,18 @@ func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver 
 }
 
 func (t *test) define(fs *flag.FlagSet) {
-	fs.IntVar(&t.Nodes, "nodes", t.Nodes, "how many nodes keep data")
-	fs.StringVar(&t.Settings.Bin, "bin", "", "`path` of the system's program")
-	fs.StringVar(&t.args, "args", "", "more arguments for each node, separated by spaces")
-	fs.StringVar(&t.Settings.Read, "read", "", "how clients read; list says which ways there are")
-	fs.DurationVar(&t.Timeout, "timeout", t.Timeout, "how long a request may take")
-	fs.StringVar(&t.net, "net", netAuto, "what joins nodes: namespaces, proxies, or plain loopback, whose links can't "+
-		"be hurt; auto takes the first that this machine allows")
-	fs.BoolVar(&t.noDisk, "no-disk", false, "leave disks alone: a power loss takes nothing, and they have no trouble")
-	fs.BoolVar(&t.simulated, "simulated", false, "run nodes and clients in simulated time: a seed is a run, which repeats "+
-		"exactly; for systems in Go")
-	fs.IntVar(&t.pauses, "pauses", pausesDefault, "simulated: a goroutine of a node is held up at one in so many of its "+
-		"allocations, which shows races inside of it; 0 for never")
+	fs.IntVar(&t.Nodes, "nodes", t.Nodes, "`number` of data nodes")
+	fs.StringVar(&t.Settings.Bin, "bin", "", "`path` of the system's executable")
+	fs.StringVar(&t.args, "args", "", "additional `arguments` for each node, separated by spaces")
+	fs.StringVar(&t.Settings.Read, "read", "", "read `mode` of the clients; list prints the valid modes")
+	fs.DurationVar(&t.Timeout, "timeout", t.Timeout, "timeout for each request")
+	fs.StringVar(&t.net, "net", netAuto, "network `type`: namespaces, proxies, or plain (loopback without link "+
+		"faults); auto selects the first that this machine supports")
+	fs.BoolVar(&t.noDisk, "no-disk", false, "disable disk faults and the loss of unsynced writes")
+	fs.BoolVar(&t.simulated, "simulated", false, "run nodes and clients in simulated time, so that a seed reproduces a run "+
+		"exactly; Go systems only")
+	fs.IntVar(&t.pauses, "pauses", pausesDefault, "with -simulated, delay a node's goroutine at one in `n` "+
+		"allocations to expose races; 0 disables it")
 }
 
 // prepare fetches the system's executable and enters the sandbox. It runs twice: in the process
@@ -161,7 +161,7 @@ func (t *test) settle(here *sandbox.Sandbox, trial *harness.Config) error {
 	}
 	dir, err := here.Temporary(trial.Out)
 	if err != nil {
-		return fmt.Errorf("make a folder for the nodes' data: %w", err)
+		return fmt.Errorf("create data directory: %w", err)
 	}
 	if dir, err = filepath.Abs(dir); err != nil {
 		return err
@@ -183,7 +183,7 @@ func (t *test) check() error {
 	case t.Nodes < 1 || t.Nodes > nodesMax:
 		return fmt.Errorf("-nodes=%d: want 1 to %d", t.Nodes, nodesMax)
 	case t.Timeout <= 0:
-		return fmt.Errorf("-timeout=%v: want a time above 0", t.Timeout)
+		return fmt.Errorf("-timeout=%v: want a positive duration", t.Timeout)
 	case !slices.Contains(netKinds, t.net):
 		return fmt.Errorf("-net=%s: want %s", t.net, strings.Join(netKinds, ", "))
 	}
@@ -210,7 +210,7 @@ func (t *test) checkRead() error {
 	}
 	switch {
 	case len(names) == 0:
-		return fmt.Errorf("-read=%s: this system is read in one way only", t.Settings.Read)
+		return fmt.Errorf("-read=%s: this system has only one read mode", t.Settings.Read)
 	case t.Settings.Read == "list":
 		return harness.Exit(harness.ExitOK)
 	case !slices.Contains(names, t.Settings.Read):

@@ -58,7 +58,7 @@ func (s Settings) Program(name, hint string) (string, error) {
 	}
 	path, err := exec.LookPath(name)
 	if err != nil {
-		return "", fmt.Errorf("there is no %s in PATH: %s, or give its path with -bin", name, hint)
+		return "", fmt.Errorf("%s not found in PATH: %s, or set -bin", name, hint)
 	}
 	return path, nil
 }

@@ -72,7 +72,7 @@ func (m *machine) launch() error {
 	l := &processRun{program: p, ended: make(chan struct{})}
 	go func() {
 		l.how = p.wait()
-		m.log.note("the process has ended: " + l.how)
+		m.log.note("process exited: " + l.how)
 		if !l.killed.Load() {
 			m.ended.Store(&exits{inRow: m.exits().inRow + 1, at: time.Now(), how: l.how, line: m.tellingLine()})
 		}
@@ -158,7 +158,7 @@ func (m *machine) end() error {
 		m.run = nil
 		return nil
 	case <-time.After(killMax):
-		return fmt.Errorf("%s has not ended %v after it was killed", m.Name, killMax)
+		return fmt.Errorf("%s did not exit within %v of being killed", m.Name, killMax)
 	}
 }
 

@@ -59,7 +59,7 @@ type answer struct {
 // and, unless the mode is "hasty", syncing it.
 func serve(mode, listen, path string) {
 	if mode == "broken" {
-		fmt.Println("no licence")
+		fmt.Println("no license")
 		os.Exit(7)
 	}
 	log, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
@@ -243,15 +243,15 @@ func TestPowerLossesTell(t *testing.T) {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
 			code, text, out := trial(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
-			if strings.Contains(text, "not disks") {
-				t.Skip("this machine lets nobody see what processes write: " + text)
+			if strings.Contains(text, "disks (") {
+				t.Skip("system call interception is unavailable: " + text)
 			}
 			require.Equal(t, want, code, "%s", text)
-			require.Contains(t, text, "this machine allows: network by ")
+			require.Contains(t, text, "available on this machine: network faults using ")
 			require.Regexp(t, `register seed 1: (OK|FAIL), \d{2,} operations`, text)
 			files, err := os.ReadDir(out)
 			require.NoError(t, err)
-			require.Len(t, files, 1, "the nodes' data are gone")
+			require.Len(t, files, 1, "the nodes' data is removed")
 			for _, name := range []string{harness.ReportFile, harness.HistoryFile, "n1.log"} {
 				require.FileExists(t, filepath.Join(out, "register-1", name))
 			}
@@ -266,7 +266,7 @@ func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 	require.NoError(t, os.WriteFile(faults, []byte("+0.100s "+fault), 0o644))
 	code, text, out := trial(t, mode, "-duration="+duration, "-rate=200", "-schedule="+faults)
 	if strings.Contains(text, "disks (") || strings.Contains(text, "clocks (") {
-		t.Skip("this machine lets no process watch another: " + text)
+		t.Skip("system call interception or tracing is unavailable: " + text)
 	}
 	require.Equal(t, wantCode, code, "%s", text)
 	s, err := harness.ReadSummary(filepath.Join(out, "register-1"))
@@ -303,7 +303,7 @@ func TestMistakes(t *testing.T) {
 	for flag, want := range map[string]string{
 		"-nodes=0":       "-nodes=0: want 1 to",
 		"-net=satellite": "-net=satellite: want auto, namespaces, proxies, plain",
-		"-read=fast":     "-read=fast: this system is read in one way only",
+		"-read=fast":     "-read=fast: this system has only one read mode",
 		"-bin=/no/such":  "no such file",
 	} {
 		code, text, _ := trial(t, "careful", flag, "-duration=1s")
@@ -318,6 +318,6 @@ func TestNodeThatDiesAtOnce(t *testing.T) {
 	t.Parallel()
 	code, text, _ := trial(t, "broken", "-nemesis=none", "-duration=1s")
 	require.Equal(t, harness.ExitUnknown, code, "%s", text)
-	require.Contains(t, text, "the system did not start: n1 has ended with exit status 7")
-	require.Contains(t, text, "no licence")
+	require.Contains(t, text, "the system did not start: n1 exited with exit status 7")
+	require.Contains(t, text, "no license")
 }

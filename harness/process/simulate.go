@@ -109,10 +109,10 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 		return "", ctx.Err()
 	}
 	if err == nil && !ended {
-		err = fmt.Errorf("the simulated trial has not ended after %v: %s", world.Now(), &out)
+		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
-		return cmp.Or(strings.TrimSpace(console), "the simulated run has ended without a result: "+host.trial.Ended()), err
+		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.trial.Ended()), err
 	}
 	return "", err
 }
@@ -220,7 +220,7 @@ func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 		h.port = port
 		var r request
 		if err := json.Unmarshal(b, &r); err != nil {
-			panic(fmt.Sprintf("a simulated trial asks for %q: %v", b, err))
+			panic(fmt.Sprintf("decode simulation request %q: %v", b, err))
 		}
 		a := response{ID: r.ID}
 		if err := h.do(r, &a); err != nil {
@@ -261,7 +261,7 @@ func (h *simulationHost) do(r request, a *response) error {
 	case doStart:
 		if err := toolchain.Check(r.Path); err != nil {
 			a.Unsupported = true
-			return fmt.Errorf("%w: try it in real time, without -simulated", err)
+			return fmt.Errorf("%w: test it in real time, without -simulated", err)
 		}
 		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, GoroutinePauses: h.pauses,
 			Output: outputOf{h, r.Node}, Ended: func(how string) { h.tell(response{Node: r.Node, Ended: how}) }})
@@ -285,7 +285,7 @@ func (h *simulationHost) do(r request, a *response) error {
 			n.Signal(s)
 		}
 	default:
-		return fmt.Errorf("a simulation can't %s", r.Do)
+		return fmt.Errorf("unknown simulation request %s", r.Do)
 	}
 	return nil
 }

@@ -81,7 +81,7 @@ const responseMax = 1 << 17
 func joinSimulation() (*simulation, error) {
 	conn, err := net.Dial("udp", simproc.HostAddr)
 	if err != nil {
-		return nil, fmt.Errorf("reach the simulation: %w", err)
+		return nil, fmt.Errorf("connect to simulation: %w", err)
 	}
 	s := &simulation{conn: conn, waiting: map[uint64]chan response{}, running: map[int]*simulatedProgram{}}
 	go s.receive()
@@ -97,7 +97,7 @@ func (s *simulation) receive() {
 		}
 		var r response
 		if err := json.Unmarshal(buf[:n], &r); err != nil {
-			panic(fmt.Sprintf("the simulation said %q: %v", buf[:n], err))
+			panic(fmt.Sprintf("decode simulation response %q: %v", buf[:n], err))
 		}
 		s.mu.Lock()
 		answered, p := s.waiting[r.ID], s.running[r.Node]

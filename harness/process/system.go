@@ -77,12 +77,12 @@ var _ interface {
 // Start implements harness.System. It starts all nodes.
 func (s *System) Start(room *harness.Testbed) error {
 	if room.Dir == "" {
-		return fmt.Errorf("processes live in wall time, and have no simulated one: %w", errors.ErrUnsupported)
+		return fmt.Errorf("a system of processes requires Config.Wall: %w", errors.ErrUnsupported)
 	}
 	s.net, s.nodes, s.leaders = nil, nil, nil // the previous run's nodes have exited
 	net, err := s.cfg.Network()
 	if err != nil {
-		return fmt.Errorf("the nodes' network: %w", err)
+		return fmt.Errorf("create network: %w", err)
 	}
 	s.net = net
 	s.ready.Store(false)

@@ -27,7 +27,7 @@ func (s *System) Nodes() (all []nemesis.Node) {
 // node returns the machine with the given ID, which must be valid.
 func (s *System) node(id world.NodeID) *machine {
 	if id < 1 || int(id) > len(s.nodes) {
-		panic(fmt.Sprintf("process: there is no node %d", id))
+		panic(fmt.Sprintf("process: unknown node %d", id))
 	}
 	return s.nodes[id-1]
 }

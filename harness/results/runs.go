@@ -74,7 +74,7 @@ func readRun(dir fs.FS, name string) (Run, error) {
 		return Run{}, err
 	}
 	if info.Size() > summaryMax {
-		return Run{}, fmt.Errorf("its %s has %d bytes, more than a run writes", harness.SummaryFile, info.Size())
+		return Run{}, fmt.Errorf("%s is too large (%d bytes)", harness.SummaryFile, info.Size())
 	}
 	b, err := fs.ReadFile(dir, file)
 	if err != nil {
@@ -82,7 +82,7 @@ func readRun(dir fs.FS, name string) (Run, error) {
 	}
 	r := Run{Summary: &harness.Summary{}, Path: name, At: info.ModTime()}
 	if err := json.Unmarshal(b, r.Summary); err != nil {
-		return Run{}, fmt.Errorf("its %s is damaged: %w", harness.SummaryFile, err)
+		return Run{}, fmt.Errorf("%s is corrupt: %w", harness.SummaryFile, err)
 	}
 	_, err = fs.Stat(dir, path.Join(name, harness.ReportFile))
 	r.HasReport = err == nil

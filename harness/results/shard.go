@@ -162,7 +162,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 		err = s.check()
 	}
 	if err != nil {
-		return nil, fmt.Errorf("%s is damaged, or was not written by this version of Ordeal: %w", file, err)
+		return nil, fmt.Errorf("%s is corrupt or from another version of Ordeal: %w", file, err)
 	}
 	if s.Status == Running && !alive && !locked(fsys, path.Join(dir, LockFile)) {
 		s.Status = Died
@@ -184,7 +184,7 @@ func (s *Shard) check() error {
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
 		return fmt.Errorf("invalid status %q", s.Status)
 	case len(s.Nights) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
-		return errors.New("fields are missing")
+		return errors.New("missing fields")
 	case slices.ContainsFunc(s.Failures, invalid):
 		return errors.New("invalid failure")
 	}

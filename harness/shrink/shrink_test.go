@@ -86,7 +86,7 @@ func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	require.Equal(t, 2, got.Clients)
 	require.Equal(t, 3, got.shards)
 	require.Equal(t, shrink.DurationMin, got.Duration)
-	require.Zero(t, got.SecondSeed, "no other was needed")
+	require.Zero(t, got.SecondSeed, "the second seed is unchanged")
 	require.Subset(t, shards, []int{16, 3}, "progress is reported")
 }
 
@@ -112,7 +112,7 @@ func TestShrinkEndsWithALongFault(t *testing.T) {
 	run := s.Run
 	s.Run = func(ctx context.Context, trials []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
 		if made > 1000 {
-			return 0, nil, errors.New("it goes on for ever")
+			return 0, nil, errors.New("the search does not terminate")
 		}
 		return run(ctx, trials, fits)
 	}
@@ -143,7 +143,7 @@ func TestShrinkFindsTheCulprit(t *testing.T) {
 	require.Equal(t, 1, got.Clients)
 	require.LessOrEqual(t, got.Duration, 100*time.Millisecond)
 	require.Less(t, made, 150)
-	require.Less(t, ops, 3*5*10_000, "no more than in three trials like the first")
+	require.Less(t, ops, 3*5*10_000, "the search costs less than three original runs")
 }
 
 // TestShrinkEndsWithoutOperations checks that the search terminates if the run has no operations.

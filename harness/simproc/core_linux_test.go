@@ -33,7 +33,7 @@ func TestEachWorldHasItsCore(t *testing.T) {
 		cores = append(cores, c)
 	}
 	more := lockCore(dir)
-	require.Zero(t, more.Count(), "none is left")
+	require.Zero(t, more.Count(), "no core is free")
 	cores[0].release()
 	again := lockCore(dir)
 	require.Equal(t, cores[0].CPUSet, again.CPUSet)

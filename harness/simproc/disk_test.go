@@ -38,14 +38,14 @@ func TestPowerLoss(t *testing.T) {
 	t.Run("hung", func(t *testing.T) {
 		t.Parallel()
 		ended, printed := hang(t, program)
-		require.Contains(t, ended, "it did not end its turn")
+		require.Contains(t, ended, "hung without ending its turn")
 		require.Contains(t, printed, "main.main()")
 	})
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
 		runtime.LockOSThread() // the thread exits with the test
 		if err := fixAddresses(); err != nil {
-			t.Skip("this machine gives memory random addresses: ", err)
+			t.Skip("cannot disable address randomization: ", err)
 		}
 		require.Equal(t, mappedAt(t, program), mappedAt(t, program))
 	})

@@ -82,7 +82,7 @@ const nodesMax = 250
 // already has 250 nodes.
 func (w *World) AddNode(name string) *Node {
 	if len(w.nodes) == nodesMax {
-		panic(fmt.Sprintf("simproc: there are addresses for %d nodes", nodesMax))
+		panic(fmt.Sprintf("simproc: too many nodes (limit %d)", nodesMax))
 	}
 	n := &Node{w: w, name: name, ip: [4]byte{10, 0, 0, byte(len(w.nodes) + 1)}, timer: never}
 	n.dir = filepath.Join(w.cfg.Dir, name)
@@ -116,7 +116,7 @@ const memoryMax = 2048
 // has a process.
 func (n *Node) Start(c Command) error {
 	if n.run != nil {
-		return fmt.Errorf("start %s: it runs already", n.name)
+		return fmt.Errorf("start %s: already running", n.name)
 	}
 	c.Dir = cmp.Or(c.Dir, n.dir)
 	path, err := filepath.Abs(c.Path)
@@ -188,7 +188,7 @@ func (n *Node) stop(why string) {
 	if n.ended = how; why != "" {
 		n.ended = why
 	}
-	n.w.say("%s has ended: %s", n.name, n.ended)
+	n.w.say("%s exited: %s", n.name, n.ended)
 	if how == refusedStatus {
 		n.w.failed = cmp.Or(n.w.failed, n.refusal())
 	}
@@ -221,7 +221,7 @@ func (n *Node) refusal() error {
 	if !found {
 		return nil
 	}
-	return fmt.Errorf("%s can't be simulated: %s", n.name, bytes.TrimSpace(what))
+	return fmt.Errorf("cannot simulate %s: %s", n.name, bytes.TrimSpace(what))
 }
 
 func (n *Node) resetConnections() {

@@ -98,7 +98,7 @@ func (p *process) end() string {
 	_ = syscall.Kill(-p.cmd.Process.Pid, syscall.SIGKILL)
 	_ = p.cmd.Wait() // ProcessState has the details
 	if p.hung.Load() {
-		return "it did not end its turn: it prints what its goroutines do"
+		return "hung without ending its turn; see the goroutine dump in its output"
 	}
 	return p.cmd.ProcessState.String()
 }

@@ -9,7 +9,7 @@ import (
 	"os"
 )
 
-var errLinux = errors.New("processes are simulated on Linux only")
+var errLinux = errors.New("process simulation requires Linux")
 
 type process struct {
 	to   io.Writer

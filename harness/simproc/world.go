@@ -69,7 +69,7 @@ type World struct {
 // New returns a world without nodes. The caller must close it.
 func New(cfg Config) (*World, error) {
 	if cfg.Dir == "" {
-		return nil, errors.New("a simulated world needs a folder for the files of its nodes")
+		return nil, errors.New("invalid config: missing Dir")
 	}
 	if err := supported(); err != nil {
 		return nil, err
@@ -79,7 +79,7 @@ func New(cfg Config) (*World, error) {
 		err = os.MkdirAll(dir, 0o700)
 	}
 	if err != nil {
-		return nil, fmt.Errorf("make a folder for the files of nodes: %w", err)
+		return nil, fmt.Errorf("create node directory: %w", err)
 	}
 	cfg.Dir = dir
 	cfg.TurnMax = cmp.Or(cfg.TurnMax, turnMaxDefault)

@@ -42,7 +42,7 @@ func TestSeedIsRun(t *testing.T) {
 	out, trace := greet(t, program, 1)
 	require.Equal(t, 5, strings.Count(out, "\n"), out)
 	require.Contains(t, out, "hello 10.0.0.2:")
-	require.Contains(t, out, "deadline exceeded", "a machine without power does not answer")
+	require.Contains(t, out, "deadline exceeded", "a machine without power does not respond")
 	again, traceAgain := greet(t, program, 1)
 	require.Equal(t, out, again)
 	require.Equal(t, trace, traceAgain)
@@ -72,5 +72,5 @@ func TestWorldFailsOverWhatIsNotSimulated(t *testing.T) {
 	require.NoError(t, err)
 	defer w.Close()
 	require.NoError(t, w.AddNode("server").Start(Command{Path: program, Args: []string{"exec"}}))
-	require.ErrorContains(t, w.Run(time.Second), "server can't be simulated: starting another program (os/exec) is not simulated")
+	require.ErrorContains(t, w.Run(time.Second), "cannot simulate server: starting another program (os/exec) is not simulated")
 }

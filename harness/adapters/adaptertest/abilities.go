@@ -112,7 +112,7 @@ func excludes(ctx context.Context, t *testing.T, first, second workloads.Locks, 
 	if err := errors.Join(first.Renew(ctx, name, ttl), first.Unlock(ctx, name)); err != nil {
 		return err
 	}
-	require.Error(t, first.Renew(ctx, name, ttl), "the lock was given back")
+	require.Error(t, first.Renew(ctx, name, ttl), "the lock was released")
 	next, err := second.Lock(ctx, name, ttl)
 	if err == nil && fence != 0 {
 		require.Greater(t, next, fence)

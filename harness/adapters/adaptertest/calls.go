@@ -145,7 +145,7 @@ func compares(t *testing.T, steps []comparison, write func(comparison) (workload
 		}
 		require.Equal(t, matches, got.Swapped, "%+v", step)
 		if !matches && got.Seen != nil {
-			require.Equal(t, step.before, *got.Seen, "what the key held instead")
+			require.Equal(t, step.before, *got.Seen, "value observed by the failed swap")
 		}
 	}
 	return nil

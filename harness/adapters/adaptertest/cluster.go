@@ -55,7 +55,7 @@ func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, pro
 		c.kill()
 		if t.Failed() {
 			for _, n := range c.nodes {
-				t.Logf("%s said:\n%s", n.Name, tail(c.logOf(n)))
+				t.Logf("output of %s:\n%s", n.Name, tail(c.logOf(n)))
 			}
 		}
 	})
@@ -144,7 +144,7 @@ func (c *trial) ready(n *process.Node) {
 	succeeds(c.t, func(ctx context.Context) (err error) {
 		select {
 		case <-c.running[n.ID].ended:
-			require.Fail(c.t, n.Name+" ended by itself")
+			require.Fail(c.t, n.Name+" exited unexpectedly")
 		default:
 		}
 		if r, ok := c.adapter.(process.Ready); ok {
@@ -192,6 +192,6 @@ func program(t *testing.T, a process.Adapter, s process.Settings) {
 		_, err = exec.LookPath(cmd.Path)
 	}
 	if err != nil {
-		t.Skipf("the system can't be tried here: %v", err)
+		t.Skipf("system is not available: %v", err)
 	}
 }

@@ -25,7 +25,7 @@ func operates(t *testing.T, c *trial) {
 		for _, command := range a.AdminCommands() {
 			for _, n := range c.nodes {
 				err := within(readyWithin, func(ctx context.Context) error { return a.Do(ctx, n, command) })
-				require.NoError(t, err, "%s of %s", command, n.Name)
+				require.NoError(t, err, "%s on %s", command, n.Name)
 			}
 			kept()
 		}
@@ -61,7 +61,7 @@ func transfers(t *testing.T, c *trial, a process.Transfer) {
 			}
 			err := a.Transfer(ctx, from, to)
 			if now := leaderOf(t, c); now != to {
-				return fmt.Errorf("%s leads and not %s: %v", now.Name, to.Name, err)
+				return fmt.Errorf("leader is %s, want %s: %v", now.Name, to.Name, err)
 			}
 			return nil
 		})

@@ -64,7 +64,7 @@ func within(d time.Duration, f func(context.Context) error) error {
 // leaderOf waits until exactly one node reports that it is the leader, and returns that node.
 func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
 	asks, ok := c.adapter.(process.Leads)
-	require.True(t, ok, "the adapter can't tell who leads")
+	require.True(t, ok, "adapter cannot identify the leader")
 	succeeds(t, func(context.Context) error {
 		leaders := 0
 		for _, n := range c.nodes {
@@ -78,7 +78,7 @@ func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
 			})
 		}
 		if leaders != 1 {
-			return fmt.Errorf("%d nodes lead", leaders)
+			return fmt.Errorf("found %d leaders", leaders)
 		}
 		return nil
 	})
@@ -103,8 +103,8 @@ func paused(t *testing.T, c *trial) {
 		for try := range 2 {
 			ends := func(call func(context.Context) error) {
 				begin := time.Now()
-				require.Error(t, within(deadline, call), "nobody was there")
-				require.Less(t, time.Since(begin), deadline+grace, "a call must keep the deadline of its context")
+				require.Error(t, within(deadline, call), "all nodes are paused")
+				require.Less(t, time.Since(begin), deadline+grace, "a call must respect the deadline of its context")
 			}
 			value := fmt.Sprintf("client %d, try %d", i, try)
 			ends(func(ctx context.Context) error { return may.wrote(value, client.Put(ctx, "paused", value)) })
@@ -136,7 +136,7 @@ func (m may) wrote(value string, err error) error {
 
 func (m may) check(t *testing.T, got workloads.Value) {
 	t.Helper()
-	require.True(t, m[got], "after what was said of the writes, the key may hold only %+v, and not %+v",
+	require.True(t, m[got], "the write results allow only %+v, got %+v",
 		slices.Collect(maps.Keys(m)), got)
 }
 
@@ -146,7 +146,7 @@ func refused(t *testing.T, c *trial) {
 	c.kill()
 	ctx, cancel := context.WithTimeout(t.Context(), callWithin)
 	defer cancel()
-	require.Error(t, client.Put(ctx, "refused", "x"), "nobody is there")
+	require.Error(t, client.Put(ctx, "refused", "x"), "all nodes are down")
 	require.ErrorIs(t, client.Put(ctx, "refused", "x"), workloads.ErrNoEffect, "put")
 	require.ErrorIs(t, client.Delete(ctx, "refused"), workloads.ErrNoEffect, "delete")
 	_, err := client.CompareAndSwap(ctx, "refused", workloads.Value{}, "x")
@@ -218,7 +218,7 @@ func holds(t *testing.T, client process.Client, key, value string) {
 	succeeds(t, func(ctx context.Context) error {
 		got, err := client.Get(ctx, key)
 		if err == nil && got != workloads.Some(value) {
-			err = fmt.Errorf("%s holds %+v instead of %q", key, got, value)
+			err = fmt.Errorf("%s is %+v, want %q", key, got, value)
 		}
 		return err
 	})

@@ -142,7 +142,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, do o
 		return workloads.Swap{Swapped: a.Succeeded}, err
 	}
 	if len(a.Responses) != 1 {
-		return workloads.Swap{}, fmt.Errorf("etcd answered a transaction of one read with %d results", len(a.Responses))
+		return workloads.Swap{}, fmt.Errorf("etcd: transaction with one read returned %d results", len(a.Responses))
 	}
 	seen := a.Responses[0].Range.value()
 	return workloads.Swap{Seen: &seen}, nil
@@ -159,7 +159,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 		return nil, workloads.NoEffect(err)
 	}
 	if len(a.Responses) != len(keys) {
-		return nil, workloads.NoEffect(fmt.Errorf("etcd answered a transaction of %d reads with %d results", len(keys), len(a.Responses)))
+		return nil, workloads.NoEffect(fmt.Errorf("etcd: transaction with %d reads returned %d results", len(keys), len(a.Responses)))
 	}
 	seen := make([]workloads.Value, len(keys))
 	for i, key := range keys {
@@ -177,7 +177,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	err := c.call(ctx, "kv/txn", write, &done)
 	if err == nil && !done.Succeeded {
-		err = workloads.NoEffect(errors.New("another transaction has changed a key"))
+		err = workloads.NoEffect(errors.New("etcd: transaction conflict"))
 	}
 	return seen, err
 }
@@ -256,7 +256,7 @@ func refusal(status string, answer []byte) error {
 		Message string `json:"message"`
 	}
 	if json.Unmarshal(answer, &a) != nil || a.Message == "" {
-		return fmt.Errorf("etcd answered %s: %q", status, answer)
+		return fmt.Errorf("etcd: unexpected response %s: %q", status, answer)
 	}
 	err := fmt.Errorf("etcd: %s", strings.TrimPrefix(a.Message, "etcdserver: "))
 	for _, m := range withoutEffect {

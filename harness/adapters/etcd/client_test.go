@@ -49,7 +49,7 @@ func TestAnswers(t *testing.T) {
 	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Swap{Seen: &workloads.Value{Found: true, Value: "a"}}, swap)
-	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "an empty value is one")
+	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "the empty string is a value")
 
 	c, _ = answering(t, http.StatusOK, `{"header":{"revision":"7"}}`)
 	require.NoError(t, c.Put(ctx, "k", "v"))
@@ -69,7 +69,7 @@ func TestAnswers(t *testing.T) {
 
 	c, _ = answering(t, http.StatusOK, `{}`)
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
-	require.Error(t, err, "neither done nor refused")
+	require.Error(t, err, "response has neither success nor a failure result")
 }
 
 // TestErrors checks the classification of errors. A wrong "no effect" would cause a wrong verdict.

@@ -5,7 +5,7 @@ import "ordeal/harness/process"
 // Documented implements process.Documents.
 func (*adapter) Documented(f process.Failure) string {
 	if f.IsStaleRead() && f.Settings.Read == serializable {
-		return "a member answers serializable reads from its own copy (https://etcd.io/docs/v3.5/learning/api_guarantees/); " +
+		return "a member serves serializable reads from its local state (https://etcd.io/docs/v3.5/learning/api_guarantees/); " +
 			"-read=linearizable prevents it"
 	}
 	return ""

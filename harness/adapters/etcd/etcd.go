@@ -29,7 +29,7 @@ type adapter struct {
 }
 
 func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin, err := n.Settings.Program("etcd", "name a version, as in etcd@"+newest)
+	bin, err := n.Settings.Program("etcd", "specify a version, such as etcd@"+newest)
 	if err != nil {
 		return nil, err
 	}
@@ -60,8 +60,8 @@ func peerURL(n *process.Node) string { return "http://" + n.Addr(peerPort) }
 // Reads returns the supported read modes.
 func (*adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "linearizable", About: "the usual one: it sees every write that was acknowledged before"},
-		{Name: serializable, About: "what the node itself has: it may be old, and may go back if another node is asked"},
+		{Name: "linearizable", About: "default; observes every previously acknowledged write"},
+		{Name: serializable, About: "reads the node's local state; may be stale and is not monotonic across nodes"},
 	}
 }
 
@@ -78,7 +78,7 @@ var versions = regexp.MustCompile(`^v3\.([5-9]|[1-9]\d+)\.\d+(-[a-z]+\.\d+)?$`)
 // Program describes how to build the given version from etcd's module.
 func (*adapter) Program(version string) (process.GoProgram, error) {
 	if !versions.MatchString(version) {
-		return process.GoProgram{}, fmt.Errorf("%q is no version of etcd that can be built: they are called v3.5.0 and up", version)
+		return process.GoProgram{}, fmt.Errorf("unsupported etcd version %q (want v3.5.0 or later)", version)
 	}
 	return process.GoProgram{
 		Name: "etcd", Module: "go.etcd.io/etcd/server/v3", Version: version, Package: "etcdmain", Main: mainSource,

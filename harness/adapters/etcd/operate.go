@@ -65,7 +65,7 @@ func (*adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 func (*adapter) Transfer(ctx context.Context, from, to *process.Node) error {
 	s, err := statusOf(ctx, to)
 	if err != nil {
-		return fmt.Errorf("%s does not say who it is: %w", to.Name, err)
+		return fmt.Errorf("get member ID of %s: %w", to.Name, err)
 	}
 	return once(ctx, from, "maintenance/transfer-leadership", map[string]string{"targetID": s.Header.Member}, nil)
 }
@@ -81,7 +81,7 @@ func (*adapter) Remove(ctx context.Context, via, n *process.Node) error {
 			return once(ctx, via, "cluster/member/remove", map[string]string{"ID": m.ID}, nil)
 		}
 	}
-	return fmt.Errorf("%s is no member: there is none at %s", n.Name, peerURL(n))
+	return fmt.Errorf("remove %s: no member has peer URL %s", n.Name, peerURL(n))
 }
 
 // Add adds n as a member and records the cluster configuration that n needs at startup.
@@ -144,5 +144,5 @@ func (*adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	case "snapshot":
 		return once(ctx, n, "maintenance/snapshot", struct{}{}, nil)
 	}
-	return fmt.Errorf("etcd has no admin command %q", command)
+	return fmt.Errorf("etcd: unknown admin command %q", command)
 }

@@ -138,7 +138,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 	for {
 		changes, err := nextResponse(resp.Body)
 		if err != nil {
-			return fmt.Errorf("the watch has ended: %w", err)
+			return fmt.Errorf("watch ended: %w", err)
 		}
 		if len(changes) == 0 {
 			continue
@@ -159,7 +159,7 @@ func nextResponse(r io.Reader) (changes []workloads.Record, err error) {
 	}
 	size := binary.BigEndian.Uint32(head[1:])
 	if size > watchResponseMax {
-		return nil, fmt.Errorf("a response of %d bytes, want at most %d", size, watchResponseMax)
+		return nil, fmt.Errorf("response has %d bytes, want at most %d", size, watchResponseMax)
 	}
 	response := make([]byte, size)
 	if _, err := io.ReadFull(r, response); err != nil {
@@ -169,7 +169,7 @@ func nextResponse(r io.Reader) (changes []workloads.Record, err error) {
 	case number(response, responseCompacted) != 0:
 		return nil, workloads.ErrCompacted
 	case number(response, responseCanceled) != 0:
-		return nil, errors.New("etcd canceled it")
+		return nil, errors.New("canceled by etcd")
 	}
 	for _, event := range fields(response, responseEvent) {
 		for _, kv := range fields(event, eventKV) {

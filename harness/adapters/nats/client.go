@@ -70,7 +70,7 @@ func (c *client) ask(ctx context.Context, to, head, data string, out any) error 
 		Error *refusal `json:"error"`
 	}
 	if err := json.Unmarshal([]byte(m.data), &a); err != nil {
-		return fmt.Errorf("nats answered %q: %w", m.data, err)
+		return fmt.Errorf("nats: decode response %q: %w", m.data, err)
 	}
 	if a.Error != nil {
 		if withoutEffect[a.Error.Code] {
@@ -140,7 +140,7 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 	case strings.HasPrefix(m.head, "NATS/1.0 404"), strings.Contains(m.head, deleted):
 		return workloads.Value{}, nil
 	case !strings.HasPrefix(m.head, "NATS/1.0\r\n"):
-		return workloads.Value{}, fmt.Errorf("nats answered a read with %q", m.head)
+		return workloads.Value{}, fmt.Errorf("nats: unexpected response to read: %q", m.head)
 	}
 	return workloads.Some(m.data), nil
 }
@@ -165,7 +165,7 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 
 // errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
 // a claim about the current state, but a deposed leader may have served a stale read.
-var errOther = workloads.NoEffect(errors.New("nats: the key holds another value, or did so a while ago"))
+var errOther = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, head, data string) (workloads.Swap, error) {
 	now, sequence, err := c.read(ctx, key)

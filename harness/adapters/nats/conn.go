@@ -53,7 +53,7 @@ func (c *conn) request(ctx context.Context, subject, head, data string) (m messa
 		return err
 	})
 	if err == nil && strings.HasPrefix(m.head, noResponders) {
-		err = workloads.NoEffect(errors.New("nats: nobody is there to answer, as while a leader is elected"))
+		err = workloads.NoEffect(errors.New("nats: no responders (a leader election may be in progress)"))
 	}
 	return m, err
 }
@@ -96,7 +96,7 @@ func publish(subject, reply, head, data string) []byte {
 // its JSON encoding adds a third.
 const longest = 8 << 20
 
-var errProtocol = errors.New("the answer is not of NATS's protocol")
+var errProtocol = errors.New("invalid NATS protocol response")
 
 // next reads the next message and responds to any pings that precede it.
 func next(r *bufio.Reader, w io.Writer) (message, error) {

@@ -31,7 +31,7 @@ type adapter struct{}
 // Command returns the command that starts a server. Arguments of the form name=value are JetStream
 // settings; all others are passed to the executable.
 func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
-	bin, err := n.Settings.Program("nats-server", "name a version, as in nats@"+newest)
+	bin, err := n.Settings.Program("nats-server", "specify a version, such as nats@"+newest)
 	if err != nil {
 		return nil, err
 	}
@@ -69,8 +69,8 @@ func config(n *process.Node, settings []string) string {
 // Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "leader", About: "the usual one: from the stream's leader; one that lost its office may not know it yet"},
-		{Name: direct, About: "from any replica, as NATS's own clients do by default: the value may be old"},
+		{Name: "leader", About: "default; reads from the stream's leader, which may have been deposed without noticing"},
+		{Name: direct, About: "reads from any replica, as the official clients do by default; may be stale"},
 	}
 }
 
@@ -87,7 +87,7 @@ var versions = regexp.MustCompile(`^v2\.\d{2,}\.\d+(-[A-Za-z]+\.\d+)?$`)
 // Program describes how to build the given version from the NATS module.
 func (adapter) Program(version string) (process.GoProgram, error) {
 	if !versions.MatchString(version) {
-		return process.GoProgram{}, fmt.Errorf("%q is no version of NATS that can be tried: they are called v2.10.0 and up", version)
+		return process.GoProgram{}, fmt.Errorf("unsupported NATS version %q (want v2.10.0 or later)", version)
 	}
 	return process.GoProgram{Name: "nats-server", Module: "github.com/nats-io/nats-server/v2", Version: version}, nil
 }

@@ -122,7 +122,7 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 			return nil, fmt.Errorf("nats delivered a message with the reply subject %q: %w", m.reply, err)
 		}
 		if o.delivered++; delivered != o.delivered {
-			return nil, errors.New("nats: a delivery was lost on its way")
+			return nil, errors.New("nats: gap in delivery sequence")
 		}
 		records = append(records, workloads.Record{Offset: o.after, Value: m.data})
 	}
@@ -142,7 +142,7 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		m, err = c.answer(true)
 	}
 	if err == nil && !strings.HasPrefix(m.head, "NATS/1.0 404") && !strings.HasPrefix(m.head, "NATS/1.0 408") {
-		err = fmt.Errorf("nats answered a pull with %q", strings.TrimSpace(m.head))
+		err = fmt.Errorf("nats: unexpected response to pull: %q", strings.TrimSpace(m.head))
 	}
 	if err != nil {
 		c.Close() // the rest of the batch may still arrive

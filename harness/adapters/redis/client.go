@@ -36,7 +36,7 @@ func masterOf(ctx context.Context, n *process.Node) (string, error) {
 	}
 	host, port := text(at, 0), text(at, 1)
 	if host == "" || port == "" {
-		return "", fmt.Errorf("the sentinel of %s knows no master", n.Name)
+		return "", fmt.Errorf("sentinel of %s has no master", n.Name)
 	}
 	return host + ":" + port, nil
 }
@@ -105,5 +105,5 @@ func (c *client) swap(ctx context.Context, script, key string, args ...string) (
 		seen := value(parts[1])
 		return workloads.Swap{Seen: &seen}, nil
 	}
-	return workloads.Swap{}, fmt.Errorf("redis answered a script with %v", answer)
+	return workloads.Swap{}, fmt.Errorf("redis: unexpected script result %v", answer)
 }

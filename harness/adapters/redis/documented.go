@@ -7,7 +7,7 @@ func (adapter) Documented(f process.Failure) string {
 	if f.Nodes == 1 || !f.IsLoss() {
 		return ""
 	}
-	return "Redis replicates asynchronously, so a failover loses acknowledged writes, and an old master or a replica answers " +
-		"with old values (https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); no setting prevents " +
+	return "Redis replicates asynchronously, so a failover loses acknowledged writes, and a former master or a replica returns " +
+		"stale values (https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/); no setting prevents " +
 		"it, but -nodes=1 has no failover"
 }

@@ -41,7 +41,7 @@ func (c *client) Unlock(ctx context.Context, name string) error {
 func (c *client) onLock(ctx context.Context, script, name string, ttl time.Duration) (int64, error) {
 	n, err := as[int64](c.master.do(ctx, "EVAL", script, "2", name, name+"-fence", c.token, fmt.Sprint(ttl.Milliseconds())))
 	if err == nil && n == 0 {
-		err = errors.New("the lock is not this client's")
+		err = errors.New("lock is not held by this client")
 	}
 	return n, err
 }

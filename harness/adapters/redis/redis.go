@@ -110,7 +110,7 @@ func (adapter) Ready(ctx context.Context, n *process.Node) error {
 		return err
 	}
 	if text(role, 0) != "master" && text(role, 3) != "connected" {
-		return fmt.Errorf("%s is a replica that has not synced", n.Name)
+		return fmt.Errorf("replica %s has not synced", n.Name)
 	}
 	_, err = ask(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", group)
 	return err
@@ -125,8 +125,8 @@ func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 // Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "master", About: "the usual one: from the server that also takes the writes"},
-		{Name: replica, About: "from the node's own server, which may lag behind"},
+		{Name: "master", About: "default; reads from the master"},
+		{Name: replica, About: "reads from the node's local server, which may lag"},
 	}
 }
 

@@ -40,7 +40,7 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 			return workloads.NoEffect(r)
 		}
 		if err == nil && echoes(answer, args) {
-			return workloads.NoEffect(errors.New("the connection leads back to the client"))
+			return workloads.NoEffect(errors.New("client is connected to itself"))
 		}
 		return err
 	})
@@ -62,7 +62,7 @@ func (l *link) expect(ctx context.Context, want string, args ...string) error {
 	answer, err := l.do(ctx, args...)
 	if err == nil && answer != any(want) {
 		l.Close()
-		return fmt.Errorf("redis answered %s with %v, want %s", args[0], answer, want)
+		return fmt.Errorf("redis: %s returned %v, want %s", args[0], answer, want)
 	}
 	return err
 }
@@ -71,7 +71,7 @@ func (l *link) expect(ctx context.Context, want string, args ...string) error {
 func as[T any](answer any, err error) (T, error) {
 	v, ok := answer.(T)
 	if err == nil && !ok {
-		err = fmt.Errorf("redis answered with %v, want a %T", answer, v)
+		err = fmt.Errorf("redis: unexpected reply %v, want a %T", answer, v)
 	}
 	return v, err
 }
@@ -104,7 +104,7 @@ const (
 	deepest = 8         // nesting depth of arrays
 )
 
-var errProtocol = errors.New("the answer is not of Redis's protocol (RESP2)")
+var errProtocol = errors.New("invalid RESP2 reply")
 
 // reply reads one reply: a string, an int64, nil, a server error, or a []any of these.
 func reply(r *bufio.Reader, depth int) (any, error) {

@@ -16,7 +16,7 @@ const sequenceMax = 1_000_000
 func offsetOf(id string) (int64, error) {
 	var ms, sequence int64
 	if _, err := fmt.Sscanf(id, "%d-%d", &ms, &sequence); err != nil || sequence >= sequenceMax {
-		return 0, fmt.Errorf("redis answered with the ID %q: want milliseconds and a number below %d", id, sequenceMax)
+		return 0, fmt.Errorf("redis: invalid entry ID %q: want milliseconds and a sequence below %d", id, sequenceMax)
 	}
 	return ms*sequenceMax + sequence, nil
 }

@@ -32,12 +32,12 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	answer, err := c.master.do(ctx, "EXEC")
 	if err == nil && answer == nil {
-		return nil, workloads.NoEffect(errors.New("another transaction has changed a key"))
+		return nil, workloads.NoEffect(errors.New("etcd: transaction conflict"))
 	}
 	results, err := as[[]any](answer, err)
 	for _, result := range results {
 		if result != "OK" {
-			return nil, fmt.Errorf("redis answered a write in a transaction with %v", result)
+			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", result)
 		}
 	}
 	return seen, err

@@ -38,12 +38,12 @@ type anyDatabase struct {
 
 func (a *anyDatabase) Flags(fs *flag.FlagSet) {
 	a.database.Flags(fs)
-	fs.StringVar(&a.start, "start", "", "shell `command` that runs a node in the foreground, at first and after each crash. It gets "+
-		"$DIR for its files, $HOST and $PORT to listen on, $ID from 1, and $HOSTS of all nodes, joined by commas")
-	fs.StringVar(&a.driver, "driver", "", "the driver of database/sql: "+strings.Join(sql.Drivers(), " or "))
-	fs.StringVar(&a.template, "dsn", "", "the driver's connection `string`, with $HOST and $PORT for those of a node")
-	fs.IntVar(&a.port, "port", 0, "the port for clients; 0 for the driver's usual one")
-	fs.StringVar(&a.create, "create", a.create, "the `statement` that makes the table")
+	fs.StringVar(&a.start, "start", "", "shell `command` that runs a node in the foreground, initially and after each crash. It receives "+
+		"$DIR (data directory), $HOST and $PORT (listen address), $ID (from 1) and $HOSTS (all nodes, comma-separated)")
+	fs.StringVar(&a.driver, "driver", "", "database/sql driver: "+strings.Join(sql.Drivers(), " or "))
+	fs.StringVar(&a.template, "dsn", "", "connection `string` for the driver; $HOST and $PORT are replaced with a node's address")
+	fs.IntVar(&a.port, "port", 0, "client port; 0 for the driver's default")
+	fs.StringVar(&a.create, "create", a.create, "SQL `statement` that creates the table")
 }
 
 // CheckFlags implements process.FlagChecker.
@@ -99,6 +99,6 @@ func (a *anyDatabase) Documented(f process.Failure) string {
 	if a.driver != "mysql" || a.isolation != "repeatable-read" || f.Name != "lost update" || strict {
 		return ""
 	}
-	return "the repeatable read of MySQL and MariaDB allows lost updates (https://jepsen.io/analyses/mysql-8.0.34); " +
+	return "repeatable read in MySQL and MariaDB allows lost updates (https://jepsen.io/analyses/mysql-8.0.34); " +
 		"MariaDB's --innodb-snapshot-isolation prevents them"
 }

@@ -77,7 +77,7 @@ func findPostgres(bin string) (string, error) {
 		bin = slices.Max(debian)
 	}
 	if bin == "" {
-		return "", errors.New("there is no postgres: install it (Debian: apt install postgresql), or give its path with -bin")
+		return "", errors.New("postgres not found: install it (Debian: apt install postgresql) or set -bin")
 	}
 	return filepath.EvalSymlinks(bin)
 }
@@ -104,8 +104,8 @@ const standby = "standby"
 // Reads returns the supported read modes.
 func (*postgres) Reads() []process.Read {
 	return []process.Read{
-		{Name: "primary", About: "the usual one: all transactions go to the primary"},
-		{Name: standby, About: "transactions that only read go to the client's own node, which may be a standby"},
+		{Name: "primary", About: "default; all transactions go to the primary"},
+		{Name: standby, About: "read-only transactions go to the client's node, which may be a standby"},
 	}
 }
 
@@ -158,7 +158,7 @@ func (p *postgres) Documented(f process.Failure) string {
 		return "the primary and its standbys make commits visible in different orders " +
 			"(https://jepsen.io/analyses/amazon-rds-for-postgresql-17.4); -read=primary prevents it"
 	case standbys && (skew || f.IsStaleRead()):
-		return "standbys lag, and aren't serializable (" + manual + "hot-standby.html); -read=primary prevents it"
+		return "standbys lag and are not serializable (" + manual + "hot-standby.html); -read=primary prevents it"
 	}
 	return ""
 }

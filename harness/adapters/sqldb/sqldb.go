@@ -67,8 +67,8 @@ type database struct {
 }
 
 func (d *database) Flags(fs *flag.FlagSet) {
-	fs.Var(&d.isolation, "isolation", "the `level` that transactions ask for: serializable, repeatable-read, which is "+
-		"judged as snapshot-isolation, or read-committed; -consistency judges by another")
+	fs.Var(&d.isolation, "isolation", "isolation `level` of transactions: serializable, repeatable-read (checked "+
+		"as snapshot-isolation) or read-committed; -consistency checks another level")
 }
 
 // Isolation implements harness.Isolated.

@@ -53,7 +53,7 @@ func value(data string) (workloads.Value, error) {
 	case len(data) > 0 && data[:1] == holds:
 		return workloads.Some(data[1:]), nil
 	}
-	return workloads.Value{}, fmt.Errorf("a node holds %q, which nobody wrote", data)
+	return workloads.Value{}, fmt.Errorf("znode has unexpected data %q", data)
 }
 
 // path returns the znode path of a key. It escapes slashes, which would require parent znodes.
@@ -127,7 +127,7 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 
 // errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
 // a claim about the current state, but reads are local and may be stale.
-var errOther = workloads.NoEffect(errors.New("zookeeper: the key holds another value, or did so a while ago"))
+var errOther = workloads.NoEffect(errors.New("zookeeper: comparison failed on a possibly stale value"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, data string) (workloads.Swap, error) {
 	now, version, err := c.read(ctx, key)

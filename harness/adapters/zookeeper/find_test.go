@@ -14,7 +14,7 @@ func TestFind(t *testing.T) {
 	lib, script := filepath.Join(dir, "lib"), filepath.Join(dir, "start")
 	require.NoError(t, os.Mkdir(lib, 0o755))
 	_, _, err := find(dir)
-	require.ErrorContains(t, err, "neither a folder with ZooKeeper's jar files nor a script")
+	require.ErrorContains(t, err, "neither a directory with ZooKeeper's jar files nor a start script")
 
 	require.NoError(t, os.WriteFile(filepath.Join(lib, "zookeeper-3.9.3.jar"), nil, 0o644))
 	require.NoError(t, os.WriteFile(script, nil, 0o755))

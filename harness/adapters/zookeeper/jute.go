@@ -20,7 +20,7 @@ func (f frame) bytes(v string) frame {
 // headers.
 const longest = 1<<20 + 1<<16
 
-var errProtocol = errors.New("the answer is not of ZooKeeper's protocol")
+var errProtocol = errors.New("invalid ZooKeeper protocol response")
 
 func (f frame) send(w io.Writer) error {
 	_, err := w.Write(append(frame(nil).int32(int32(len(f))), f...))

@@ -21,7 +21,7 @@ func TestFrames(t *testing.T) {
 	require.Equal(t, "", p.bytes())
 	require.NoError(t, p.err)
 	require.Zero(t, p.int64())
-	require.Error(t, p.err, "nothing is left")
+	require.Error(t, p.err, "the message is exhausted")
 
 	for _, broken := range []string{"", "\x00\x00", "\x00\x00\x00\x05ab", "\xff\xff\xff\xff"} {
 		_, err := receive(bytes.NewBufferString(broken))

@@ -28,7 +28,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	return fence, p.err
 }
 
-var errSessionLost = errors.New("the session of the lock is lost")
+var errSessionLost = errors.New("lock session was lost")
 
 // Renew implements workloads.Locks with a write, which the leader rejects if the session has
 // expired.

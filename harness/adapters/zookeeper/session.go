@@ -29,7 +29,7 @@ const (
 	nodeExists answered = -110
 )
 
-func (a answered) Error() string { return fmt.Sprintf("zookeeper answered error %d", int32(a)) }
+func (a answered) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(a)) }
 
 // withoutEffect is the set of error codes for requests that were not executed: no auth, session
 // expired, session moved and throttled. The same is true of the three codes above, but callers
@@ -68,7 +68,7 @@ func (c *client) connect(ctx context.Context) error {
 	}
 	p, err := receive(&c.conn)
 	if err != nil {
-		return fmt.Errorf("%s gives no session, like each server that has no leader: %w", c.addr, err)
+		return fmt.Errorf("%s refused a session (it may have no leader): %w", c.addr, err)
 	}
 	p.int32()
 	// After a longer idle time the server may have expired the session and would not respond.

@@ -55,7 +55,7 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	}
 	java, err := exec.LookPath("java")
 	if err != nil {
-		return nil, errors.New("ZooKeeper needs Java, and there is no java in PATH (Debian: apt install default-jre-headless)")
+		return nil, errors.New("java not found in PATH: ZooKeeper requires it (Debian: apt install default-jre-headless)")
 	}
 	args := append([]string{"-cp", n.Dir + ":" + home}, javaFlags...)
 	args = append(append(args, n.Settings.Args...), "org.apache.zookeeper.server.quorum.QuorumPeerMain", config)
@@ -89,10 +89,10 @@ func find(bin string) (classes, script string, err error) {
 		}
 	}
 	if bin != "" {
-		return "", "", fmt.Errorf("%s is neither a folder with ZooKeeper's jar files nor a script that starts it", bin)
+		return "", "", fmt.Errorf("%s is neither a directory with ZooKeeper's jar files nor a start script", bin)
 	}
-	return "", "", fmt.Errorf("there is no ZooKeeper in %s: install it (Debian: apt install zookeeper), or give the folder "+
-		"of its jar files with -bin", strings.Join(usual, ", "))
+	return "", "", fmt.Errorf("ZooKeeper not found in %s: install it (Debian: apt install zookeeper) or set -bin to the directory "+
+		"of its jar files", strings.Join(usual, ", "))
 }
 
 // configOf returns a server's configuration, with its own listen address and the advertised
@@ -154,8 +154,8 @@ func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
 // Reads returns the supported read modes.
 func (adapter) Reads() []process.Read {
 	return []process.Read{
-		{Name: "local", About: "the usual one: what the node itself has, which may be old"},
-		{Name: syncFirst, About: "the node first catches up with its leader (sync), then it reads"},
+		{Name: "local", About: "default; reads the node's local state, which may be stale"},
+		{Name: syncFirst, About: "syncs with the leader before each read"},
 	}
 }
 

@@ -32,7 +32,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	}
 	f, err := d.undo.file(&st, func() (*os.File, error) { return reopen(fdFile(c.tid, fd)) })
 	if err != nil {
-		d.note("can't keep what files held: " + err.Error())
+		d.note("cannot save previous file contents: " + err.Error())
 		return asUsual
 	}
 	switch c.nr {
@@ -57,7 +57,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 		d.undo.forget()
 	case f != nil:
 		if err := d.undo.keep(f, e.at, e.end); err != nil {
-			d.note("can't keep what files held: " + err.Error())
+			d.note("cannot save previous file contents: " + err.Error())
 		}
 		if e.at > st.Size {
 			f.fills(st.Size)

@@ -18,7 +18,7 @@ import (
 
 // childName is the argv[0] with which this program is re-executed to install the filter and exec
 // the target program.
-const childName = "ordeal: a process with a disk of its own"
+const childName = "ordeal: disk interposer"
 
 const (
 	// dataFrom is the first descriptor for data files if the rlimit allows it, and dataMax is their
@@ -39,7 +39,7 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	}
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_SEQPACKET|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
-		return nil, fmt.Errorf("make a pair of sockets: %w", err)
+		return nil, fmt.Errorf("create socket pair: %w", err)
 	}
 	theirs := os.NewFile(uintptr(pair[1]), "disk")
 	// The socket follows the descriptors that the program expects, and is closed on exec.
@@ -63,11 +63,11 @@ func hear(socket int) (l listener, data span, err error) {
 	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
 	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
-		return 0, span{}, fmt.Errorf("hear from the process: %w", err)
+		return 0, span{}, fmt.Errorf("receive seccomp listener: %w", err)
 	}
 	if n == 0 {
 		return 0, span{}, errors.New(
-			"the process ended before it had its disk: the program that starts it must call disk.Child first")
+			"process exited before its disk was set up: the parent program must call disk.Child first")
 	}
 	if k == 0 {
 		return 0, span{}, errors.New(string(text[:n]))
@@ -104,7 +104,7 @@ func Child() {
 	}
 	socket, err := strconv.Atoi(os.Args[1])
 	if err != nil {
-		panic("disk: started by something else than Wrap")
+		panic("disk: child was not started by Wrap")
 	}
 	unix.CloseOnExec(socket)
 	err = install(socket)
@@ -123,7 +123,7 @@ func install(socket int) error {
 		return err
 	}
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("give up new privileges: %w", err)
+		return fmt.Errorf("set no_new_privs: %w", err)
 	}
 	code := filter(data.from)
 	program := unix.SockFprog{Len: uint16(len(code)), Filter: &code[0]}
@@ -138,12 +138,12 @@ func install(socket int) error {
 			return unix.Sendmsg(socket, text, unix.UnixRights(int(l)), nil, 0)
 		case unix.EINVAL:
 		case unix.EBUSY:
-			return errors.New("something else already listens to this process's system calls by seccomp")
+			return errors.New("install seccomp filter: the process already has a seccomp listener")
 		default:
-			return fmt.Errorf("install a seccomp filter: %w", e)
+			return fmt.Errorf("install seccomp filter: %w", e)
 		}
 	}
-	return errors.New("install a seccomp filter: Linux 5.9 or newer is needed")
+	return errors.New("install seccomp filter: requires Linux 5.9 or later")
 }
 
 // makeRoom returns the descriptor range reserved for data files. The process can use all lower
@@ -151,13 +151,13 @@ func install(socket int) error {
 func makeRoom() (data span, err error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return span{}, fmt.Errorf("ask how many files may be open: %w", err)
+		return span{}, fmt.Errorf("get open file limit: %w", err)
 	}
 	data.from = uint32(min(limit.Max/2, dataFrom))
 	data.to = uint32(min(limit.Max, uint64(data.from)+dataMax))
 	limit.Cur = uint64(data.to)
 	if err := syscall.Setrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
-		return span{}, fmt.Errorf("let %d files be open: %w", data.to, err)
+		return span{}, fmt.Errorf("set open file limit to %d: %w", data.to, err)
 	}
 	return data, nil
 }

@@ -118,7 +118,7 @@ func (d *Disk) Settle() (Loss, error) {
 	l, err := d.undo.lose()
 	d.off = false
 	if err != nil {
-		return l, fmt.Errorf("put back what was not synced below %s: %w", d.dir, err)
+		return l, fmt.Errorf("revert unsynced changes in %s: %w", d.dir, err)
 	}
 	return l, nil
 }
@@ -134,7 +134,7 @@ func (d *Disk) quiet() error {
 				d.mu.Lock()
 			case <-enough:
 				d.mu.Lock()
-				return fmt.Errorf("processes still use the disk of %s: kill all of them first", d.dir)
+				return fmt.Errorf("disk %s is still in use: kill its processes first", d.dir)
 			}
 			break
 		}

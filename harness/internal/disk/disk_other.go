@@ -15,7 +15,7 @@ import (
 // Disk is a stub. It is only implemented for Linux on amd64 and arm64.
 type Disk struct{}
 
-var errOther = fmt.Errorf("disks that lose power need Linux on amd64 or arm64: %w", errors.ErrUnsupported)
+var errOther = fmt.Errorf("disk fault injection requires Linux on amd64 or arm64: %w", errors.ErrUnsupported)
 
 // New returns an error that wraps errors.ErrUnsupported.
 func New(string) (*Disk, error) { return nil, errOther }

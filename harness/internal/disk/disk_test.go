@@ -98,7 +98,7 @@ func (p *process) until(line string) {
 		}
 		p.t.Log(p.lines.Text())
 	}
-	p.t.Fatalf("the process ended before it said %q", line)
+	p.t.Fatalf("process exited before printing %q", line)
 }
 
 func (p *process) kill() {

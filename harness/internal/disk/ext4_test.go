@@ -41,7 +41,7 @@ func hasOwnMounts(t *testing.T) bool {
 	c.SysProcAttr = &syscall.SysProcAttr{Unshareflags: syscall.CLONE_NEWNS}
 	out, err := c.CombinedOutput()
 	if err != nil && len(out) == 0 {
-		t.Skip("this machine allows no mount namespace: ", err)
+		t.Skip("mount namespaces are not permitted: ", err)
 	}
 	require.NoError(t, err, string(out))
 	if bytes.Contains(out, []byte("--- SKIP")) {

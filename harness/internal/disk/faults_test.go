@@ -73,7 +73,7 @@ func (p *process) order(order, text string) { fmt.Fprintln(p.in, order, text) }
 // expect checks the result of a command and returns its duration.
 func (p *process) expect(order string, e unix.Errno) (took time.Duration) {
 	p.t.Helper()
-	require.True(p.t, p.lines.Scan(), "the process ended")
+	require.True(p.t, p.lines.Scan(), "process exited")
 	var done string
 	var got int
 	_, err := fmt.Sscan(p.lines.Text(), &done, &got, &took)
@@ -203,7 +203,7 @@ func TestPowerLossWhileManyThreadsWrite(t *testing.T) {
 			synced[thread] = n
 			said--
 		}
-		require.Zero(t, said, "the process ended")
+		require.Zero(t, said, "process exited")
 		p.losePower()
 		for thread, n := range synced {
 			b, err := os.ReadFile(filepath.Join(dir, fmt.Sprint("log", thread)))
@@ -213,7 +213,7 @@ func TestPowerLossWhileManyThreadsWrite(t *testing.T) {
 			for i, line := range lines[:len(lines)-1] {
 				require.Equal(t, fmt.Sprint(i), line)
 			}
-			require.Empty(t, lines[len(lines)-1], "no piece of a record is left")
+			require.Empty(t, lines[len(lines)-1], "no partial record remains")
 		}
 	}
 }
@@ -268,7 +268,7 @@ func TestProgramThatIsNotThere(t *testing.T) {
 func TestProcessOfAnotherUser(t *testing.T) {
 	t.Parallel()
 	if os.Geteuid() != 0 {
-		t.Skip("only root can start it")
+		t.Skip("requires root")
 	}
 	if _, err := exec.LookPath("sh"); err != nil {
 		t.Skip(err)
@@ -309,5 +309,5 @@ func TestWipe(t *testing.T) {
 	p = begin(t, d, "script", "create f durable; write f lost")
 	p.until("done")
 	p.losePower()
-	require.Equal(t, files{"f": "durable"}, list(t, dir), "nothing of what was before comes back")
+	require.Equal(t, files{"f": "durable"}, list(t, dir), "wiped files are not restored")
 }

@@ -50,7 +50,7 @@ func (w *watch) judge(c *call) verdict {
 		return w.duplicates(c, fd, false)
 	case unix.SYS_DUP3:
 		if to := uint32(c.args[1]); to >= standard && to < w.open.data.from {
-			w.d.note(fmt.Sprintf("a process writes its data by descriptor %d of its own choice: that is not seen", to))
+			w.d.note(fmt.Sprintf("a process duplicated a data file to descriptor %d; writes through it are not intercepted", to))
 		}
 	case unix.SYS_MMAP:
 		w.maps(c.tid, uint32(c.args[4]))
@@ -151,7 +151,7 @@ func (w *watch) give(c *call, fd int, closeOnExec bool) verdict {
 func (w *watch) duplicates(c *call, fd uint32, closeOnExec bool) verdict {
 	h, ok := w.open.held[fd]
 	if !ok {
-		w.d.note("a process copied a descriptor that it had locked or inherited: what it writes by the copy is not seen")
+		w.d.note("a process duplicated a locked or inherited descriptor; writes through the copy are not intercepted")
 		return asUsual
 	}
 	copied, err := unix.FcntlInt(uintptr(h.fd), unix.F_DUPFD_CLOEXEC, 0)
@@ -169,7 +169,7 @@ func (w *watch) maps(tid, fd uint32) {
 	}
 	w.d.undo.exempt(inodeOf(&st))
 	path, _ := os.Readlink(fdFile(tid, fd))
-	w.d.note(path + " is written through memory (mmap), which is not seen: a power loss takes nothing back of it")
+	w.d.note(path + " is written through memory (mmap), which is not intercepted; these writes survive a power loss")
 }
 
 func (d *Disk) note(text string) {

@@ -23,7 +23,7 @@ var losses = []struct {
 	do   func()
 	left files
 }{
-	{"written in pieces", func() {
+	{"vectored writes", func() {
 		f := create("f", "0123456789")
 		_, err := f.Seek(2, 0)
 		must(err)
@@ -33,7 +33,7 @@ var losses = []struct {
 		must(err)
 	}, files{"f": "0123456789"}},
 
-	{"written by a copy of the descriptor", func() {
+	{"write through a duplicated descriptor", func() {
 		f := create("f", "durable")
 		for _, copied := range []func() (int, error){
 			func() (int, error) { return unix.Dup(int(f.Fd())) },
@@ -57,7 +57,7 @@ var losses = []struct {
 		must(os.Remove("link"))
 	}, files{"f": "durable", "link": "durable"}},
 
-	{"removed though nobody may read it", func() {
+	{"unreadable file removed", func() {
 		create("f", "x")
 		must(os.Chmod("f", 0))
 		must(os.Remove("f"))

@@ -25,7 +25,7 @@ func takeLoopback() (loopback, error) {
 			return l, nil
 		}
 	}
-	return loopback{}, fmt.Errorf("no loopback addresses are free: %w", failed)
+	return loopback{}, fmt.Errorf("no free loopback address range: %w", failed)
 }
 
 // ip returns one of the addresses of a node.

@@ -118,7 +118,7 @@ func ask(c net.Conn, within time.Duration) (time.Duration, error) {
 	answer := make([]byte, len(word))
 	_, err := io.ReadFull(c, answer)
 	if err == nil && string(answer) != string(word) {
-		err = fmt.Errorf("%s came back as %s", word, answer)
+		err = fmt.Errorf("sent %s, received %s", word, answer)
 	}
 	return time.Since(began), err
 }

@@ -37,13 +37,13 @@ func newMirrors(n *namespaces) *mirrors {
 func (m *mirrors) begin(p path) error {
 	for _, p := range []path{p, p.back()} {
 		if err := m.show(p); err != nil {
-			return fmt.Errorf("show node %d to node %d: %w", p.to, p.from, err)
+			return fmt.Errorf("mirror node %d for node %d: %w", p.to, p.from, err)
 		}
 	}
 	for _, p := range []path{p, p.back()} {
 		for port := range m.net.ports[p.to] {
 			if err := m.listen(endpoint{p, port}); err != nil {
-				return fmt.Errorf("show port %d of node %d to node %d: %w", port, p.to, p.from, err)
+				return fmt.Errorf("mirror port %d of node %d for node %d: %w", port, p.to, p.from, err)
 			}
 		}
 	}

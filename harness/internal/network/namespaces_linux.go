@@ -63,7 +63,7 @@ func requireEmptyNetwork() error {
 	}
 	for _, a := range addresses {
 		if ip, ok := a.(*net.IPNet); ok && !ip.IP.IsLoopback() {
-			return fmt.Errorf("the network is in use, by address %s: enter a cell first, and close the last network", a)
+			return fmt.Errorf("network is in use (address %s): enter a sandbox and close any previous network first", a)
 		}
 	}
 	return nil
@@ -104,7 +104,7 @@ func (n *namespaces) makeBridge() error {
 	bridge := &netlink.Bridge{LinkAttrs: netlink.NewLinkAttrs(), MulticastSnooping: &no}
 	bridge.Name, bridge.HardwareAddr, bridge.MTU = clientsInterface, nodeMAC(Clients), mtu
 	if err := n.link.LinkAdd(bridge); err != nil {
-		return fmt.Errorf("make a bridge: %w", err)
+		return fmt.Errorf("create bridge: %w", err)
 	}
 	n.plugs = append(n.plugs, bridge)
 	n.bridge = bridge.Index
@@ -140,7 +140,7 @@ func (n *namespaces) room(node int) (*netns, error) {
 		return r, nil
 	}
 	if node < 1 || node >= Clients {
-		panic("no node has the id " + strconv.Itoa(node))
+		panic("invalid node ID " + strconv.Itoa(node))
 	}
 	r, err := newRoom()
 	if err != nil {
@@ -196,7 +196,7 @@ func (n *namespaces) awaitUp(name string) error {
 			return err
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("the interface %s is still not up after %v", name, upMax)
+			return fmt.Errorf("interface %s is not up after %v", name, upMax)
 		}
 	}
 }

@@ -41,7 +41,7 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	require.NoError(t, n.Set(4, 3, world.Link{}))
 	c.SetDeadline(time.Now().Add(2 * time.Second))
 	_, err = c.Read(make([]byte, 100))
-	require.NoError(t, err, "TCP sends again what was cut")
+	require.NoError(t, err, "TCP retransmits after the link heals")
 }
 
 func TestSlowLossAgainOvertake(t *testing.T) {
@@ -71,7 +71,7 @@ func TestLateMessages(t *testing.T) {
 		require.NoError(t, err)
 		require.NoError(t, n.Set(from, 7, world.Link{Latency: 250 * time.Millisecond}))
 		_, err = ask(old, 2*time.Second)
-		require.ErrorContains(t, err, "reset", "the connection has to be made again")
+		require.ErrorContains(t, err, "reset", "the connection must be reestablished")
 
 		c := n.dial(t, from, at)
 		began := time.Now()
@@ -79,7 +79,7 @@ func TestLateMessages(t *testing.T) {
 			_, err = c.Write([]byte("0123456789"))
 			require.NoError(t, err)
 		}
-		require.Less(t, time.Since(began), 100*time.Millisecond, "the sender notices nothing")
+		require.Less(t, time.Since(began), 100*time.Millisecond, "the sender is not blocked")
 		got := make([]byte, 200)
 		_, err = io.ReadFull(c, got)
 		require.NoError(t, err)
@@ -102,7 +102,7 @@ func TestLateMessages(t *testing.T) {
 func TestWithoutBridge(t *testing.T) {
 	t.Parallel()
 	if os.Getenv(bridgeVariable) != "" {
-		t.Skip("this is it")
+		t.Skip("already running without a bridge")
 	}
 	useNamespaces(t)
 	again := exec.Command("/proc/self/exe", "-test.v", "-test.run=TestNodes|TestCutHolds|TestSlow|TestLate")

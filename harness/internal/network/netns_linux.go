@@ -20,7 +20,7 @@ func newRoom() (*netns, error) {
 	r := &netns{inside: newThread(), space: -1}
 	err := r.inside.do(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
-			return fmt.Errorf("make a network namespace: %w", err)
+			return fmt.Errorf("create network namespace: %w", err)
 		}
 		return r.open()
 	})

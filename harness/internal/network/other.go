@@ -6,5 +6,5 @@ import "errors"
 
 // New returns an error on this platform.
 func New(Options) (Network, error) {
-	return nil, errors.New("real processes can only be tried on Linux: use a container or a virtual machine")
+	return nil, errors.New("testing real processes requires Linux: use a container or a virtual machine")
 }

@@ -120,7 +120,7 @@ func inodeOf(from, to *net.TCPAddr) (uint32, error) {
 		return 0, err
 	}
 	if len(answers) != 1 || len(answers[0]) < inodeAt+4 {
-		return 0, fmt.Errorf("the kernel's answer for a socket has an unknown form: %v", answers)
+		return 0, fmt.Errorf("unexpected socket diagnostics response: %v", answers)
 	}
 	return binary.NativeEndian.Uint32(answers[0][inodeAt:]), nil
 }

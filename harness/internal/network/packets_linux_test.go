@@ -81,8 +81,8 @@ func TestWhatHappensToPackets(t *testing.T) {
 	require.False(t, slices.IsSorted(got))
 
 	got, took := n.datagrams(t, 11, 12, world.Link{LinkFault: world.LinkFault{Delay: 50 * time.Millisecond}})
-	require.Equal(t, all, got, "slow packets keep their order")
-	require.Greater(t, took, 25*time.Millisecond, "the slowest of many")
+	require.Equal(t, all, got, "delayed packets stay in order")
+	require.Greater(t, took, 25*time.Millisecond, "the maximum of many random delays")
 
 	got, _ = n.datagrams(t, 11, 12, world.Link{Cut: true})
 	require.Empty(t, got)

@@ -95,7 +95,7 @@ func (x *proxies) listen(node, port int) (net.Listener, error) {
 		}
 		errs = append(errs, err)
 	}
-	return nil, fmt.Errorf("no port is free for port %d of node %d: %w", port, node, errors.Join(errs...))
+	return nil, fmt.Errorf("no free port to proxy port %d of node %d: %w", port, node, errors.Join(errs...))
 }
 
 func (x *proxies) serve(l net.Listener, node int) {

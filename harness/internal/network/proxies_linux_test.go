@@ -109,7 +109,7 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		for from, c := range all {
 			if from != cut {
 				_, err := ask(c, 5*time.Second)
-				require.NoError(t, err, "%d is cut, and not %d", cut, from)
+				require.NoError(t, err, "only %d is cut, but %d is affected", cut, from)
 			}
 		}
 		_, err := ask(all[cut], 50*time.Millisecond)
@@ -117,7 +117,7 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		require.NoError(t, x.Set(cut, 1, world.Link{}))
 		all[cut].SetDeadline(time.Now().Add(5 * time.Second))
 		_, err = all[cut].Read(make([]byte, 100))
-		require.NoError(t, err, "bytes are held back, not lost")
+		require.NoError(t, err, "data is delayed, not lost")
 	}
 	require.Positive(t, x.Done().Cut)
 }

@@ -88,13 +88,13 @@ func openPackets(index int) (*os.File, error) {
 	all := uint16(unix.ETH_P_ALL<<8 | unix.ETH_P_ALL>>8)
 	fd, err := unix.Socket(unix.AF_PACKET, unix.SOCK_RAW|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, 0)
 	if err != nil {
-		return nil, fmt.Errorf("see packets: %w", err)
+		return nil, fmt.Errorf("open packet socket: %w", err)
 	}
 	file := os.NewFile(uintptr(fd), "packets")
 	for _, option := range []int{unix.PACKET_VNET_HDR, unix.PACKET_IGNORE_OUTGOING} {
 		if err := unix.SetsockoptInt(fd, unix.SOL_PACKET, option, 1); err != nil {
 			file.Close()
-			return nil, fmt.Errorf("see packets (Linux 4.20 or newer is needed): %w", err)
+			return nil, fmt.Errorf("configure packet socket (requires Linux 4.20 or later): %w", err)
 		}
 	}
 	unix.SetsockoptInt(fd, unix.SOL_SOCKET, unix.SO_RCVBUF, receiveBuffer) // best effort

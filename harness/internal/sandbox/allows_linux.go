@@ -19,13 +19,13 @@ func allows(refused string) Allows {
 func whyNoNamespaces(err error) string {
 	switch {
 	case setting("user/max_user_namespaces") == "0":
-		return "refused by the setting user.max_user_namespaces=0"
+		return "disabled by user.max_user_namespaces=0"
 	case setting("kernel/unprivileged_userns_clone") == "0":
-		return "refused by the setting kernel.unprivileged_userns_clone=0; sysctl can change it"
+		return "disabled by kernel.unprivileged_userns_clone=0; change it with sysctl"
 	case filtered():
-		return "refused by the container's seccomp profile"
+		return "blocked by the container's seccomp profile"
 	case setting("kernel/apparmor_restrict_unprivileged_userns") == "1":
-		return "refused by AppArmor (Ubuntu 24.04); sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0 allows them"
+		return "blocked by AppArmor (Ubuntu 24.04); run sudo sysctl kernel.apparmor_restrict_unprivileged_userns=0"
 	}
 	return strings.ReplaceAll(err.Error(), "\n", ": ")
 }
@@ -57,7 +57,7 @@ func whyNot(try func() error) string {
 
 func trySeccomp() error {
 	if err := unix.Prctl(unix.PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0); err != nil {
-		return fmt.Errorf("no new privileges: %w", err)
+		return fmt.Errorf("set no_new_privs: %w", err)
 	}
 	allow := unix.SockFilter{Code: unix.BPF_RET | unix.BPF_K, K: unix.SECCOMP_RET_ALLOW}
 	program := unix.SockFprog{Len: 1, Filter: &allow}
@@ -67,9 +67,9 @@ func trySeccomp() error {
 	case 0:
 		return unix.Close(int(fd))
 	case unix.EINVAL, unix.ENOSYS:
-		return fmt.Errorf("it takes Linux 5.0 or newer: %w", errno)
+		return fmt.Errorf("requires Linux 5.0 or later: %w", errno)
 	case unix.EBUSY:
-		return fmt.Errorf("taken by the container's engine: %w", errno)
+		return fmt.Errorf("in use by the container engine: %w", errno)
 	}
 	return errno
 }

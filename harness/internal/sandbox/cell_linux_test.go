@@ -60,12 +60,12 @@ func trial() int {
 	case "code":
 		return 7
 	case "panic":
-		panic("as the test wants")
+		panic("requested by the test")
 	case "deaf":
 		time.Sleep(time.Hour)
 	}
 	<-interrupted
-	fmt.Println("ends in order")
+	fmt.Println("shutting down gracefully")
 	return 3
 }
 
@@ -99,9 +99,9 @@ func start(t *testing.T, end string, more ...string) *running {
 	write.Close()
 	buffer := make([]byte, 4096)
 	n, err := read.Read(buffer)
-	require.NoError(t, err, "the trial did not start")
+	require.NoError(t, err, "the worker did not start")
 	r.out.Write(buffer[:n])
-	require.Contains(t, r.out.String(), "runs", "the trial did not start")
+	require.Contains(t, r.out.String(), "runs", "the worker did not start")
 	t.Cleanup(func() { read.Close() })
 	t.Log(strings.TrimSpace(r.out.String()))
 	return r
@@ -143,7 +143,7 @@ func (r *running) requireNothingLeft() {
 	require.Eventually(r.t, func() bool {
 		entries, err := os.ReadDir(r.parent)
 		return err == nil && len(entries) == 0 && len(r.processes()) == 0
-	}, leftMax, 5*time.Millisecond, "something is left: processes %v, folder %s", r.processes(), r.parent)
+	}, leftMax, 5*time.Millisecond, "cleanup is incomplete: processes %v, directory %s", r.processes(), r.parent)
 }
 
 func TestTrialEndsWithItsCode(t *testing.T) {
@@ -151,7 +151,7 @@ func TestTrialEndsWithItsCode(t *testing.T) {
 	r := start(t, "code")
 	r.front.Wait()
 	require.Equal(t, 7, r.front.ProcessState.ExitCode())
-	require.Empty(t, r.processes(), "all is gone when the front returns")
+	require.Empty(t, r.processes(), "cleanup completes before the front process exits")
 	r.requireNothingLeft()
 }
 
@@ -176,7 +176,7 @@ func TestSecondInterruptEndsAtOnce(t *testing.T) {
 	t.Parallel()
 	r := start(t, "deaf")
 	require.NoError(t, r.front.Process.Signal(os.Interrupt))
-	require.NotEmpty(t, r.processes(), "the first interrupt is for the trial alone")
+	require.NotEmpty(t, r.processes(), "the first interrupt only reaches the worker")
 	require.NoError(t, r.front.Process.Signal(syscall.SIGTERM))
 	r.front.Wait()
 	r.requireNothingLeft()
@@ -212,7 +212,7 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 			}, leftMax, time.Millisecond)
 			parts := r.parts()
 			victim := mathrand.IntN(len(all))
-			t.Logf("process %d of %d is killed", victim+1, len(all))
+			t.Logf("killing process %d of %d", victim+1, len(all))
 			err := syscall.Kill(all[victim], syscall.SIGKILL)
 			gone := errors.Is(err, syscall.ESRCH) // startup helpers exit by themselves
 			require.True(t, err == nil || gone, "%v", err)
@@ -223,7 +223,7 @@ func TestKillAtAnyMomentLeavesNothing(t *testing.T) {
 			}
 			r.front.Wait()
 			r.requireNothingLeft()
-			t.Logf("nothing is left after %v", time.Since(killed))
+			t.Logf("cleanup took %v", time.Since(killed))
 		})
 	}
 }
@@ -242,7 +242,7 @@ func TestNextCellRemovesWhatADeadOneLeft(t *testing.T) {
 	dead.front.Wait()
 	entries, err := os.ReadDir(dead.parent)
 	require.NoError(t, err)
-	require.Len(t, entries, 1, "nobody could remove it")
+	require.Len(t, entries, 1, "no process survived to remove the directory")
 
 	next := start(t, "code", cache)
 	next.front.Wait()
@@ -250,7 +250,7 @@ func TestNextCellRemovesWhatADeadOneLeft(t *testing.T) {
 	next.requireNothingLeft()
 	entries, err = os.ReadDir(lives.parent)
 	require.NoError(t, err)
-	require.Len(t, entries, 1, "a cell that lives keeps what it has")
+	require.Len(t, entries, 1, "a running sandbox keeps its directory")
 	require.NoError(t, lives.front.Process.Signal(os.Interrupt))
 	lives.front.Wait()
 	lives.requireNothingLeft()

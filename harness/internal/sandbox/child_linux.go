@@ -48,7 +48,7 @@ func inherited(fd int) *os.File {
 	unix.CloseOnExec(fd)
 	path, err := os.Readlink("/proc/self/fd/" + strconv.Itoa(fd))
 	if err != nil {
-		panic("a part of a cell was started by something else: unset " + roleVariable)
+		panic("sandbox process was not started by Enter: unset " + roleVariable)
 	}
 	return os.NewFile(uintptr(fd), path)
 }

@@ -17,7 +17,7 @@ import (
 // tests would join the family and be killed with it.
 func TestFamilyEndsOrphans(t *testing.T) {
 	if _, err := exec.LookPath("setsid"); err != nil || foreign() {
-		t.Skip("it takes setsid, and a /proc of this PID namespace")
+		t.Skip("requires setsid and a /proc for this PID namespace")
 	}
 	start := func() (Family, io.Reader) {
 		cmd := exec.Command("/bin/sh", "-c", `setsid sh -c 'echo detached; exec sleep 600' &`)

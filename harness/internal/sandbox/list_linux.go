@@ -48,7 +48,7 @@ func newList() (*list, error) {
 			file.Close()
 		}
 	}
-	return nil, fmt.Errorf("no place for a small file: set XDG_CACHE_HOME or TMPDIR to a folder that can be written: %w",
+	return nil, fmt.Errorf("create cleanup list: set XDG_CACHE_HOME or TMPDIR to a writable directory: %w",
 		errors.Join(errs...))
 }
 
@@ -97,7 +97,7 @@ func (l *list) temporary(parent string) (string, error) {
 		return "", err
 	}
 	if strings.Contains(parent, "\n") {
-		return "", fmt.Errorf("the folder %q has a line break in its name: take another one", parent)
+		return "", fmt.Errorf("directory name %q contains a newline; choose another directory", parent)
 	}
 	if err := os.MkdirAll(parent, 0o755); err != nil {
 		return "", err
@@ -117,7 +117,7 @@ func (l *list) add(path string) error {
 		return err
 	}
 	if _, err := l.file.WriteString(path + "\n"); err != nil {
-		return fmt.Errorf("write down that %s has to be removed: %w", path, err)
+		return fmt.Errorf("record %s for cleanup: %w", path, err)
 	}
 	return nil
 }

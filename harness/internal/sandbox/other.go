@@ -7,7 +7,7 @@ import (
 	"syscall"
 )
 
-var errLinux = errors.New("real processes can only be tried on Linux: use a container or a virtual machine")
+var errLinux = errors.New("testing real processes requires Linux: use a container or a virtual machine")
 
 type list struct{}
 

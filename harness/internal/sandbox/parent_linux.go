@@ -32,7 +32,7 @@ func Enter() (cell *Sandbox, code int, err error) {
 	defer l.file.Close()
 	// If the supervisor is killed, this process inherits its descendants.
 	if err := adoptOrphans(); err != nil {
-		return nil, 1, fmt.Errorf("become the reaper of all processes of a trial: %w", err)
+		return nil, 1, fmt.Errorf("become subreaper: %w", err)
 	}
 	others := offspring(nil)
 	signals := make(chan os.Signal, 2)
@@ -47,7 +47,7 @@ func Enter() (cell *Sandbox, code int, err error) {
 	err = keeper.Wait()
 	endAll(others)
 	if err := l.remove(); err != nil {
-		return nil, 1, fmt.Errorf("remove what the trial left: %w", err)
+		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
 	}
 	return nil, exitCode(keeper.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
 }
@@ -124,7 +124,7 @@ func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File,
 	if answer != "" {
 		return nil, nil, refusal{errors.New(answer)}
 	}
-	return nil, nil, fmt.Errorf("the keeper of the cell ended before the trial began: %w", err)
+	return nil, nil, fmt.Errorf("sandbox supervisor exited before starting the worker: %w", err)
 }
 
 func exitCode(s syscall.WaitStatus) int {

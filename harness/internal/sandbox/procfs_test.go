@@ -19,7 +19,7 @@ func TestPathLeadsToTheProcess(t *testing.T) {
 
 func TestTranslate(t *testing.T) {
 	t.Parallel()
-	require.Zero(t, translate(1<<30), "there is no such process")
+	require.Zero(t, translate(1<<30), "no such process")
 	if n := translate(os.Getpid()); !foreign() && n != 0 { // 0 if pidfds are not permitted
 		require.Equal(t, os.Getpid(), n)
 	}

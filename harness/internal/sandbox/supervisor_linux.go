@@ -49,7 +49,7 @@ func startTrial(l *list, refused string) (pid int, err error) {
 // furnish sets up the mounts and the loopback interface of new namespaces.
 func furnish() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
-		return fmt.Errorf("keep mounts apart: %w", err)
+		return fmt.Errorf("make mounts private: %w", err)
 	}
 	if os.Getpid() == 1 {
 		if err := unix.Mount("proc", "/proc", "proc", unix.MS_NOSUID|unix.MS_NODEV|unix.MS_NOEXEC, ""); err != nil {
@@ -71,7 +71,7 @@ func loopbackUp() error {
 	}
 	request.SetUint16(unix.IFF_UP)
 	if err := unix.IoctlIfreq(s, unix.SIOCSIFFLAGS, request); err != nil {
-		return fmt.Errorf("set loopback up: %w", err)
+		return fmt.Errorf("bring up loopback: %w", err)
 	}
 	return nil
 }
@@ -96,7 +96,7 @@ func reapUntil(trial int) (code int) {
 			return exitCode(status)
 		}
 		if err != nil && err != syscall.EINTR {
-			panic("the trial is no child of its keeper: " + err.Error())
+			panic("wait for worker: " + err.Error())
 		}
 	}
 }

@@ -131,7 +131,7 @@ func (b *builder) build() error {
 		return err
 	}
 	if plan.packages["runtime/race"] != "" {
-		return errors.New("the race detector can't be simulated: build without -race")
+		return errors.New("the race detector is not supported: build without -race")
 	}
 	id := plan.id(overlay)
 	if buildID(b.Out) == id {
@@ -208,7 +208,7 @@ func (b builder) linkPlan() (linkPlan, error) {
 		}
 	}
 	if len(plan.args) == 0 || strings.HasPrefix(plan.args[len(plan.args)-1], "$WORK") {
-		return plan, errors.New("`go build -n` does not say how it links the program: is the package a command?")
+		return plan, errors.New("no link command in the output of `go build -n`: the package must be a main package")
 	}
 	return plan, nil
 }
@@ -224,11 +224,11 @@ func splitWords(line string) ([]string, error) {
 		}
 		quoted, err := strconv.QuotedPrefix(line)
 		if err != nil {
-			return nil, fmt.Errorf("read the linker's arguments: %w", err)
+			return nil, fmt.Errorf("parse linker arguments: %w", err)
 		}
 		word, err := strconv.Unquote(quoted)
 		if err != nil {
-			return nil, fmt.Errorf("read the linker's arguments: %w", err)
+			return nil, fmt.Errorf("parse linker arguments: %w", err)
 		}
 		words, line = append(words, word), line[len(quoted):]
 	}
@@ -251,9 +251,9 @@ func Check(program string) error {
 		return err
 	}
 	if _, err := buildinfo.ReadFile(program); err != nil {
-		return fmt.Errorf("%s is not written in Go, and only programs in Go can run in simulated time", program)
+		return fmt.Errorf("%s is not written in Go; only Go programs can run in simulated time", program)
 	}
-	return fmt.Errorf("%s was not built for simulated time, as package harness/simproc/toolchain does", program)
+	return fmt.Errorf("%s was not built for simulated time; build it with package harness/simproc/toolchain", program)
 }
 
 const idPrefix = "simproc/"

@@ -29,7 +29,7 @@ func TestProgramLivesInSimulatedTime(t *testing.T) {
 	first := simulate(1)
 	require.Less(t, time.Since(started), time.Minute, "an hour of sleep takes no time")
 	require.Regexp(t, `^hello \d+ 1 1h0m0\.0\d*s\n$`, first)
-	require.Equal(t, first, simulate(1), "a seed is a run")
+	require.Equal(t, first, simulate(1), "equal seeds produce equal runs")
 	require.NotEqual(t, first, simulate(2))
 }
 
@@ -70,7 +70,7 @@ func TestUpToDateProgramIsKept(t *testing.T) {
 func TestOtherVersionsOfGoAreRefused(t *testing.T) {
 	t.Parallel()
 	err := goInstallation{GOVERSION: "go1.4 X:none", GOOS: "linux", GOARCH: "amd64"}.check()
-	require.ErrorContains(t, err, "go1.4 can't build simulated processes")
+	require.ErrorContains(t, err, "unsupported Go version go1.4")
 	require.Error(t, goInstallation{GOVERSION: supported[0] + "1", GOOS: "linux", GOARCH: "amd64"}.check())
 	require.Error(t, goInstallation{GOVERSION: supported[0], GOOS: "darwin", GOARCH: "arm64"}.check())
 	require.NoError(t, goInstallation{GOVERSION: supported[0] + ".3", GOOS: "linux", GOARCH: "amd64"}.check())
@@ -136,7 +136,7 @@ func TestPowerLossNeedsToKnowAllFiles(t *testing.T) {
 	p := start(t, build(t, "refused"), 1, "file of C")
 	p.run(time.Second)
 	p.cutPower("exit status 97")
-	require.Regexp(t, "^simproc: a loss of power while C code writes .*/file .* is not simulated", p.out.String())
+	require.Regexp(t, "^simproc: a power loss while C code writes .*/file .* is not simulated", p.out.String())
 }
 
 func build(t *testing.T, name string) string {

@@ -48,9 +48,9 @@ func firstDifference(ctx context.Context, program string, notes, others string) 
 
 func describeNote(ctx context.Context, program string, note []byte, text *strings.Builder) error {
 	word := func(i int) uint64 { return binary.LittleEndian.Uint64(note[8*i:]) }
-	what := "draws chance"
+	what := "draws a random number"
 	if word(2) != 0 {
-		what = fmt.Sprintf("takes memory at %#x", word(2))
+		what = fmt.Sprintf("allocates at %#x", word(2))
 	}
 	fmt.Fprintf(text, "at %d ns goroutine %d %s\n", word(0), word(1), what)
 	var addresses bytes.Buffer

@@ -75,7 +75,7 @@ func readObject(file string) (*object, error) {
 	}
 	o := &object{archive: archive, start: bytes.Index(archive, []byte(objectMagic)), index: make(map[symbolKey]int)}
 	if o.start < 0 {
-		return nil, fmt.Errorf("%s is no object file of a known format", file)
+		return nil, fmt.Errorf("%s: unknown object file format", file)
 	}
 	o.data = archive[o.start:]
 	for i := range o.offsets {
@@ -122,7 +122,7 @@ func (o *object) repack(data []byte) ([]byte, error) {
 		header := o.archive[at : at+archiveHeader]
 		size, err := strconv.Atoi(string(bytes.TrimSpace(header[48:58])))
 		if err != nil {
-			return nil, fmt.Errorf("an archive of the compiler has an unknown form: %w", err)
+			return nil, fmt.Errorf("parse package archive: %w", err)
 		}
 		start, end := at+archiveHeader, at+archiveHeader+size
 		body := o.archive[start:end]

@@ -49,11 +49,11 @@ func (g goInstallation) check() error {
 	version := g.version()
 	known := func(s string) bool { return version == s || strings.HasPrefix(version, s+".") }
 	if !slices.ContainsFunc(supported, known) {
-		return fmt.Errorf("%s can't build simulated processes, only %s can: choose one, for example with GOTOOLCHAIN",
+		return fmt.Errorf("unsupported Go version %s for simulation (supported: %s); select one with GOTOOLCHAIN",
 			version, strings.Join(supported, ", "))
 	}
 	if g.GOOS != "linux" || g.GOARCH != "amd64" {
-		return fmt.Errorf("simulated processes need linux/amd64, and this is %s/%s", g.GOOS, g.GOARCH)
+		return fmt.Errorf("simulation requires linux/amd64, got %s/%s", g.GOOS, g.GOARCH)
 	}
 	return nil
 }
@@ -66,7 +66,7 @@ func CacheFolder(names ...string) (string, error) {
 		err = os.MkdirAll(dir, 0o755)
 	}
 	if err != nil {
-		return "", fmt.Errorf("no place for programs: set XDG_CACHE_HOME to a folder that can be written: %w", err)
+		return "", fmt.Errorf("create cache directory: set XDG_CACHE_HOME to a writable directory: %w", err)
 	}
 	return dir, nil
 }

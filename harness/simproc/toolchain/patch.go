@@ -100,7 +100,7 @@ func locate(fset *token.FileSet, file *ast.File, e edit) ([]insertion, error) {
 	}
 	found := innermost(function.Body, strings.Fields(e.near))
 	if len(found) != 1 {
-		return nil, fmt.Errorf("%v is there %d times, not once", e, len(found))
+		return nil, fmt.Errorf("%v matches %d times, want 1", e, len(found))
 	}
 	start, end := offset(found[0].Pos()), offset(found[0].End())
 	switch e.at {
@@ -121,7 +121,7 @@ func functionNamed(file *ast.File, e edit) (*ast.FuncDecl, error) {
 		}
 	}
 	if len(found) != 1 {
-		return nil, fmt.Errorf("function %s is in %s %d times, not once", e.in, e.file, len(found))
+		return nil, fmt.Errorf("function %s is declared in %s %d times, want 1", e.in, e.file, len(found))
 	}
 	return found[0], nil
 }
@@ -155,7 +155,7 @@ func structType(file *ast.File, e edit) (*ast.FieldList, error) {
 			}
 		}
 	}
-	return nil, fmt.Errorf("there is no struct %s in %s", e.in, e.file)
+	return nil, fmt.Errorf("struct %s not found in %s", e.in, e.file)
 }
 
 // innermost returns the innermost statements that contain all the names.
@@ -226,7 +226,7 @@ func applyAssembly(source []byte, edits []edit) ([]byte, error) {
 			}
 		}
 		if len(found) != 1 {
-			return nil, fmt.Errorf("%v is there %d times, not once", e, len(found))
+			return nil, fmt.Errorf("%v matches %d times, want 1", e, len(found))
 		}
 		lines[found[0]] = e.code + lines[found[0]]
 	}

@@ -107,7 +107,7 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	for at := 0; at < len(l.blocks[blockAutolib]); at += 16 {
 		imported := r.ordinary[o.text(o.offsets[blockAutolib]+uint32(at))]
 		if imported == nil {
-			return nil, fmt.Errorf("patched package %s imports %s, which the program has not",
+			return nil, fmt.Errorf("patched package %s imports %s, which is not in the program",
 				name, o.text(o.offsets[blockAutolib]+uint32(at)))
 		}
 		copy(l.blocks[blockAutolib][at+8:], imported.fingerprint())
@@ -169,7 +169,7 @@ func (r *relinker) mendReference(l *layout, b []byte) error {
 	key := r.patched[name].keys[place]
 	final, ok := r.final[name][key]
 	if !ok {
-		return fmt.Errorf("patched package %s refers to %s of %s, which the program has not", l.name, key.name, name)
+		return fmt.Errorf("patched package %s refers to %s of %s, which is not in the program", l.name, key.name, name)
 	}
 	binary.LittleEndian.PutUint32(b[4:], uint32(final))
 	return nil

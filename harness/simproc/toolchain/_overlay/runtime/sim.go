@@ -189,7 +189,7 @@ var simLive uint64
 // simFatal exits because the program used an unsupported feature. The scheduler recognizes the exit
 // code.
 func simFatal(what string) {
-	print("simproc: ", what, " is not simulated. The program asks for it here:\n")
+	print("simproc: ", what, " is not simulated. It was called from:\n")
 	pc, sp, gp := sys.GetCallerPC(), sys.GetCallerSP(), getg()
 	systemstack(func() { traceback(pc, sp, 0, gp) })
 	exit(97)

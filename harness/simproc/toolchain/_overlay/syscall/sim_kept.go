@@ -36,7 +36,7 @@ func simKeepUnsynced() {
 		out = out[n:]
 	}
 	if err != 0 {
-		panic("simproc: what was not synced can't be kept: " + err.Error())
+		panic("simproc: save unsynced state: " + err.Error())
 	}
 }
 
@@ -100,7 +100,7 @@ func simRemind() {
 	for got := 0; got < int(st.Size); {
 		n, _, err := simKernel(SYS_READ, fd, uintptr(unsafe.Pointer(&in[got])), uintptr(len(in)-got), 0, 0, 0)
 		if err != 0 || n == 0 {
-			panic("simproc: what was not synced can't be read")
+			panic("simproc: cannot read unsynced state")
 		}
 		got += int(n)
 	}

@@ -6,7 +6,7 @@ import "unsafe"
 func simCrash() {
 	simHold(true)
 	if path := simUnknownFile(); path != "" {
-		simFatal("a loss of power while C code writes " + path + " (with CGO_ENABLED=0 there may be none)")
+		simFatal("a power loss while C code writes " + path + " (try building with CGO_ENABLED=0)")
 	}
 	lost, journal := simLoseNames()
 	for _, f := range simWritten {
