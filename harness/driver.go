@@ -128,7 +128,7 @@ func (d *Driver) Run(ctx context.Context, c Config) (*Summary, error) {
 		if err := os.MkdirAll(c.Out, 0o755); err != nil {
 			return nil, Usagef("%v; choose another -out", err)
 		}
-		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, "the run has not finished")); err != nil {
+		if err := d.record(c, Unfinished(checker.INCONCLUSIVE, KindUnfinished)); err != nil {
 			return nil, err
 		}
 	}
@@ -169,8 +169,8 @@ func (d *Driver) record(c Config, s *Summary) error {
 	s.Config, s.Workload, s.Seed, s.RunDir = c, c.Workload, c.Seed, c.Out
 	s.Program, s.Replay = d.Name, d.replayCommand(c)
 	s.Revision, s.Go = cmp.Or(s.Revision, Revision()), runtime.Version()
-	if s.Kind == "" && s.Verdict != checker.OK && len(s.Reasons) > 0 {
-		s.Kind = FailureKind(s.Reasons[0])
+	if s.Kind == "" && s.Verdict != checker.OK {
+		s.Kind = cmp.Or(s.DetectedBy, KindUnfinished)
 	}
 	if c.Out == "" {
 		return nil

@@ -12,7 +12,7 @@ import (
 
 // ErrInternal is wrapped by errors that report a bug in Ordeal itself rather than in the system
 // under test. Commands exit with ExitUnknown for it.
-var ErrInternal = errors.New("internal error in the harness")
+var ErrInternal = errors.New(KindInternal)
 
 // RecoverInternal turns a panic into an error that wraps ErrInternal and contains the stack. It
 // must be deferred directly.

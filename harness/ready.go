@@ -7,10 +7,6 @@ import (
 	"ordeal/world"
 )
 
-// notStarted is the prefix of the reason for a system that never became ready. The verdict is not
-// FAIL, because no fault was injected.
-const notStarted = "the system did not start: "
-
 func (r *Session) awaitReady() error {
 	s, ok := r.System.(Ready)
 	if !ok {

@@ -39,4 +39,5 @@ func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, harness.ExitUnknown, harness.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)
+	require.Equal(t, harness.KindNotStarted, r.Kind)
 }

@@ -66,7 +66,7 @@ func (s *Session) Prepare() (err error) {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
 	case err != nil:
-		s.inconclusive(notStarted + err.Error())
+		s.inconclusive(KindNotStarted, err)
 		return nil
 	}
 	if s.Target == nil {
@@ -173,7 +173,7 @@ func (s *Session) Play() {
 		return
 	}
 	if err := s.awaitReady(); err != nil {
-		s.inconclusive(notStarted + err.Error())
+		s.inconclusive(KindNotStarted, err)
 		return
 	}
 	if _, real := s.System.(nemesis.Target); real {

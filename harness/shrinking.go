@@ -35,7 +35,7 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	c := s.Config
 	c.Out, c.Trace, c.Replay, c.OnProgress = "", "", "", nil
 	search := shrink.Shrinker[Config, Summary]{
-		Run: d.runUntil, With: Config.with, Outcome: (*Summary).outcome, Alike: SameFailure, Passes: d.Passes,
+		Run: d.runUntil, With: Config.with, Outcome: (*Summary).outcome, Passes: d.Passes,
 		Told: func(p shrink.Progress[Config, Summary]) {
 			d.Console.Status(fmt.Sprintf("shrinking, %d runs: %s", p.Made, p.Best.Summary.size()))
 		},
@@ -137,8 +137,13 @@ func (c Config) with(common shrink.Common) Config {
 
 // outcome returns the results of a run that the shrinker needs.
 func (s *Summary) outcome() shrink.Outcome {
+	kind := s.Kind
+	if slices.Contains(s.Also, KindNoRecovery) {
+		// Which liveness check detects a stuck system first varies between runs of the same bug.
+		kind = KindNoRecovery
+	}
 	return shrink.Outcome{
-		Failed: s.Verdict == checker.FAIL, Kinds: append([]string{s.Kind}, s.Also...),
+		Failed: s.Verdict == checker.FAIL, Kind: kind,
 		FailedAfter: time.Duration(s.FailedS * float64(time.Second)), Ops: s.Ops.All(),
 		Faults: s.Faults, EndS: s.VirtualS,
 	}

@@ -1,9 +1,8 @@
 package process
 
 import (
-	"strings"
-
 	"ordeal/checker/anomaly"
+	"ordeal/harness"
 )
 
 // Documents is implemented by an adapter that can identify failures that the system's authors have
@@ -33,7 +32,7 @@ func (f Failure) IsStaleRead() bool { return f.Name == anomaly.StaleRead }
 // appears as a stale read if the key is soon overwritten, and as other anomalies in lists and
 // transactions. It cannot explain a value that was never written.
 func (f Failure) IsLoss() bool {
-	return !strings.Contains(f.Name, "recover") && f.Name != "panic" && f.Name != anomaly.FromNowhere &&
+	return f.Name != harness.KindNoRecovery && f.Name != harness.NoPanic.Title && f.Name != anomaly.FromNowhere &&
 		f.Name != anomaly.FromFuture && f.Name != anomaly.AbortedRead
 }
 

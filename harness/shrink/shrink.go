@@ -45,8 +45,8 @@ type Common struct {
 // Outcome holds the results of a run that the shrinker needs.
 type Outcome struct {
 	Failed bool
-	// Kinds lists the kinds of failure, the most informative first.
-	Kinds []string
+	// Kind identifies the failure. A smaller run is accepted only if its kind is the same.
+	Kind string
 	// FailedAfter is the time from the start of the fault phase to the failure, or 0 if the failure
 	// appeared later.
 	FailedAfter time.Duration
@@ -69,8 +69,6 @@ type Shrinker[C, S any] struct {
 	With func(C, Common) C
 	// Outcome extracts the outcome from a summary.
 	Outcome func(*S) Outcome
-	// Alike reports whether two kinds of failure may be caused by the same bug.
-	Alike func(a, b string) bool
 	// Passes shrink the system-specific settings.
 	Passes []Pass[C]
 	// Tries, if positive, is the number of attempts per candidate, for nondeterministic runs. It
@@ -79,9 +77,7 @@ type Shrinker[C, S any] struct {
 	// Told, if not nil, is called after each run and whenever a smaller failing run is found.
 	Told func(Progress[C, S])
 
-	// kinds lists the kinds of failure of the original run.
-	kinds []string
-	best  Found[C, S]
+	best Found[C, S]
 	// common and outcome describe the best run.
 	common  Common
 	outcome Outcome
@@ -117,7 +113,6 @@ type candidate[C any] struct {
 // settings. An error means that a run could not be performed.
 func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Common) (Found[C, S], error) {
 	s.best, s.common, s.outcome = from, common, s.Outcome(from.Summary)
-	s.kinds = s.outcome.Kinds
 	if err := s.begin(ctx); err != nil {
 		return s.best, err
 	}
@@ -260,7 +255,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 		s.made++
 		s.tell()
 		o := s.Outcome(sum)
-		return o.Failed && s.alike(o) && (all[0].lean || s.smaller(o))
+		return o.Failed && o.Kind == s.outcome.Kind && (all[0].lean || s.smaller(o))
 	})
 	if err != nil || summary == nil {
 		return nil, err
@@ -269,11 +264,6 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	s.best, s.common, s.outcome = Found[C, S]{Config: trials[i], Summary: summary}, c.common, s.Outcome(summary)
 	s.tell()
 	return &c, nil
-}
-
-// alike reports whether a run's primary kind of failure matches that of the original.
-func (s *Shrinker[C, S]) alike(o Outcome) bool {
-	return len(o.Kinds) > 0 && len(s.kinds) > 0 && s.Alike(s.kinds[0], o.Kinds[0])
 }
 
 // smaller reports whether a run has fewer faults than the best one, or at most 10% more operations.

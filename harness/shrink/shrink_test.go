@@ -37,7 +37,7 @@ func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome]
 				if ctx.Err() != nil {
 					break
 				}
-				o := shrink.Outcome{Failed: fails(c), Kinds: []string{"stale read"}, Ops: opsOf(c.Common)}
+				o := shrink.Outcome{Failed: fails(c), Kind: "stale read", Ops: opsOf(c.Common)}
 				if fits(&o) {
 					return i, &o, nil
 				}
@@ -46,7 +46,6 @@ func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome]
 		},
 		With:    func(c config, common shrink.Common) config { c.Common = common; return c },
 		Outcome: func(o *shrink.Outcome) shrink.Outcome { return *o },
-		Alike:   func(a, b string) bool { return a == b },
 		Passes: []shrink.Pass[config]{{
 			Parts: func(c config) int { return c.shards - 1 },
 			Smaller: func(c config, n int) []config {
@@ -62,7 +61,7 @@ func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule s
 	faults, err := nemesis.ParseSchedule(schedule)
 	require.NoError(t, err)
 	all := shrink.Common{Duration: d, Clients: 5, Schedule: faults}
-	first := shrink.Outcome{Failed: true, Kinds: []string{"stale read"}, Ops: opsOf(all)}
+	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opsOf(all)}
 	best, err := s.Shrink(t.Context(), shrink.Found[config, shrink.Outcome]{Config: config{all, 16}, Summary: &first}, all)
 	require.NoError(t, err)
 	return best.Config
@@ -166,7 +165,7 @@ func TestShrinkLeavesOutIdleFaultsInTheEnd(t *testing.T) {
 	schedule, err := nemesis.ParseSchedule("+0.100s for 0.100s " + struck + "\n+0.200s for 0.100s " + idle)
 	require.NoError(t, err)
 	all := shrink.Common{Duration: time.Second, Clients: 5, Schedule: schedule}
-	first := shrink.Outcome{Failed: true, Kinds: []string{"stale read"}, Ops: opsOf(all), EndS: 1,
+	first := shrink.Outcome{Failed: true, Kind: "stale read", Ops: opsOf(all), EndS: 1,
 		Faults: []world.FaultRecord{{Fault: struck, TookEffect: true}, {Fault: idle}}}
 	ctx, cancel := context.WithTimeout(t.Context(), 0)
 	defer cancel()
