@@ -1,0 +1,18 @@
+package nats_test
+
+import (
+	"fmt"
+
+	"ordeal/harness/adapters/nats"
+	"ordeal/harness/process"
+)
+
+// Pass the adapter to process.Main to build a test program. Its read modes are the values of -read.
+func ExampleNew() {
+	for _, mode := range nats.New().(process.Reads).Reads() {
+		fmt.Println(mode.Name)
+	}
+	// Output:
+	// leader
+	// direct
+}

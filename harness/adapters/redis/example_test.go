@@ -1,0 +1,18 @@
+package redis_test
+
+import (
+	"fmt"
+
+	"ordeal/harness/adapters/redis"
+	"ordeal/harness/process"
+)
+
+// Pass the adapter to process.Main to build a test program. Its read modes are the values of -read.
+func ExampleNew() {
+	for _, mode := range redis.New().(process.Reads).Reads() {
+		fmt.Println(mode.Name)
+	}
+	// Output:
+	// master
+	// replica
+}

@@ -1,0 +1,18 @@
+package sqldb_test
+
+import (
+	"fmt"
+
+	"ordeal/harness/adapters/sqldb"
+	"ordeal/harness/process"
+)
+
+// Pass the adapter to process.Main to build a test program. Its read modes are the values of -read.
+func ExampleNewPostgres() {
+	for _, mode := range sqldb.NewPostgres().(process.Reads).Reads() {
+		fmt.Println(mode.Name)
+	}
+	// Output:
+	// primary
+	// standby
+}

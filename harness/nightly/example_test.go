@@ -1,0 +1,42 @@
+package nightly_test
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"io"
+	"log"
+	"os"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/harness/nightly"
+)
+
+// passing is an executor whose runs always pass.
+type passing struct{}
+
+func (passing) Run(context.Context, harness.Config) (*harness.Summary, error) {
+	return &harness.Summary{Verdict: checker.OK}, nil
+}
+
+// Two shards run independently, and -merge combines their results into one exit code.
+func ExampleMain() {
+	dir, err := os.MkdirTemp("", "nightly")
+	if err != nil {
+		log.Fatal(err)
+	}
+	defer os.RemoveAll(dir)
+	run := func(args ...string) int {
+		d := harness.NewDriver("example", flag.NewFlagSet("example", flag.ContinueOnError), harness.Config{})
+		d.Stdout, d.Executor, d.Prepare = io.Discard, passing{}, func(context.Context) error { return nil }
+		return nightly.Main(d, append(args, "-out="+dir), false)
+	}
+	run("-shard=0/2", "-runs=3", "-workload=register")
+	fmt.Println("one shard missing:", run("-merge"))
+	run("-shard=1/2", "-runs=3", "-workload=register")
+	fmt.Println("complete:", run("-merge"))
+	// Output:
+	// one shard missing: 3
+	// complete: 0
+}
