@@ -19,14 +19,14 @@ import (
 func TestFolderHasOneTrial(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
-	trial := harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: time.Second, Out: out}
-	r, err := harness.Run(trial)
+	cfg := harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: time.Second, Out: out}
+	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	require.Equal(t, checker.FAIL, r.Verdict)
 	require.NoError(t, os.WriteFile(filepath.Join(out, "notes.txt"), nil, 0o644))
 
-	trial.System, trial.FailedOnly = toy{}, true
-	r, err = harness.Run(trial)
+	cfg.System, cfg.FailedOnly = toy{}, true
+	r, err = harness.Run(cfg)
 	require.NoError(t, err)
 	require.NoError(t, r.Err())
 	left, err := os.ReadDir(out)
@@ -41,8 +41,8 @@ func TestMainLeavesFolders(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []bool{false, true} {
 		out := t.TempDir()
-		trial := harness.Config{System: toy{anyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
-		code, _ := runMain(trial, "-shrink=0", "-seeds=2", "-keep=1")
+		cfg := harness.Config{System: toy{anyReads: bad}, Nemesis: "partition", Duration: time.Second, Out: out}
+		code, _ := runMain(cfg, "-shrink=0", "-seeds=2", "-keep=1")
 		folders, err := os.ReadDir(out)
 		require.NoError(t, err)
 		if bad {

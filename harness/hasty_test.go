@@ -29,9 +29,9 @@ func TestHastyClientsEnd(t *testing.T) {
 	t.Parallel()
 	system := wild{client: func(world.Proc) workloads.KV { return hasty{errors.New("out of order")} }}
 	for _, wall := range []bool{false, true} {
-		trial := system.trial(wall, 100*time.Millisecond)
-		trial.Knobs.FinalWithin = 100 * time.Millisecond
-		r, err := harness.Run(trial)
+		cfg := system.trial(wall, 100*time.Millisecond)
+		cfg.Knobs.FinalWithin = 100 * time.Millisecond
+		r, err := harness.Run(cfg)
 		require.NoError(t, err)
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Contains(t, r.Err().Error(), "cannot be read")

@@ -48,7 +48,7 @@ type usageError struct{ error }
 
 func (e usageError) Unwrap() error { return e.error }
 
-// Usagef is fmt.Errorf for a usage error: one line that states what is wrong and what is valid.
+// Usagef is fmt.Errorf for a usage error: one line with the problem and the valid values.
 func Usagef(format string, args ...any) error { return usageError{fmt.Errorf(format, args...)} }
 
 // IsUsage reports whether err is, or wraps, a usage error.

@@ -27,7 +27,7 @@ func (r rangesOnly) Client(p world.Proc, i int) workloads.KV {
 // verdict.
 func TestMistakesAreNoVerdicts(t *testing.T) {
 	t.Parallel()
-	for want, trial := range map[string]harness.Config{
+	for want, cfg := range map[string]harness.Config{
 		"invalid config: missing System":               {},
 		`unknown workload "nonsense", want one of`:     {System: toy{}, Workload: "nonsense"},
 		`unknown nemesis "nonsense": want all, none`:   {System: toy{}, Nemesis: "nonsense"},
@@ -40,7 +40,7 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 		"workload batch needs a client that reads and": {System: rangesOnly{newInstant()}, Workload: "batch", Wall: true},
 		"Wall requires a System that":                  {System: toy{}, Wall: true},
 	} {
-		_, err := harness.Run(trial)
+		_, err := harness.Run(cfg)
 		require.ErrorContains(t, err, want)
 		require.True(t, harness.IsUsage(err), want)
 	}

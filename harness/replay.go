@@ -52,7 +52,7 @@ func builtinSystem(program string) string {
 	return name
 }
 
-// Comparison is what -replay prints with -json.
+// Comparison is the output of -replay with -json.
 type Comparison struct {
 	Recorded *Summary `json:"recorded"`
 	Replayed *Summary `json:"replayed"`

@@ -69,12 +69,12 @@ func (s *server) Step(_ world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-func (toy) Start(room *harness.Testbed) error {
+func (toy) Start(testbed *harness.Testbed) error {
 	for id, name := range []string{"", "first", "second", "third"} {
 		if id == 0 {
 			continue
 		}
-		err := room.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
+		err := testbed.AddNode(world.Node{ID: world.NodeID(id), Name: name, Actors: 1, Boot: func([]world.Env) ([]world.Actor, error) {
 			return []world.Actor{&server{data: map[string]string{}}}, nil
 		}})
 		if err != nil {

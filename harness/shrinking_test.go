@@ -57,20 +57,20 @@ func TestShrinkWantsAFailure(t *testing.T) {
 // forgetful keeps state across runs: it fails in its first two runs and never again.
 type forgetful struct {
 	toy
-	trials *int
+	runs *int
 }
 
-func (f forgetful) Start(room *harness.Testbed) error {
-	if *f.trials++; *f.trials > 2 {
-		return f.toy.Start(room)
+func (f forgetful) Start(testbed *harness.Testbed) error {
+	if *f.runs++; *f.runs > 2 {
+		return f.toy.Start(testbed)
 	}
 	panic(io.ErrUnexpectedEOF)
 }
 
 func TestShrinkSaysThatATrialDoesNotRepeat(t *testing.T) {
 	t.Parallel()
-	trial := harness.Config{System: forgetful{trials: new(int)}, Nemesis: "none", Duration: time.Second}
-	r, err := harness.Run(trial)
+	cfg := harness.Config{System: forgetful{runs: new(int)}, Nemesis: "none", Duration: time.Second}
+	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
 	require.ErrorContains(t, err, "a smaller run failed, but ended OK when it was repeated")

@@ -26,7 +26,7 @@ type Adapter interface {
 	Dial(ctx context.Context, n *Node) (Client, error)
 }
 
-// Client sends requests to one node. [workloads.KV] specifies what its errors must mean. Each
+// Client sends requests to one node. [workloads.KV] defines the meaning of errors. Each
 // optional interface of package workloads that it implements, such as [workloads.Ranges] or
 // [workloads.Locks], enables a workload.
 type Client interface {
@@ -97,7 +97,7 @@ type Helper struct {
 type Native interface {
 	// Reach registers the address of each node with Testbed.Reach. It is called before any node
 	// starts.
-	Reach(nodes []*Node, room *harness.Testbed)
+	Reach(nodes []*Node, testbed *harness.Testbed)
 	Client(p world.Proc, i int) workloads.KV
 }
 

@@ -77,8 +77,8 @@ func (c *client) Places() []workloads.LogPosition {
 // chooseWorkloads resolves -workload=all and rejects workloads that the adapter's client does not
 // support, before anything is built or started. If Dial requires a running node, the check is left
 // to the run.
-func (t *test) chooseWorkloads(trial *harness.Config) error {
-	if _, native := t.Adapter.(Native); native || trial.Workload == harness.DefaultWorkload {
+func (t *test) chooseWorkloads(cfg *harness.Config) error {
+	if _, native := t.Adapter.(Native); native || cfg.Workload == harness.DefaultWorkload {
 		return nil
 	}
 	net, err := network.NewPlain()
@@ -94,10 +94,10 @@ func (t *test) chooseWorkloads(trial *harness.Config) error {
 	}
 	defer conn.Close()
 	supported := workloads.Supported(conn)
-	if trial.Workload == "all" {
-		trial.Workload = strings.Join(supported, ",")
+	if cfg.Workload == "all" {
+		cfg.Workload = strings.Join(supported, ",")
 	}
-	for _, name := range workloads.Select(trial.Workload) {
+	for _, name := range workloads.Select(cfg.Workload) {
 		if !slices.Contains(supported, name) {
 			return fmt.Errorf("-workload=%s: unsupported by this system's client (supported: %s)", name, strings.Join(supported, ", "))
 		}

@@ -106,11 +106,11 @@ func (l *localComputer) start(c *exec.Cmd) (program, error) {
 	if err := OwnTempDir(c, l.dir); err != nil {
 		return nil, err
 	}
-	hear, drained, err := l.log.attach(c)
+	started, drained, err := l.log.attach(c)
 	if err != nil {
 		return nil, err
 	}
-	defer hear()
+	defer started()
 	p := &localProgram{Cmd: c, drained: drained}
 	p.family, err = sandbox.StartFamily(func() (int, error) {
 		if err := l.launch(p); err != nil {

@@ -31,7 +31,7 @@ const (
 
 // attach redirects a command's output to the journal. The first result must be called after
 // starting the command, even if that failed. drained is closed at the end of the output.
-func (j *journal) attach(c *exec.Cmd) (hear func(), drained <-chan struct{}, err error) {
+func (j *journal) attach(c *exec.Cmd) (started func(), drained <-chan struct{}, err error) {
 	r, w, err := os.Pipe()
 	if err != nil {
 		return nil, nil, err

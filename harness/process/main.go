@@ -153,13 +153,13 @@ func (t *test) prepare(d *harness.Driver) (err error) {
 
 // settle creates the run's directories. The nodes' data is on the same disk as the report and is
 // removed with the sandbox.
-func (t *test) settle(here *sandbox.Sandbox, trial *harness.Config) error {
-	if trial.Out != "" {
-		if err := os.MkdirAll(trial.Out, 0o755); err != nil {
+func (t *test) settle(here *sandbox.Sandbox, cfg *harness.Config) error {
+	if cfg.Out != "" {
+		if err := os.MkdirAll(cfg.Out, 0o755); err != nil {
 			return err
 		}
 	}
-	dir, err := here.Temporary(trial.Out)
+	dir, err := here.Temporary(cfg.Out)
 	if err != nil {
 		return fmt.Errorf("create data directory: %w", err)
 	}

@@ -59,7 +59,7 @@ type answer struct {
 // and, unless the mode is "hasty", syncing it.
 func serve(mode, listen, path string) {
 	if mode == "broken" {
-		fmt.Println("no license")
+		fmt.Println("unlicensed")
 		os.Exit(7)
 	}
 	log, err := os.OpenFile(path, os.O_RDWR|os.O_CREATE|os.O_APPEND, 0o644)
@@ -319,5 +319,5 @@ func TestNodeThatDiesAtOnce(t *testing.T) {
 	code, text, _ := trial(t, "broken", "-nemesis=none", "-duration=1s")
 	require.Equal(t, harness.ExitUnknown, code, "%s", text)
 	require.Contains(t, text, "the system did not start: n1 exited with exit status 7")
-	require.Contains(t, text, "no license")
+	require.Contains(t, text, "unlicensed")
 }

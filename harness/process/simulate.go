@@ -37,7 +37,7 @@ type simulator struct {
 
 // Files in the working directory of a simulated run.
 const (
-	trialFile   = "trial.json"
+	trialFile   = "plan.json"
 	trialFolder = "report"
 	dataFolder  = "data"
 )
@@ -122,13 +122,13 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 // run is in progress, enter waits for it. Directories of killed runs were removed when the sandbox
 // started.
 func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end func(), err error) {
-	trials, err := toolchain.CacheFolder("trials")
+	runs, err := toolchain.CacheFolder("runs")
 	if err != nil {
 		return "", nil, err
 	}
 	hash := fnv.New64a()
 	hash.Write(plan)
-	dir = filepath.Join(trials, fmt.Sprintf("%016x", hash.Sum64()))
+	dir = filepath.Join(runs, fmt.Sprintf("%016x", hash.Sum64()))
 	for err = os.Mkdir(dir, 0o755); errors.Is(err, os.ErrExist) && ctx.Err() == nil; err = os.Mkdir(dir, 0o755) {
 		time.Sleep(enterEvery)
 	}

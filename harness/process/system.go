@@ -75,8 +75,8 @@ var _ interface {
 } = (*System)(nil)
 
 // Start implements harness.System. It starts all nodes.
-func (s *System) Start(room *harness.Testbed) error {
-	if room.Dir == "" {
+func (s *System) Start(testbed *harness.Testbed) error {
+	if testbed.Dir == "" {
 		return fmt.Errorf("a system of processes requires Config.Wall: %w", errors.ErrUnsupported)
 	}
 	s.net, s.nodes, s.leaders = nil, nil, nil // the previous run's nodes have exited
@@ -87,18 +87,18 @@ func (s *System) Start(room *harness.Testbed) error {
 	s.net = net
 	s.ready.Store(false)
 	s.powerLost.Store(false)
-	s.aimed, s.out, s.isSetUp = &aimedCrashes{sys: s}, room.Out, false
-	for _, n := range s.plan(room.Dir) {
-		m, err := s.machine(n, cmp.Or(room.Out, room.Dir), room.Now)
+	s.aimed, s.out, s.isSetUp = &aimedCrashes{sys: s}, testbed.Out, false
+	for _, n := range s.plan(testbed.Dir) {
+		m, err := s.machine(n, cmp.Or(testbed.Out, testbed.Dir), testbed.Now)
 		if err != nil {
 			return err
 		}
 		s.nodes = append(s.nodes, m)
 	}
 	s.links = newLinks(net, s.Nodes())
-	s.workload = room.Workload
+	s.workload = testbed.Workload
 	if n, ok := s.cfg.Adapter.(Native); ok {
-		n.Reach(s.nodes[0].All, room)
+		n.Reach(s.nodes[0].All, testbed)
 	}
 	for _, m := range s.nodes {
 		m.gone = s.cfg.dry
@@ -106,7 +106,7 @@ func (s *System) Start(room *harness.Testbed) error {
 			return err
 		}
 	}
-	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, room.Now)
+	s.leaders = watchLeaders(s.cfg.Adapter, s.nodes, testbed.Now)
 	return nil
 }
 

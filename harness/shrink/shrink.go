@@ -63,7 +63,7 @@ type Shrinker[C, S any] struct {
 	// Run performs runs until fits returns true, and returns the index and summary of that run. The
 	// summary is nil if no run fits or ctx ends first. Runs may be concurrent, but calls to fits
 	// must not be.
-	Run func(ctx context.Context, trials []C, fits func(*S) bool) (int, *S, error)
+	Run func(ctx context.Context, configs []C, fits func(*S) bool) (int, *S, error)
 	// With returns a configuration with the given common settings. An empty schedule must mean no
 	// faults.
 	With func(C, Common) C
@@ -243,15 +243,15 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 		seeds = s.Tries
 	}
 	var tried []candidate[C]
-	var trials []C
+	var configs []C
 	for more := range seeds {
 		// Try all candidates with one second seed before moving on to the next.
 		for _, c := range all {
 			c.common.SecondSeed += uint64(s.round*seeds + more)
-			tried, trials = append(tried, c), append(trials, s.With(c.config, c.common))
+			tried, configs = append(tried, c), append(configs, s.With(c.config, c.common))
 		}
 	}
-	i, summary, err := s.Run(ctx, trials, func(sum *S) bool {
+	i, summary, err := s.Run(ctx, configs, func(sum *S) bool {
 		s.made++
 		s.tell()
 		o := s.Outcome(sum)
@@ -261,7 +261,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 		return nil, err
 	}
 	c := tried[i]
-	s.best, s.common, s.outcome = Found[C, S]{Config: trials[i], Summary: summary}, c.common, s.Outcome(summary)
+	s.best, s.common, s.outcome = Found[C, S]{Config: configs[i], Summary: summary}, c.common, s.Outcome(summary)
 	s.tell()
 	return &c, nil
 }

@@ -32,8 +32,8 @@ func opsOf(c shrink.Common) int { return int(c.Duration.Milliseconds()) * c.Clie
 // searchFor returns a shrinker with fake runs, which fail if fails returns true.
 func searchFor(fails func(config) bool) *shrink.Shrinker[config, shrink.Outcome] {
 	return &shrink.Shrinker[config, shrink.Outcome]{
-		Run: func(ctx context.Context, trials []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
-			for i, c := range trials {
+		Run: func(ctx context.Context, configs []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
+			for i, c := range configs {
 				if ctx.Err() != nil {
 					break
 				}
@@ -109,11 +109,11 @@ func TestShrinkEndsWithALongFault(t *testing.T) {
 		return c.has("partition isolate(store(1))") && c.Duration >= 25*time.Second
 	})
 	run := s.Run
-	s.Run = func(ctx context.Context, trials []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
+	s.Run = func(ctx context.Context, configs []config, fits func(*shrink.Outcome) bool) (int, *shrink.Outcome, error) {
 		if made > 1000 {
 			return 0, nil, errors.New("the search does not terminate")
 		}
-		return run(ctx, trials, fits)
+		return run(ctx, configs, fits)
 	}
 	got := shrunk(t, s, "+0.500s for 28.000s partition isolate(store(1))\n+29.000s for 0.100s kill store(2)\n", 30*time.Second)
 	require.Len(t, got.Schedule, 1)

@@ -123,7 +123,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // the watch has ended
+	defer func() { _ = conn.Close() }() // the watch is over
 	// The server keeps the watch open after the request stream ends.
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/etcdserverpb.Watch/Watch", bytes.NewReader(request))
 	if err != nil {

@@ -47,16 +47,16 @@ func (c *client) Close() {
 }
 
 func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
-	answer, err := c.reads.do(ctx, "GET", key)
-	if answer == nil {
+	resp, err := c.reads.do(ctx, "GET", key)
+	if resp == nil {
 		return workloads.Value{}, err
 	}
-	s, err := as[string](answer, err)
+	s, err := as[string](resp, err)
 	return workloads.Some(s), err
 }
 
-func value(answer any) workloads.Value {
-	s, found := answer.(string)
+func value(resp any) workloads.Value {
+	s, found := resp.(string)
 	return workloads.Value{Found: found, Value: s}
 }
 
@@ -93,11 +93,11 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 }
 
 func (c *client) swap(ctx context.Context, script, key string, args ...string) (workloads.Swap, error) {
-	answer, err := c.master.do(ctx, append([]string{"EVAL", script, "1", key}, args...)...)
+	resp, err := c.master.do(ctx, append([]string{"EVAL", script, "1", key}, args...)...)
 	if err != nil {
 		return workloads.Swap{}, err
 	}
-	parts, _ := answer.([]any)
+	parts, _ := resp.([]any)
 	switch {
 	case len(parts) == 1 && parts[0] == int64(1):
 		return workloads.Swap{Swapped: true}, nil
@@ -105,5 +105,5 @@ func (c *client) swap(ctx context.Context, script, key string, args ...string) (
 		seen := value(parts[1])
 		return workloads.Swap{Seen: &seen}, nil
 	}
-	return workloads.Swap{}, fmt.Errorf("redis: unexpected script result %v", answer)
+	return workloads.Swap{}, fmt.Errorf("redis: unexpected script result %v", resp)
 }

@@ -29,17 +29,17 @@ func (r refusal) Error() string { return "redis: " + string(r) }
 // do sends one command without retrying. An error wraps workloads.ErrNoEffect if the server did not
 // receive the command or rejected it.
 func (l *link) do(ctx context.Context, args ...string) (any, error) {
-	var answer any
+	var resp any
 	err := l.Do(ctx, l.connect, func() (err error) {
 		if _, err = l.Write(request(args)); err == nil {
-			answer, err = reply(l.Reader, deepest)
+			resp, err = reply(l.Reader, deepest)
 		}
-		if r, ok := answer.(refusal); ok {
+		if r, ok := resp.(refusal); ok {
 			// Returning an error closes the connection. A demoted master rejects writes, and the
 			// sentinel may have the new master's address.
 			return workloads.NoEffect(r)
 		}
-		if err == nil && echoes(answer, args) {
+		if err == nil && echoes(resp, args) {
 			return workloads.NoEffect(errors.New("client is connected to itself"))
 		}
 		return err
@@ -47,31 +47,31 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return answer, nil
+	return resp, nil
 }
 
 // echoes reports whether a reply is the command itself. A client that dials a port without a
 // listener may be assigned that port and connect to itself, and a command is also a valid reply.
-func echoes(answer any, args []string) bool {
-	list, _ := answer.([]any)
+func echoes(resp any, args []string) bool {
+	list, _ := resp.([]any)
 	return slices.EqualFunc(list, args, func(part any, arg string) bool { return part == any(arg) })
 }
 
 // expect sends a command and returns an error unless the reply is want.
 func (l *link) expect(ctx context.Context, want string, args ...string) error {
-	answer, err := l.do(ctx, args...)
-	if err == nil && answer != any(want) {
+	resp, err := l.do(ctx, args...)
+	if err == nil && resp != any(want) {
 		l.Close()
-		return fmt.Errorf("redis: %s returned %v, want %s", args[0], answer, want)
+		return fmt.Errorf("redis: %s returned %v, want %s", args[0], resp, want)
 	}
 	return err
 }
 
 // as converts a reply to type T or returns an error.
-func as[T any](answer any, err error) (T, error) {
-	v, ok := answer.(T)
+func as[T any](resp any, err error) (T, error) {
+	v, ok := resp.(T)
 	if err == nil && !ok {
-		err = fmt.Errorf("redis: unexpected reply %v, want a %T", answer, v)
+		err = fmt.Errorf("redis: unexpected reply %v, want a %T", resp, v)
 	}
 	return v, err
 }
@@ -161,15 +161,15 @@ func bulk(r io.Reader, n int64) (any, error) {
 }
 
 // part returns element i of an array reply, or nil.
-func part(answer any, i int) any {
-	if list, _ := answer.([]any); i < len(list) {
+func part(resp any, i int) any {
+	if list, _ := resp.([]any); i < len(list) {
 		return list[i]
 	}
 	return nil
 }
 
 // text returns element i of an array of strings, or "".
-func text(answer any, i int) string {
-	s, _ := part(answer, i).(string)
+func text(resp any, i int) string {
+	s, _ := part(resp, i).(string)
 	return s
 }

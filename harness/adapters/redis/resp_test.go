@@ -64,8 +64,8 @@ func FuzzReplies(f *testing.F) {
 	f.Add("*3\r\n:0\r\n$-1\r\n*1\r\n+a\r\n")
 	f.Add("$4\r\n\r\n\x00x\r\n")
 	f.Fuzz(func(t *testing.T, wire string) {
-		answer, err := reply(bufio.NewReader(strings.NewReader(wire)), deepest)
-		if s, ok := answer.(string); ok && err == nil {
+		resp, err := reply(bufio.NewReader(strings.NewReader(wire)), deepest)
+		if s, ok := resp.(string); ok && err == nil {
 			require.Contains(t, wire, s)
 		}
 	})

@@ -30,11 +30,11 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 			return nil, workloads.NoEffect(err)
 		}
 	}
-	answer, err := c.master.do(ctx, "EXEC")
-	if err == nil && answer == nil {
+	resp, err := c.master.do(ctx, "EXEC")
+	if err == nil && resp == nil {
 		return nil, workloads.NoEffect(errors.New("etcd: transaction conflict"))
 	}
-	results, err := as[[]any](answer, err)
+	results, err := as[[]any](resp, err)
 	for _, result := range results {
 		if result != "OK" {
 			return nil, fmt.Errorf("redis: unexpected result %v for a write in a transaction", result)

@@ -4,8 +4,8 @@ import "golang.org/x/sys/unix"
 
 const auditArch = unix.AUDIT_ARCH_X86_64
 
-// oldRules returns the filter rules for legacy system calls that only this architecture has.
-func oldRules(base uint32) []rule {
+// legacyRules returns the filter rules for legacy system calls that only this architecture has.
+func legacyRules(base uint32) []rule {
 	return []rule{
 		{unix.SYS_OPEN, notify, []condition{hasBit(1, opensToChange)}},
 		{unix.SYS_CREAT, notify, nil},

@@ -5,5 +5,5 @@ import "golang.org/x/sys/unix"
 const auditArch = unix.AUDIT_ARCH_AARCH64
 
 // This architecture has no legacy system calls.
-func oldRules(uint32) []rule { return nil }
-func (c *call) modernize()   {}
+func legacyRules(uint32) []rule { return nil }
+func (c *call) modernize()      {}

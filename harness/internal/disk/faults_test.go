@@ -169,7 +169,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 	p := begin(t, d, "obeys")
 	p.until("ready")
 	for _, step := range []struct {
-		trouble  world.DiskFault
+		fault    world.DiskFault
 		order    string
 		expected unix.Errno
 	}{
@@ -180,7 +180,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		{world.DiskFault{Unreadable: true}, "write", unix.EIO},
 		{world.DiskFault{}, "append", 0},
 	} {
-		d.Inject(step.trouble)
+		d.Inject(step.fault)
 		p.order(step.order, "text")
 		p.expect(step.order, step.expected)
 	}

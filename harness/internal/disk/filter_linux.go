@@ -75,7 +75,7 @@ func rules(base uint32) []rule {
 		{unix.SYS_SENDFILE, refuse | uint32(unix.EINVAL), data},
 		{unix.SYS_SPLICE, refuse | uint32(unix.EINVAL), []condition{isData(2, base)}},
 		{unix.SYS_IOCTL, refuse | uint32(unix.EOPNOTSUPP), []condition{isOneOf(1, unix.FICLONE, unix.FICLONERANGE)}},
-	}, oldRules(base)...)
+	}, legacyRules(base)...)
 }
 
 // filter returns the complete BPF program.

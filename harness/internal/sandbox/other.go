@@ -24,7 +24,7 @@ func Child() {}
 func Inside() bool { return false }
 
 // Enter returns an error on this platform.
-func Enter() (cell *Sandbox, code int, err error) { return nil, 1, errLinux }
+func Enter() (box *Sandbox, code int, err error) { return nil, 1, errLinux }
 
 // Family is a stub on this platform.
 type Family struct{}

@@ -21,7 +21,7 @@ import (
 //
 // The first Ctrl-C is forwarded, and the worker has Grace to shut down. A second one kills it
 // immediately.
-func Enter() (cell *Sandbox, code int, err error) {
+func Enter() (box *Sandbox, code int, err error) {
 	if here != nil {
 		return here, 0, nil
 	}
@@ -38,28 +38,28 @@ func Enter() (cell *Sandbox, code int, err error) {
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
-	keeper, toKeeper, err := startSupervisor(l)
+	supervisor, toSupervisor, err := startSupervisor(l)
 	if err != nil {
 		return nil, 1, errors.Join(err, l.remove())
 	}
-	defer toKeeper.Close()
-	go passOn(signals, toKeeper)
-	err = keeper.Wait()
+	defer toSupervisor.Close()
+	go passOn(signals, toSupervisor)
+	err = supervisor.Wait()
 	endAll(others)
 	if err := l.remove(); err != nil {
 		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
 	}
-	return nil, exitCode(keeper.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
+	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
 }
 
 // passOn forwards the first two signals to the supervisor. A third terminates the front process, in
 // case the supervisor hangs.
-func passOn(signals chan os.Signal, keeper io.Writer) {
+func passOn(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
 		if _, ok := <-signals; !ok {
 			return
 		}
-		keeper.Write([]byte{0}) // fails only if the supervisor has exited
+		supervisor.Write([]byte{0}) // fails only if the supervisor has exited
 	}
 	signal.Reset(os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 }
@@ -77,9 +77,9 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	}
 	var refused refusal
 	for _, flags := range tries {
-		keeper, conn, err := startKeeperIn(l, flags, "")
+		supervisor, conn, err := startKeeperIn(l, flags, "")
 		if !errors.As(err, &refused) {
-			return keeper, conn, err
+			return supervisor, conn, err
 		}
 	}
 	return startKeeperIn(l, 0, whyNoNamespaces(refused))
@@ -93,34 +93,34 @@ func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File,
 	if err != nil {
 		return nil, nil, err
 	}
-	mine, theirs := os.NewFile(uintptr(pair[0]), "keeper"), os.NewFile(uintptr(pair[1]), "front")
+	mine, theirs := os.NewFile(uintptr(pair[0]), "supervisor"), os.NewFile(uintptr(pair[1]), "front")
 	defer theirs.Close()
-	keeper := exec.Command("/proc/self/exe")
-	keeper.Args = os.Args
-	keeper.Env = append(os.Environ(), roleVariable+"="+keeperRole+":"+refused)
-	keeper.Stdin, keeper.Stdout, keeper.Stderr = os.Stdin, os.Stdout, os.Stderr
-	keeper.ExtraFiles = []*os.File{l.file, theirs}
-	keeper.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
+	supervisor := exec.Command("/proc/self/exe")
+	supervisor.Args = os.Args
+	supervisor.Env = append(os.Environ(), roleVariable+"="+keeperRole+":"+refused)
+	supervisor.Stdin, supervisor.Stdout, supervisor.Stderr = os.Stdin, os.Stdout, os.Stderr
+	supervisor.ExtraFiles = []*os.File{l.file, theirs}
+	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}
 	if flags&unix.CLONE_NEWUSER != 0 {
-		keeper.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
-		keeper.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
+		supervisor.SysProcAttr.UidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getuid(), HostID: os.Getuid(), Size: 1}}
+		supervisor.SysProcAttr.GidMappings = []syscall.SysProcIDMap{{ContainerID: os.Getgid(), HostID: os.Getgid(), Size: 1}}
 		// An unprivileged user keeps the same UID and would lose the namespace capabilities on
 		// exec.
-		keeper.SysProcAttr.AmbientCaps = []uintptr{
+		supervisor.SysProcAttr.AmbientCaps = []uintptr{
 			unix.CAP_NET_ADMIN, unix.CAP_NET_RAW, unix.CAP_NET_BIND_SERVICE, unix.CAP_SYS_ADMIN, unix.CAP_SYS_PTRACE,
 		}
 	}
-	if err := keeper.Start(); err != nil {
+	if err := supervisor.Start(); err != nil {
 		mine.Close()
 		return nil, nil, refusal{err}
 	}
 	theirs.Close()
 	answer, _ := bufio.NewReader(mine).ReadString('\n') // "" if the supervisor was killed
 	if answer = strings.TrimSpace(answer); answer == ready {
-		return keeper, mine, nil
+		return supervisor, mine, nil
 	}
 	mine.Close()
-	err = keeper.Wait()
+	err = supervisor.Wait()
 	if answer != "" {
 		return nil, nil, refusal{errors.New(answer)}
 	}

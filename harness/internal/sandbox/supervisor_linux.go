@@ -17,14 +17,14 @@ const ready = "ready"
 // supervise is the supervisor's main function. It returns the worker's exit code.
 func supervise(l *list, front *os.File, refused string) int {
 	runtime.LockOSThread() // Pdeathsig kills the worker when this thread exits
-	trial, err := startTrial(l, refused)
+	worker, err := startTrial(l, refused)
 	if err != nil {
 		fmt.Fprintln(front, err)
 		return 1
 	}
 	fmt.Fprintln(front, ready)
-	go followParent(front, trial)
-	code := reapUntil(trial)
+	go followParent(front, worker)
+	code := reapUntil(worker)
 	endAll(nil)
 	_ = l.remove() // the front process or the next sandbox removes files that are still in use
 	return code
@@ -78,21 +78,21 @@ func loopbackUp() error {
 
 // followParent forwards an interrupt to the worker, and kills the worker when the front process
 // exits.
-func followParent(front *os.File, trial int) {
+func followParent(front *os.File, worker int) {
 	if _, err := front.Read(make([]byte, 1)); err == nil {
-		unix.Kill(trial, unix.SIGINT)
-		time.AfterFunc(Grace, func() { unix.Kill(trial, unix.SIGKILL) })
+		unix.Kill(worker, unix.SIGINT)
+		time.AfterFunc(Grace, func() { unix.Kill(worker, unix.SIGKILL) })
 		front.Read(make([]byte, 1)) // a second interrupt or the front process's exit
 	}
-	unix.Kill(trial, unix.SIGKILL)
+	unix.Kill(worker, unix.SIGKILL)
 }
 
 // reapUntil reaps orphans until the worker exits, and returns its exit code.
-func reapUntil(trial int) (code int) {
+func reapUntil(worker int) (code int) {
 	for {
 		var status syscall.WaitStatus
 		pid, err := syscall.Wait4(-1, &status, 0, nil)
-		if pid == trial {
+		if pid == worker {
 			return exitCode(status)
 		}
 		if err != nil && err != syscall.EINTR {

@@ -25,11 +25,11 @@ var simArgs struct {
 }
 
 var (
-	simChance uint64 // state of simDraw
-	simDriver *g     // the driver goroutine, which is never delayed
-	simHeld   int    // positive while delays are disabled
-	simChans  uintptr
-	simCaches uint32
+	simRandState uint64 // state of simDraw
+	simDriver    *g     // the driver goroutine, which is never delayed
+	simHeld      int    // positive while delays are disabled
+	simChans     uintptr
+	simCaches    uint32
 )
 
 func simStarted() bool { return simOn }
@@ -63,8 +63,8 @@ func simDraw() uint64 {
 	if simArgs.notes != 0 {
 		simNote(0)
 	}
-	simChance += 0x9e3779b97f4a7c15
-	z := simChance
+	simRandState += 0x9e3779b97f4a7c15
+	z := simRandState
 	z = (z ^ (z >> 30)) * 0xbf58476d1ce4e5b9
 	z = (z ^ (z >> 27)) * 0x94d049bb133111eb
 	return z ^ (z >> 31)
@@ -127,7 +127,7 @@ var simAhead int64
 
 func simSetAhead(ns int64) { simAhead = ns }
 
-func simSetChance(state uint64) { simChance = state }
+func simSetSeed(state uint64) { simRandState = state }
 
 //go:nosplit
 func simWallNow() int64 { return simNow() + simAhead }
@@ -257,7 +257,7 @@ var simMainGoroutine *g
 //
 //go:linkname simRoot sim.root
 func simRoot() {
-	simChance = simArgs.seed
+	simRandState = simArgs.seed
 	simBubble = getg().bubble
 	simBubble.now = int64(simArgs.time)
 	lock(&simBubble.mu)

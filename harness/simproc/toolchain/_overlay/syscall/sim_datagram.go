@@ -7,8 +7,8 @@ type simDatagram struct {
 	data []byte
 }
 
-// simGramsMost is the capacity of a socket's receive queue. Further datagrams are dropped.
-const simGramsMost = 1000
+// simGramsMax is the capacity of a socket's receive queue. Further datagrams are dropped.
+const simGramsMax = 1000
 
 func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, Errno) {
 	if to == (simAddress{}) {
@@ -40,7 +40,7 @@ func (s *simSocket) writeGram(p unsafe.Pointer, n int, to simAddress) (uintptr, 
 }
 
 func (s *simSocket) takeGram(d simDatagram) {
-	if s.up && s.peer != d.from || len(s.grams) >= simGramsMost {
+	if s.up && s.peer != d.from || len(s.grams) >= simGramsMax {
 		return
 	}
 	s.grams = append(s.grams, d)

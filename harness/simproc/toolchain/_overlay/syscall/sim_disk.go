@@ -7,8 +7,8 @@ import "unsafe"
 
 // simDisk holds the disk faults that the scheduler has set.
 var simDisk struct {
-	slow    int64 // extra sync latency in ns
-	trouble byte
+	slow   int64 // extra sync latency in ns
+	faults byte
 }
 
 const (
@@ -102,10 +102,10 @@ func simPwrite(fd int, p unsafe.Pointer, n int, offset int64) (uintptr, Errno) {
 
 // change saves n bytes at offset before they are overwritten and the file grows to at least size.
 func (f *simFile) change(offset, n, size int64) Errno {
-	if simDisk.trouble&simWritesFail != 0 {
+	if simDisk.faults&simWritesFail != 0 {
 		return EIO
 	}
-	if simDisk.trouble&simDiskFull != 0 && size > f.size {
+	if simDisk.faults&simDiskFull != 0 && size > f.size {
 		return ENOSPC
 	}
 	simHold(true)
@@ -212,7 +212,7 @@ func simTruncate(fd int, size int64) (uintptr, Errno) {
 }
 
 func simTruncatePath(path *byte, size int64) (uintptr, Errno) {
-	fd, err := simOpen(simCurrentFolder, path, O_WRONLY|O_CLOEXEC, 0)
+	fd, err := simOpen(simCurrentDir, path, O_WRONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return 0, err
 	}

@@ -19,7 +19,7 @@ var (
 )
 
 // simOpen opens a file, unless it would reveal the real machine.
-func simOpen(folder int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
+func simOpen(dir int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 	name := unsafe.String(path, simLength(path))
 	switch {
 	case simHidden(name):
@@ -28,24 +28,24 @@ func simOpen(folder int, path *byte, flags int, mode uintptr) (uintptr, Errno) {
 		own, _ := BytePtrFromString(simHosts)
 		path = own
 	case name == "/dev/urandom" || name == "/dev/random":
-		fd, _, err := simKernel(SYS_OPENAT, uintptr(folder), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
+		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		if err == 0 {
-			(&simSocket{kind: simChanceDevice}).describe(int(fd))
+			(&simSocket{kind: simRandomDevice}).describe(int(fd))
 		}
 		return fd, err
 	}
 	if flags&(O_WRONLY|O_RDWR) == 0 {
-		fd, _, err := simKernel(SYS_OPENAT, uintptr(folder), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
+		fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(flags), mode, 0, 0)
 		return fd, err
 	}
 	created := ""
 	if flags&O_CREAT != 0 {
-		if created = simAbsolute(folder, name); simExists(created) {
+		if created = simAbsolute(dir, name); simExists(created) {
 			created = ""
 		}
 	}
 	kept := uintptr(flags &^ O_TRUNC)
-	fd, _, err := simKernel(SYS_OPENAT, uintptr(folder), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
+	fd, _, err := simKernel(SYS_OPENAT, uintptr(dir), uintptr(unsafe.Pointer(path)), kept, mode, 0, 0)
 	if err != 0 {
 		return 0, err
 	}
@@ -97,11 +97,11 @@ func simDate(st *Stat_t) {
 
 // simStat returns a file's status, unless it would reveal the real machine. For example, the size
 // of /proc/1/fd is the number of open files.
-func simStat(folder int, path *byte, st *Stat_t, flags uintptr) Errno {
+func simStat(dir int, path *byte, st *Stat_t, flags uintptr) Errno {
 	if simHidden(unsafe.String(path, simLength(path))) {
 		return ENOENT
 	}
-	_, _, err := simKernel(SYS_NEWFSTATAT, uintptr(folder), uintptr(unsafe.Pointer(path)), uintptr(unsafe.Pointer(st)), flags, 0, 0)
+	_, _, err := simKernel(SYS_NEWFSTATAT, uintptr(dir), uintptr(unsafe.Pointer(path)), uintptr(unsafe.Pointer(st)), flags, 0, 0)
 	if err == 0 {
 		simDate(st)
 	}
@@ -129,7 +129,7 @@ func simCopyDescriptor(from, to int) {
 
 // simHidden reports whether a file would reveal the real machine.
 func simHidden(name string) bool {
-	in := func(folder string) bool { return len(name) > len(folder) && name[:len(folder)] == folder }
+	in := func(dir string) bool { return len(name) > len(dir) && name[:len(dir)] == dir }
 	return in("/proc/") && !in("/proc/self/fd/") || in("/sys/") ||
 		name == "/etc/resolv.conf" || name == "/etc/nsswitch.conf"
 }
@@ -155,7 +155,7 @@ func simRemember(fd int) *simFile {
 		if err != nil {
 			return nil
 		}
-		at := simCurrentFolder
+		at := simCurrentDir
 		copied, _, failed := simKernel(SYS_OPENAT, uintptr(at), uintptr(unsafe.Pointer(own)), O_RDWR|O_CLOEXEC, 0, 0, 0)
 		if failed != 0 {
 			return nil

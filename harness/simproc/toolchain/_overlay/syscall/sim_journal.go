@@ -11,7 +11,7 @@ type simNameChange struct {
 	call     uintptr // SYS_OPENAT for a new file, SYS_MKDIRAT, SYS_UNLINKAT, SYS_RENAMEAT
 	path     string
 	new      string // target of a rename
-	folder   bool   // a directory was removed
+	dir      bool   // a directory was removed
 	lost     int    // descriptor of the file that had this name, or -1
 	replaced *simFile
 	upto     int // changes of replaced that are written before the rename
@@ -25,16 +25,16 @@ var (
 const (
 	// simNamesWritten is ext4's journal commit interval.
 	simNamesWritten = 5e9
-	// simNamesMost bounds the number of descriptors kept for removed files.
-	simNamesMost = 200
+	// simNamesMax bounds the number of descriptors kept for removed files.
+	simNamesMax = 200
 )
 
 // simAbsolute returns the absolute path of a name in a directory.
-func simAbsolute(folder int, name string) string {
+func simAbsolute(dir int, name string) string {
 	if name != "" && name[0] == '/' {
 		return name
 	}
-	if path := simPathOf(folder); path != "" {
+	if path := simPathOf(dir); path != "" {
 		return path + "/" + name
 	}
 	return name
@@ -43,11 +43,11 @@ func simAbsolute(folder int, name string) string {
 // simPathOf returns the path of an open file or directory.
 func simPathOf(fd int) string {
 	link := "/proc/self/cwd\x00"
-	if fd != simCurrentFolder {
+	if fd != simCurrentDir {
 		link = "/proc/self/fd/" + simItoa(fd) + "\x00"
 	}
 	var path [4096]byte
-	at := simCurrentFolder
+	at := simCurrentDir
 	n, _, err := simKernel(SYS_READLINKAT, uintptr(at), uintptr(unsafe.Pointer(unsafe.StringData(link))),
 		uintptr(unsafe.Pointer(&path)), uintptr(len(path)), 0, 0)
 	if err != 0 {
@@ -60,7 +60,7 @@ func simString(p *byte) string { return string(unsafe.Slice(p, simLength(p))) }
 
 // simPathCall makes a real system call with an absolute path.
 func simPathCall(trap uintptr, path string, a3, a4 uintptr) (uintptr, Errno) {
-	at := simCurrentFolder
+	at := simCurrentDir
 	path += "\x00"
 	n, _, err := simKernel(trap, uintptr(at), uintptr(unsafe.Pointer(unsafe.StringData(path))), a3, a4, 0, 0)
 	return n, err
@@ -87,20 +87,20 @@ func simKeep(path string) int {
 }
 
 // simChangeNames implements mkdirat, unlinkat and renameat.
-func simChangeNames(trap uintptr, folder int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
+func simChangeNames(trap uintptr, dir int, name *byte, a3 uintptr, newName *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
-	const removeFolder = 0x200
-	c := simNameChange{at: simNow(), call: trap, path: simAbsolute(folder, simString(name)), lost: -1}
+	const removeDir = 0x200
+	c := simNameChange{at: simNow(), call: trap, path: simAbsolute(dir, simString(name)), lost: -1}
 	own := append([]byte(c.path), 0)
-	path, at := uintptr(unsafe.Pointer(&own[0])), simCurrentFolder
+	path, at := uintptr(unsafe.Pointer(&own[0])), simCurrentDir
 	var n uintptr
 	var err Errno
 	switch trap {
 	case SYS_MKDIRAT:
 		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
 	case SYS_UNLINKAT:
-		if c.folder = a3&removeFolder != 0; !c.folder {
+		if c.dir = a3&removeDir != 0; !c.dir {
 			c.lost = simKeep(c.path)
 		}
 		n, _, err = simKernel(trap, uintptr(at), path, a3, 0, 0, 0)
@@ -127,7 +127,7 @@ func simChangeNames(trap uintptr, folder int, name *byte, a3 uintptr, newName *b
 	}
 	simNames = append(simNames, c)
 	old := 0
-	for old < len(simNames) && (simNames[old].at < c.at-simNamesWritten || len(simNames)-old > simNamesMost) {
+	for old < len(simNames) && (simNames[old].at < c.at-simNamesWritten || len(simNames)-old > simNamesMax) {
 		old++
 	}
 	simWriteNames(old)
@@ -135,15 +135,15 @@ func simChangeNames(trap uintptr, folder int, name *byte, a3 uintptr, newName *b
 }
 
 // simLink implements linkat and symlinkat. A power loss undoes a link like the creation of a file.
-func simLink(trap, folder uintptr, old *byte, newFolder int, name *byte, flags uintptr) (uintptr, Errno) {
+func simLink(trap, dir uintptr, old *byte, newDir int, name *byte, flags uintptr) (uintptr, Errno) {
 	simHold(true)
 	defer simHold(false)
-	path := simAbsolute(newFolder, simString(name))
+	path := simAbsolute(newDir, simString(name))
 	own := append([]byte(path), 0)
-	from, to, here := uintptr(unsafe.Pointer(old)), uintptr(unsafe.Pointer(&own[0])), simCurrentFolder
+	from, to, here := uintptr(unsafe.Pointer(old)), uintptr(unsafe.Pointer(&own[0])), simCurrentDir
 	var err Errno
 	if trap == SYS_LINKAT {
-		_, _, err = simKernel(trap, folder, from, uintptr(here), to, flags, 0)
+		_, _, err = simKernel(trap, dir, from, uintptr(here), to, flags, 0)
 	} else {
 		_, _, err = simKernel(trap, from, uintptr(here), to, 0, 0, 0)
 	}
@@ -198,12 +198,12 @@ func (c *simNameChange) undo() {
 		simPathCall(SYS_UNLINKAT, c.path, 0, 0)
 	case c.call == SYS_MKDIRAT:
 		simPathCall(SYS_UNLINKAT, c.path, 0x200, 0)
-	case c.folder:
+	case c.dir:
 		simPathCall(SYS_MKDIRAT, c.path, 0o755, 0)
 	case c.call == SYS_UNLINKAT:
 		simRestoreFile(c.path, c.lost)
 	default:
-		at, from, to := simCurrentFolder, append([]byte(c.new), 0), append([]byte(c.path), 0)
+		at, from, to := simCurrentDir, append([]byte(c.new), 0), append([]byte(c.path), 0)
 		old, new := uintptr(unsafe.Pointer(&from[0])), uintptr(unsafe.Pointer(&to[0]))
 		simKernel(simRenameat2, uintptr(at), old, uintptr(at), new, 0, 0)
 		simRestoreFile(c.new, c.lost)

@@ -88,8 +88,8 @@ func simTake(in *[]byte, numbers ...*int64) []byte {
 	return text
 }
 
-// simRemind loads the undo state of the node's previous process.
-func simRemind() {
+// simLoadUnsynced loads the undo state of the node's previous process.
+func simLoadUnsynced() {
 	fd, err := simPathCall(SYS_OPENAT, simKeptFile, O_RDONLY|O_CLOEXEC, 0)
 	if err != 0 {
 		return
@@ -107,11 +107,11 @@ func simRemind() {
 	simKernel(SYS_CLOSE, fd, 0, 0, 0, 0, 0)
 	simPathCall(SYS_UNLINKAT, simKeptFile, 0, 0)
 	for in = in[:st.Size]; len(in) > 0; {
-		simRemindFile(&in)
+		simLoadFile(&in)
 	}
 }
 
-func simRemindFile(in *[]byte) {
+func simLoadFile(in *[]byte) {
 	var modified, changes, lost int64
 	path := string(simTake(in, &modified, &changes, &lost))
 	kept := simFile{changes: make([]simChange, changes), lost: make([]simLostPage, lost)}

@@ -112,8 +112,8 @@ func simSyscall(trap, a1, a2, a3, a4, a5, a6 uintptr) (r1, r2 uintptr, err Errno
 //go:nosplit
 //go:norace
 func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 uintptr) {
-	const removeFolder = 0x200
-	at := simCurrentFolder
+	const removeDir = 0x200
+	at := simCurrentDir
 	here := uintptr(at)
 	switch trap {
 	case SYS_OPEN:
@@ -125,7 +125,7 @@ func simNewForm(trap, a1, a2, a3, a4, a5 uintptr) (newTrap, b1, b2, b3, b4, b5 u
 	case SYS_UNLINK:
 		return SYS_UNLINKAT, here, a1, 0, 0, 0
 	case SYS_RMDIR:
-		return SYS_UNLINKAT, here, a1, removeFolder, 0, 0
+		return SYS_UNLINKAT, here, a1, removeDir, 0, 0
 	case SYS_RENAME:
 		return SYS_RENAMEAT, here, a1, here, a2, 0
 	case SYS_LINK:
@@ -153,11 +153,11 @@ const (
 	simCopyFileRange = 326
 	simPwritev2      = 328
 	simStatx         = 332  // this and later calls are missing, as in Linux 4.10
-	simCurrentFolder = -100 // AT_FDCWD
+	simCurrentDir    = -100 // AT_FDCWD
 )
 
-// simChanceDevice is the descriptor kind of /dev/urandom.
-const simChanceDevice = -1
+// simRandomDevice is the descriptor kind of /dev/urandom.
+const simRandomDevice = -1
 
 func simDrawBytes(p unsafe.Pointer, n int) uintptr {
 	for i := range n {

@@ -25,12 +25,12 @@ func simCrash() {
 
 const (
 	simFirstDescriptor = 6 // lower ones are for the scheduler and for output
-	simDescriptorsMost = 1 << 10
+	simDescriptorsMax  = 1 << 10
 )
 
 // simUnknownFile returns the path of a writable file that was opened outside the simulation, or "".
 func simUnknownFile() string {
-	for fd := simFirstDescriptor; fd < simDescriptorsMost; fd++ {
+	for fd := simFirstDescriptor; fd < simDescriptorsMax; fd++ {
 		flags, _, err := simKernel(SYS_FCNTL, uintptr(fd), F_GETFL, 0, 0, 0, 0)
 		if err != 0 || flags&(O_WRONLY|O_RDWR) == 0 {
 			continue

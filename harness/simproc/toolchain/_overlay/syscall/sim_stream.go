@@ -16,7 +16,7 @@ type simStream struct {
 	resets  bool // close sends a reset
 
 	sent, confirmed uint64 // bytes written, and those that the peer has read
-	taken, told     uint64 // bytes read, and those reported to the peer
+	taken, reported uint64 // bytes read, and those reported to the peer
 }
 
 // simWindowSize bounds the bytes in flight, like the buffers of both endpoints.
@@ -116,7 +116,7 @@ func simRead(fd int, p unsafe.Pointer, n int) (uintptr, Errno) {
 	switch s.kind {
 	case SOCK_DGRAM:
 		return s.readGram(p, n, nil, nil)
-	case simChanceDevice:
+	case simRandomDevice:
 		return simDrawBytes(p, n), 0
 	}
 	return s.readStream(p, n, false)
@@ -142,8 +142,8 @@ func (s *simSocket) readStream(p unsafe.Pointer, n int, peek bool) (uintptr, Err
 		s.in, s.read = s.in[:0], 0
 	}
 	s.taken += uint64(got)
-	if s.taken-s.told >= simWindowSize/4 {
-		s.told = s.taken
+	if s.taken-s.reported >= simWindowSize/4 {
+		s.reported = s.taken
 		simHold(true)
 		if s.mate != nil {
 			s.mate.confirm(s.taken)

@@ -38,11 +38,11 @@ func simSyncAll() (err Errno) {
 // applies disk faults.
 func simDiskSyncs() Errno {
 	simSleep(100_000<<(simDraw()%8) + int64(simDraw()%100_000) + simDisk.slow)
-	for simDisk.trouble&simSyncsHang != 0 {
+	for simDisk.faults&simSyncsHang != 0 {
 		simSleep(10e6)
 	}
-	if simDisk.trouble&simSyncFails != 0 {
-		simDisk.trouble &^= simSyncFails
+	if simDisk.faults&simSyncFails != 0 {
+		simDisk.faults &^= simSyncFails
 		return EIO
 	}
 	return 0

@@ -23,8 +23,8 @@ func simAtEnd(f func())
 //go:linkname simSetAhead runtime.simSetAhead
 func simSetAhead(ns int64)
 
-//go:linkname simSetChance runtime.simSetChance
-func simSetChance(state uint64)
+//go:linkname simSetSeed runtime.simSetSeed
+func simSetSeed(state uint64)
 
 // Packet kinds.
 const (
@@ -43,7 +43,7 @@ const (
 	simJumps    = 'J' // the process was paused until now
 	simAhead    = 'C' // data: [8] wall clock offset
 	simDiskIs   = 'I' // data: [8] extra sync latency in ns, [1] flags
-	simChanceIs = 'X' // data: [8] new random seed
+	simSeedIs   = 'X' // data: [8] new random seed
 )
 
 // simPacket is [4]length kind side [8]time [8]connection [4]ip [2]port [2]port2 data.
@@ -88,7 +88,7 @@ func init() {
 	if !simOn {
 		return
 	}
-	for fd := simFirstDescriptor; fd < simDescriptorsMost; fd++ {
+	for fd := simFirstDescriptor; fd < simDescriptorsMax; fd++ {
 		// close descriptors leaked by the scheduler
 		simKernel(SYS_CLOSE, uintptr(fd), 0, 0, 0, 0, 0)
 	}
@@ -109,11 +109,11 @@ func init() {
 	disk, _ := Getenv("SIM_DISK")
 	for i := range disk {
 		if disk[i] == ' ' {
-			simDisk.slow, simDisk.trouble = simAtoi(disk[:i]), byte(simAtoi(disk[i+1:]))
+			simDisk.slow, simDisk.faults = simAtoi(disk[:i]), byte(simAtoi(disk[i+1:]))
 		}
 	}
 	if simKeptFile, _ = Getenv("SIM_KEPT"); simKeptFile != "" {
-		simRemind()
+		simLoadUnsynced()
 	}
 	simAtEnd(simEnd)
 	go simDrive()
@@ -207,10 +207,10 @@ func simArrive(p simPacket) {
 		simSignal(p.port())
 	case simAhead:
 		simSetAhead(int64(simGet64(p.data())))
-	case simChanceIs:
-		simSetChance(simGet64(p.data()))
+	case simSeedIs:
+		simSetSeed(simGet64(p.data()))
 	case simDiskIs:
-		simDisk.slow, simDisk.trouble = int64(simGet64(p.data())), p.data()[8]
+		simDisk.slow, simDisk.faults = int64(simGet64(p.data())), p.data()[8]
 	case simGone:
 		for _, s := range simOpenConnections() {
 			if s.peer.ip == p.address().ip {
