@@ -29,7 +29,7 @@ func TestMistakesAreNoVerdicts(t *testing.T) {
 	t.Parallel()
 	for want, cfg := range map[string]harness.Config{
 		"invalid config: missing System":               {},
-		`unknown workload "nonsense", want one of`:     {System: toy{}, Workload: "nonsense"},
+		`unknown workload "nonsense" (valid:`:          {System: toy{}, Workload: "nonsense"},
 		`unknown nemesis "nonsense": want all, none`:   {System: toy{}, Nemesis: "nonsense"},
 		"schedule, line 1, column 1: want a time":      {System: toy{}, Schedule: "nonsense"},
 		"invalid duration -1s: want 0 to":              {System: toy{}, Duration: -time.Second},

@@ -22,7 +22,7 @@ func TestLessIsDemandedOfReads(t *testing.T) {
 		require.Equal(t, want, r.Verdict, "%s: %q", reads, r.Reasons)
 	}
 	_, err := harness.Run(harness.Config{System: toy{}, Reads: "fresh"})
-	require.ErrorContains(t, err, "own-writes, monotonic, stale or eventual")
+	require.ErrorContains(t, err, "own-writes, monotonic, stale, eventual")
 	_, err = harness.Run(harness.Config{System: toy{}, Reads: checker.EventualReads})
 	require.ErrorContains(t, err, "recorded histories")
 	_, err = harness.Run(harness.Config{System: toy{}, Workload: "append", Reads: checker.StaleReads})

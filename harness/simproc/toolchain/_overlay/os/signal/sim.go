@@ -1,4 +1,4 @@
-// Package signal is patched to receive signals from the simulation's scheduler, because kernel
+// Package signal is patched to receive signals from the simulation's scheduler. Real kernel
 // signals arrive at nondeterministic times.
 package signal
 
