@@ -16,29 +16,31 @@ import (
 	"ordeal/world"
 )
 
-// admin gives a nemesis's commands to a cluster, as an operator would: through a client.
+// admin executes a nemesis's commands on a cluster through a client, as an operator would.
 type admin struct {
-	// find returns the current description of a region, nil if there is none.
+	// find returns the current descriptor of a region, or nil if the region does not exist.
 	find func(p world.Proc, id uint64) *metapb.Region
-	// pdMembers is where the PD members are, in the order in which they are asked.
+	// pdMembers returns the addresses of the PD members, in the order in which they are tried.
 	pdMembers func() []world.Addr
 	// timeout bounds one command.
 	timeout time.Duration
-	// replied is told of the regions in answers. It may be nil.
+	// replied receives the region descriptors found in responses. It may be nil.
 	replied *event.Topic[event.AdminReplied]
-	// evicted are the stores that PD was ever told to relieve of leaders: a word of it may come late,
-	// behind the one that ends it.
+	// evicted lists every store that PD was ever asked to evict leaders from. Stores stay listed
+	// because a delayed request may arrive after the one that cancels it.
 	evicted *[]world.NodeID
-	// kept are the regions that were told to stay in a joint configuration, and have not left it for sure.
+	// kept holds the regions that were asked to stay in a joint configuration and are not known to
+	// have left it.
 	kept map[uint64]bool
-	// splitEmpty says that a region may be split where it has too little data: where there are thousands, most are
-	// empty.
+	// splitEmpty allows splitting regions that have too little data. In a cluster with thousands of
+	// regions, most are empty.
 	splitEmpty bool
-	// txn says that the cluster takes transactional calls, whose keys are encoded in borders.
+	// txn is true if the cluster serves the transactional API, where region boundaries are encoded
+	// keys.
 	txn bool
 }
 
-// plain is the key that a border is made of, border the border of a key.
+// plain returns the user key of a region boundary. It is the inverse of border.
 func (a admin) plain(border []byte) []byte {
 	if a.txn && len(border) > 0 {
 		return mvcc.Decode(border)
@@ -61,7 +63,7 @@ func newClient(p world.Proc, pdMembers []world.Addr, o kvclient.Options) *kvclie
 	return kvclient.New(p, pdMembers, o)
 }
 
-// hear tells of the region in an answer, if there is one.
+// hear publishes the region of a successful response, if any, and returns err.
 func (a admin) hear(r *metapb.Region, err error) error {
 	if err == nil && r != nil && a.replied != nil {
 		a.replied.Tell(event.AdminReplied{Region: r})
@@ -133,7 +135,7 @@ func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange
 	return a.hear(cl.ChangePeers(r, asked, explicitLeave))
 }
 
-// changeTypes says what kinds of changes are on the wire.
+// changeTypes maps each kind of peer change to its wire type.
 var changeTypes = map[nemesis.PeerChangeKind]pdpb.ConfChangeType{
 	nemesis.MakeVoter:   pdpb.ConfChangeType_AddNode,
 	nemesis.MakeLearner: pdpb.ConfChangeType_AddLearnerNode,
@@ -185,8 +187,9 @@ func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	return err
 }
 
-// To find keys to split at up to splitScan pairs are looked at, splitPiece at a time, and no further piece after
-// splitLook: stores may give a single pair in an answer, and a nemesis has more to do.
+// The search for split keys scans up to splitScan pairs, splitPiece per request, and sends no
+// further request after splitLook. The time limit is needed because a store may return a single
+// pair per response.
 const (
 	splitScan  = 64
 	splitPiece = 8
@@ -206,8 +209,8 @@ func (a admin) SplitKey(p world.Proc, id uint64) []byte {
 	return nil
 }
 
-// SplitKeys implements nemesis.BatchSplits. Where there are too few data, keys without any are added: regions may be
-// empty.
+// SplitKeys implements nemesis.BatchSplits. If the region has too little data, it adds unused keys,
+// which produces empty regions.
 func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	n = min(n, region.SplitKeysMax)
 	r := a.find(p, id)
@@ -228,10 +231,11 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 	return keys
 }
 
-// emptySplit stands in keys that regions are cut at where there are no data. No workload's keys have it.
+// emptySplit is part of the split keys generated for ranges without data. No workload key contains
+// it.
 const emptySplit = "~cut"
 
-// look returns the first pairs of a region, as many as are soon found.
+// look returns the first pairs of a region, within the limits splitScan and splitLook.
 func (a admin) look(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {
@@ -250,13 +254,13 @@ func (a admin) look(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	return pairs
 }
 
-// dataKeys returns up to n keys that cut what is looked at into parts of about as many pairs each.
+// dataKeys returns up to n keys that divide the scanned pairs into parts of about equal size.
 func (a admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
 	if r == nil {
 		return nil
 	}
 	pairs := a.look(p, r)
-	// The first pair stays in front of all cuts.
+	// The first pair precedes all split keys.
 	n = min(n, len(pairs)-1)
 	var keys [][]byte
 	for i := range max(n, 0) {

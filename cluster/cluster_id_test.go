@@ -13,16 +13,17 @@ import (
 	"ordeal/world/real"
 )
 
-// mixMax is how long nodes may take to notice that they belong to different clusters, and to be of use again.
+// mixMax bounds the time for nodes to detect that they belong to different clusters, and to
+// recover.
 const mixMax = time.Minute
 
-// oneOfTwo is a cluster whose nodes are worlds of their own, as if they were processes.
+// oneOfTwo is a cluster in which each node has its own world, like a separate process.
 type oneOfTwo struct {
 	t     *testing.T
 	name  string
 	dirs  map[world.NodeID]string
 	nodes map[world.NodeID]*cluster.SingleNode
-	// refused gets an error when a node of this cluster has reached one of another.
+	// refused receives an error when a node of this cluster connects to a node of another cluster.
 	refused chan error
 }
 
@@ -44,7 +45,7 @@ func startOneOfTwo(t *testing.T, name string, idsBefore int) *oneOfTwo {
 	return c
 }
 
-// start starts a node at an address, or at a free one.
+// start starts a node at the given address, or at a free one if at is empty.
 func (c *oneOfTwo) start(id world.NodeID, at string) {
 	c.t.Helper()
 	if c.dirs[id] == "" {
@@ -75,7 +76,7 @@ func (c *oneOfTwo) stop(id world.NodeID) (at string) {
 	return at
 }
 
-// connect tells the nodes of c the addresses that those of another cluster have, or of c itself.
+// connect gives the nodes of c the addresses of the nodes of to, which may be c itself.
 func (c *oneOfTwo) connect(to *oneOfTwo) {
 	for id := range c.nodes {
 		c.connectNode(id, to)
@@ -90,7 +91,7 @@ func (c *oneOfTwo) connectNode(id world.NodeID, to *oneOfTwo) {
 	}
 }
 
-// call has a client do something, again and again until it works.
+// call runs f with a client and retries until f succeeds.
 func (c *oneOfTwo) call(f func(*kvclient.Client) error) {
 	c.t.Helper()
 	w := real.New(real.Config{})
@@ -111,7 +112,7 @@ func (c *oneOfTwo) call(f func(*kvclient.Client) error) {
 	require.NoError(c.t, <-done)
 }
 
-// check waits until the first region has both replicas, and reads what was written at first.
+// check waits until the first region has both replicas and verifies the initial write.
 func (c *oneOfTwo) check() (peers []uint64) {
 	c.t.Helper()
 	c.call(func(cl *kvclient.Client) error {
@@ -132,11 +133,12 @@ func (c *oneOfTwo) check() (peers []uint64) {
 	return peers
 }
 
-// TestClustersDoNotMix: nodes of two clusters, whose ids are the same, get each other's addresses. Nobody hears the
-// other cluster, and nothing is lost.
+// TestClustersDoNotMix gives the nodes of two clusters with identical node IDs each other's
+// addresses, and checks that no node accepts messages from the other cluster and no data is lost.
 func TestClustersDoNotMix(t *testing.T) {
 	t.Parallel()
-	// Regions have the same ids in both, and a store destroys its peer when it hears that a newer one has taken its place.
+	// Both clusters use the same region IDs, and a store destroys its peer when it learns that a
+	// newer peer has replaced it.
 	older, newer := startOneOfTwo(t, "older", 0), startOneOfTwo(t, "newer", 50)
 	fresh := &oneOfTwo{t: t, name: "fresh", dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}}
 	before := older.check()

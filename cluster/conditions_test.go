@@ -13,7 +13,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestStatesAreToldApart: names are unique, look alike, and each says what it is.
+// TestStatesAreToldApart checks that state names are unique and well formed, and that each state
+// has a description.
 func TestStatesAreToldApart(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
@@ -26,7 +27,7 @@ func TestStatesAreToldApart(t *testing.T) {
 	require.GreaterOrEqual(t, len(seen), 30)
 }
 
-// hurt carries out a schedule on a cluster of three stores that has just started.
+// hurt runs a fault schedule on a newly started cluster of three stores.
 func hurt(t *testing.T, schedule string) (*cluster.Sim, []nemesis.Record) {
 	t.Helper()
 	w := sim.New(sim.Config{Seed: 1})
@@ -49,8 +50,9 @@ func hurt(t *testing.T, schedule string) (*cluster.Sim, []nemesis.Record) {
 	return c, records
 }
 
-// TestFaultsStrikeBetweenTwoSteps: the target's leader goes down when the source is frozen, so the merge is not over
-// when it strikes, and the nemesis is still in the midst of the merge itself.
+// TestFaultsStrikeBetweenTwoSteps checks that a conditional fault kills the target's leader while
+// the source is frozen: the merge has not finished, and the nemesis's merge command is still
+// running.
 func TestFaultsStrikeBetweenTwoSteps(t *testing.T) {
 	t.Parallel()
 	_, records := hurt(t, "+0.5s for 2s when merging within 5s: kill other-leader\n+1s merge region(0) right\n")
@@ -69,8 +71,8 @@ func TestFaultsWaitInVain(t *testing.T) {
 	require.Equal(t, "waited 3.000s for quarantined, which did not come", records[0].Skipped)
 }
 
-// TestHealsOfAKindMeet: a fault that waited is ended by the heal of one of its kind that did not, and does not end it
-// again.
+// TestHealsOfAKindMeet checks that a conditional fault is ended by the heal of an unconditional
+// fault of the same kind, and is not healed twice.
 func TestHealsOfAKindMeet(t *testing.T) {
 	t.Parallel()
 	_, records := hurt(t, "+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")

@@ -10,8 +10,9 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestChangeThatNobodyWaitsFor: whoever asked for a change of members has given up, but it is in the leader's log and
-// may yet take effect. Until it has, or can't any more, the region does not count as well.
+// TestChangeThatNobodyWaitsFor checks that a region is unhealthy while a membership change is in
+// the leader's log and may still take effect, even though the client that requested it has given
+// up.
 func TestChangeThatNobodyWaitsFor(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1, Net: sim.DefaultNet(), CheckPayloads: true})

@@ -1,7 +1,7 @@
-// Package cluster puts a whole cluster into a world: PD, the stores, and the means to look at them,
-// to hurt them and to talk to them. It is a target of package nemesis.
+// Package cluster runs a complete cluster, PD and stores, in a world, and provides the means to
+// inspect it, inject faults and connect clients. A cluster is a target for package nemesis.
 //
-// Sim is a cluster in a simulated world. It sees everything: what each store believes is read from the actors
-// themselves, without messages, so looking at a cluster does not change its run. Real runs the same actors in a real
-// world, in one process, on loopback sockets and folders.
+// [Sim] is a cluster in a simulated world. It reads each store's state directly from the actor,
+// without messages, so inspecting the cluster does not affect the run. [Real] runs the same actors
+// in a real world, in one process, with loopback sockets and directories.
 package cluster

@@ -9,7 +9,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestCrashInTheFirstStart: a failpoint may take down a store that has just joined before it is there.
+// TestCrashInTheFirstStart checks that a failpoint can crash a new store before its first start has
+// completed.
 func TestCrashInTheFirstStart(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1})

@@ -15,8 +15,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestOldVersionsAreCollected: of keys that are written again and again, and deleted, only what can be read stays on all
-// replicas, however regions change.
+// TestOldVersionsAreCollected checks that after repeated writes, deletes and a split, garbage
+// collection leaves only readable versions on every replica.
 func TestOldVersionsAreCollected(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1, Net: sim.DefaultNet(), CheckPayloads: true})
@@ -55,7 +55,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		p.Sleep(2 * time.Second)
 		_, err := kvclient.New(p, cfg.pdMembers(), kvclient.Options{}).Split(mvcc.Encode([]byte("k6")))
 		require.NoError(t, err, "the other client does not know of it")
-		for range 3 { // to raise the safe point; to collect; to find nothing
+		for range 3 { // advance the safe point, collect, find nothing
 			require.NoError(t, all.CollectGarbage(time.Second))
 		}
 		pairs, _, err := txn.Scan(nil, nil, 100)

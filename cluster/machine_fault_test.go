@@ -9,8 +9,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// TestLinkTroubleOfTwoFamilies: what one family of faults does to a node's links goes on when that of another one is
-// over.
+// TestLinkTroubleOfTwoFamilies checks that one family's link fault stays active when another
+// family's fault on the same node ends.
 func TestLinkTroubleOfTwoFamilies(t *testing.T) {
 	t.Parallel()
 	c := losing(t)

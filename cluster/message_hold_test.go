@@ -10,7 +10,7 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestDelivers checks that the answer covers both cut links and held messages.
+// TestDelivers checks that Delivers accounts for both cut links and held messages.
 func TestDelivers(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1})

@@ -5,10 +5,12 @@ import (
 	"google.golang.org/protobuf/encoding/protowire"
 )
 
-// KindOf tells kinds of messages between nodes apart, for sim.Config.KindOf, by which fields they have, and which
-// fields those have that hold what peers, or a store and PD, say to each other.
+// KindOf returns a hash that classifies a message between nodes, for sim.Config.KindOf. The hash
+// covers which top-level fields are set, and which fields are set within the nested Raft and PD
+// messages.
 func KindOf(payload []byte) uint64 {
-	const said = 2 // StorePacket.raft and StorePacket.pd; what else has such a number only makes more kinds
+	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
+	const said = 2
 	var fields [1 + said]uint64
 	eachField(payload, func(n protowire.Number, content []byte) {
 		fields[0] |= 1 << (n % 64)
@@ -16,14 +18,15 @@ func KindOf(payload []byte) uint64 {
 			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
 		}
 	})
-	b := make([]byte, 0, 8*len(fields)) // on the stack
+	b := make([]byte, 0, 8*len(fields)) // stays on the stack
 	for _, f := range fields {
 		b = protowire.AppendFixed64(b, f)
 	}
 	return xxhash.Sum64(b)
 }
 
-// eachField calls f with the fields of an encoded message, and their contents if they have a length.
+// eachField calls f for each field of an encoded message, passing the contents of length-delimited
+// fields.
 func eachField(b []byte, f func(protowire.Number, []byte)) {
 	for len(b) > 0 {
 		num, kind, n := protowire.ConsumeTag(b)

@@ -59,7 +59,7 @@ func bootActor[C any, A world.Actor](name string, disk engine.Disk, config func(
 	}
 }
 
-// PDName is the name of a member's node, and of its folder: pd, pd2, pd3.
+// PDName returns the name of a PD member's node and data directory: pd, pd2, pd3 and so on.
 func PDName(id world.NodeID) string {
 	if id == PDNode {
 		return "pd"
@@ -67,7 +67,7 @@ func PDName(id world.NodeID) string {
 	return fmt.Sprintf("pd%d", id-PDNode+1)
 }
 
-// storeName is the name of a store's node, and of its folder.
+// storeName returns the name of a store's node and data directory.
 func storeName(id world.NodeID) string { return fmt.Sprintf("s%d", id) }
 
 func (c Config) storeNodes() []world.NodeID { return nodesFrom(1, c.Stores) }

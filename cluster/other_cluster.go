@@ -12,13 +12,14 @@ import (
 	"ordeal/world"
 )
 
-// otherClusterLead is by how much the peer ids, epochs and terms of the other cluster are higher.
+// otherClusterLead is the amount by which the other cluster's peer IDs, epochs and terms are
+// higher.
 const otherClusterLead = 1 << 20
 
 var _ nemesis.OtherClusters = (*Sim)(nil)
 
-// SendAsOtherCluster implements nemesis.OtherClusters. Each message would destroy a replica, or replace the region in
-// PD, if it came from this cluster.
+// SendAsOtherCluster implements nemesis.OtherClusters. Each message would destroy a replica, or
+// replace the region in PD, if it came from this cluster.
 func (c *Sim) SendAsOtherCluster(r nemesis.Region) (sent int) {
 	id, ours := c.cfg.Store.ClusterID+1, c.region(r.ID)
 	theirs := proto.CloneOf(ours)

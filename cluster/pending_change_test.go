@@ -8,8 +8,9 @@ import (
 	"ordeal/world"
 )
 
-// TestChangeOnItsWay: while a command may be about to take a replica away, its region is one that ails, in which no
-// other replica may be damaged; and for a while after it failed, since it may come to the leader late.
+// TestChangeOnItsWay checks that a region is unhealthy, so that no other replica may be damaged,
+// while a command to remove a replica is in flight. It stays unhealthy for a while after the
+// command fails, because the command may reach the leader late.
 func TestChangeOnItsWay(t *testing.T) {
 	t.Parallel()
 	c := losing(t)

@@ -14,8 +14,8 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestRareStates: what comes late, or not at all, brings stores into states that are rare otherwise, and so do faults
-// that strike together.
+// TestRareStates checks that delayed messages and combined faults drive stores into coverage states
+// that are otherwise rare.
 func TestRareStates(t *testing.T) {
 	t.Parallel()
 	for state, schedule := range map[string]string{
@@ -55,7 +55,7 @@ func TestRareStates(t *testing.T) {
 			times = 0
 			for _, n := range c.Procs() {
 				w.Go(n, "writer", func(p world.Proc) {
-					for i := 0; !done; i++ { // so that the region does not sleep
+					for i := 0; !done; i++ { // keep the region from hibernating
 						_, _ = c.Client(p).Put(fmt.Appendf(nil, "k%d", i%100), []byte("v"))
 					}
 				})

@@ -12,25 +12,26 @@ import (
 )
 
 const (
-	// realTick is the default tick of stores, and of PD's members, in the real world: elections take
+	// realTick is the default tick of real stores and PD members. It gives an election timeout of
 	// 0.2 s to 0.4 s.
 	realTick = 20 * time.Millisecond
-	// realSchedule is how often PD looks for work there.
+	// realSchedule is the scheduling interval of a real PD.
 	realSchedule = 100 * time.Millisecond
-	// realSplitBytes keeps a region, which is sent as one message when a replica is made of it, well below
-	// real.FrameBytesMaxDefault.
+	// realSplitBytes keeps regions well below real.FrameBytesMaxDefault, because a snapshot is sent
+	// as one message.
 	realSplitBytes = 16 << 20
-	// realAdminTimeout bounds one admin call, and each question of a look, to a cluster in the real world.
+	// realAdminTimeout bounds one admin or status request to a real cluster.
 	realAdminTimeout = 2 * time.Second
 )
 
-// Real is a cluster in the real world, all of it in this process: its nodes talk over loopback sockets and keep their
-// data in folders.
+// Real is a cluster in the real world that runs entirely in this process. Its nodes communicate
+// over loopback sockets and store their data in directories.
 //
-// Its methods may be called from any goroutine, and from procs unless they say otherwise.
+// Its methods may be called from any goroutine, and from procs unless documented otherwise.
 type Real struct{ *Remote }
 
-// DefaultRealConfig is three replicas on three stores, with ticks short enough for tests on a busy machine.
+// DefaultRealConfig returns a configuration with three stores and three replicas, and with ticks
+// short enough for tests on a busy machine.
 func DefaultRealConfig() Config {
 	c := DefaultConfig()
 	c.Stores = 3
@@ -41,9 +42,10 @@ func DefaultRealConfig() Config {
 	return c
 }
 
-// NewReal boots a cluster with its disks in folders of dir: "pd" (and "pd2", "pd3"), "s1", "s2" and so on, which are
-// made if need be. What an earlier cluster left there goes on. The listener of cfg.Store is called on the goroutines of
-// all stores; election jitter is the Raft library's own unless cfg.Store sets it.
+// NewReal starts a cluster whose nodes store their data in subdirectories of dir: "pd", "pd2",
+// "s1", "s2" and so on. It creates missing directories and resumes from existing data. Subscribers
+// of cfg.Store.Events are called on the goroutines of all stores. Unless cfg.Store sets the
+// election jitter, the Raft library's own is used.
 func NewReal(cfg Config, dir string) (*Real, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err

@@ -18,18 +18,20 @@ import (
 )
 
 const (
-	// soon is how long a healthy cluster, or one that has just lost a leader, may take for anything; only a failing
-	// test waits that long.
+	// soon bounds every wait for a healthy or recovering cluster. Only a failing test waits that
+	// long.
 	soon = 20 * time.Second
-	// pollPause is the time between two looks.
+	// pollPause is the polling interval.
 	pollPause = 5 * time.Millisecond
-	// ackedMin is how many writes each writer must have acknowledged in each phase of the test.
+	// ackedMin is the number of writes that must be acknowledged to each writer in each phase of
+	// the test.
 	ackedMin = 50
 )
 
-// The actors that the simulation tests, three stores and a PD, live through a day in the real world: they
-// serve, a region splits, the leader of both halves is killed while clients write, writes go on, the store comes back,
-// catches up and leads again. Nothing that was acknowledged is lost. TestMain sees to it that no goroutine is left.
+// TestRealSmoke runs the simulation's actors, three stores and PD, in the real world. The cluster
+// serves requests and splits a region. The leader is then killed while clients write, and later
+// restarts, catches up and becomes leader again. No acknowledged write may be lost. TestMain checks
+// for leaked goroutines.
 func TestRealSmoke(t *testing.T) {
 	t.Parallel()
 	c := start(t)
@@ -50,7 +52,7 @@ func TestRealSmoke(t *testing.T) {
 
 	require.Empty(t, c.WaitQuiescent(soon))
 	do(t, c, "read", func(p world.Proc) error { return readAll(c.Client(p), acked) })
-	// The store that was down has caught up if it can lead and has everything.
+	// The restarted store has caught up if it can become leader and serve all data.
 	do(t, c, "transfer", func(p world.Proc) error { return leadAll(p, c, victim) })
 	do(t, c, "read again", func(p world.Proc) error { return readAll(c.Client(p), acked) })
 	require.NoError(t, c.Close())
@@ -59,7 +61,7 @@ func TestRealSmoke(t *testing.T) {
 func start(t *testing.T) *cluster.Real {
 	cfg := cluster.DefaultRealConfig()
 	cfg.Clients = 2
-	// Nobody but the test moves leaders.
+	// Only the test transfers leadership.
 	cfg.PD.Schedulers = nil
 	c, err := cluster.NewReal(cfg, t.TempDir())
 	require.NoError(t, err)
@@ -73,7 +75,7 @@ func do(t *testing.T, c *cluster.Real, name string, f func(world.Proc) error) {
 	require.NoError(t, c.Do(cluster.SetupNode, name, f), name)
 }
 
-// basics does one of everything that clients do.
+// basics runs each basic client operation once.
 func basics(cl *kvclient.Client) error {
 	key, value := []byte("basic"), []byte("one")
 	if _, err := cl.Put(key, value); err != nil {
@@ -101,7 +103,8 @@ func basics(cl *kvclient.Client) error {
 	return nil
 }
 
-// splitAt splits the only region between some keys, with one on each side of the border, and scans across it.
+// splitAt writes keys on both sides of border, splits the only region there, and scans across the
+// split.
 func splitAt(p world.Proc, c *cluster.Real, border string) error {
 	cl := c.Client(p)
 	keys := []string{"b", "l", border, "n"}
@@ -130,7 +133,8 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 	return nil
 }
 
-// leaders waits until both halves have leaders, and others than not, and returns their stores.
+// leaders waits until both regions have a leader on a store other than not, and returns those
+// stores.
 func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	t.Helper()
 	var stores []world.NodeID
@@ -151,7 +155,7 @@ func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	return stores
 }
 
-// leadAll makes a store lead every region.
+// leadAll transfers the leadership of every region to the given store.
 func leadAll(p world.Proc, c *cluster.Real, store world.NodeID) error {
 	return poll(p, "transfer", func() error {
 		var waiting error
@@ -175,7 +179,7 @@ func readAll(cl *kvclient.Client, acked map[string]string) error {
 	return nil
 }
 
-// poll asks until there is no error left.
+// poll calls ask until it returns nil.
 func poll(p world.Proc, what string, ask func() error) error {
 	for end := p.Now().Add(soon); ; p.Sleep(pollPause) {
 		err := ask()
@@ -188,11 +192,12 @@ func poll(p world.Proc, what string, ask func() error) error {
 	}
 }
 
-// writers write keys of their own until they are stopped.
+// writers is a set of clients that write disjoint keys until they are stopped.
 type writers struct {
 	c     *cluster.Real
 	stops atomic.Bool
-	// acked counts what each has had acknowledged, results are all of it at the end.
+	// acked counts each writer's acknowledged writes, and results receives them when the writer
+	// stops.
 	acked   []atomic.Int64
 	results []chan result
 }
@@ -202,7 +207,7 @@ type result struct {
 	err   error
 }
 
-// startWriters starts one writer for each prefix of keys.
+// startWriters starts one writer for each key prefix.
 func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 	t.Helper()
 	w := &writers{c: c, acked: make([]atomic.Int64, len(prefixes))}
@@ -218,7 +223,7 @@ func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 	return w
 }
 
-// write ends with an error only for what no fault excuses.
+// write writes until it is stopped. It returns only errors that no fault can explain.
 func (w *writers) write(cl *kvclient.Client, prefix string, count *atomic.Int64) (map[string]string, error) {
 	acked := map[string]string{}
 	for i := 0; !w.stops.Load(); i++ {
@@ -236,7 +241,7 @@ func (w *writers) write(cl *kvclient.Client, prefix string, count *atomic.Int64)
 	return acked, nil
 }
 
-// awaitMore waits until every writer has made some progress from now on.
+// awaitMore waits until every writer has ackedMin more acknowledged writes.
 func (w *writers) awaitMore(t *testing.T) {
 	t.Helper()
 	var target []int64
@@ -255,7 +260,7 @@ func (w *writers) awaitMore(t *testing.T) {
 	})
 }
 
-// stop ends the writers and returns everything that was acknowledged to any of them.
+// stop stops the writers and returns all acknowledged writes.
 func (w *writers) stop(t *testing.T) map[string]string {
 	t.Helper()
 	w.stops.Store(true)

@@ -11,16 +11,18 @@ import (
 	"ordeal/world/real"
 )
 
-// SingleNode is one node of a cluster whose other nodes are other processes. Shutdown of its world ends it.
+// SingleNode is one node of a cluster whose other nodes run in other processes. To stop it, shut
+// down its World.
 type SingleNode struct {
 	World *real.World
 	store *store.Store
 	pd    *pd.Member
-	// looks are what wants to look at the node between two turns.
+	// looks carries functions to run between two steps of the node.
 	looks chan func()
 }
 
-// watched is an actor that others look at. The world is told the id of its cluster before it sends anything of a turn.
+// watched wraps an actor so that it can be inspected. It also passes the cluster ID to the world
+// before the step's messages are sent.
 type watched struct {
 	world.Actor
 	part *SingleNode
@@ -37,8 +39,9 @@ func (w watched) Step(now world.Time, in []world.Event, out *world.Effects) {
 	}
 }
 
-// StartSingleNode boots a store, or, from PDNode on, a PD member. Its data are in dir. net says
-// where each node of the cluster is reached; this one listens at its own, and World.Reach adds others.
+// StartSingleNode starts a store, or a PD member if id is in the range that begins at PDNode, with
+// its data in dir. The net argument holds the addresses of the cluster's nodes, including the one
+// that this node listens on. Use World.Reach to add more.
 func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (*SingleNode, error) {
 	if err := cfg.validate(); err != nil {
 		return nil, err
@@ -64,7 +67,8 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	return p, p.World.AddNode(node)
 }
 
-// clusterID is the id of the node's cluster, 0 as long as it belongs to none. Only its own turns may ask.
+// clusterID returns the ID of the node's cluster, or 0 if it has not joined one. It must be called
+// only from the node's own steps.
 func (p *SingleNode) clusterID() uint64 {
 	if p.store != nil {
 		return p.store.ClusterID()
@@ -72,8 +76,9 @@ func (p *SingleNode) clusterID() uint64 {
 	return p.pd.ClusterID()
 }
 
-// Look calls f with the store, or with the member of PD, between two of its turns. f must be quick,
-// and keep nothing that may change. Look fails if no turn ends before ctx does.
+// Look calls f between two steps of the node, passing the store or the PD member and nil for the
+// other. The function must return quickly and must not retain mutable state. Look returns ctx's
+// error if no step finishes before ctx is done.
 func (p *SingleNode) Look(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})
 	select {

@@ -14,7 +14,7 @@ import (
 	"ordeal/world/real"
 )
 
-// A part of a cluster can be looked at while it runs, and not afterwards.
+// TestLookAtPart checks that a node can be inspected while it runs, but not after shutdown.
 func TestLookAtPart(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultRealConfig()

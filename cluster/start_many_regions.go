@@ -9,27 +9,27 @@ import (
 	"ordeal/world"
 )
 
-// A cluster that starts with many regions grows in two generations. Splitting is cheap: the parts are born where the
-// region was, with all of its replicas, and led from where it was led. Adding a replica is not, nor is moving one. So
-// the first region gets its replicas first; it is cut into a few parts, which PD spreads over the
-// stores; and when they are spread, all of them are cut at the same time into the many.
+// A cluster that starts with many regions is split in two generations. A split is cheap, because
+// the new regions inherit the parent's replicas and leader, whereas adding or moving a replica is
+// expensive. The first region is therefore replicated first and split into a few parts, which PD
+// spreads across the stores. All parts are then split concurrently into the final regions.
 
 const (
-	// manyRegions is from how many borders on a cluster grows so. With fewer, regions are cut one by one and get their
-	// replicas each for itself, which shows more of PD.
+	// manyRegions is the number of split keys from which this method is used. With fewer, regions
+	// are split one at a time and replicated individually, which exercises more of PD.
 	manyRegions = 256
-	// firstParts is about how many parts the first generation has. It must be so few that they are spread soon, and so
-	// many that the last generation is even.
+	// firstParts is the approximate number of parts in the first generation: few enough to be
+	// spread quickly, but enough for the final regions to be balanced.
 	firstParts = region.SplitKeysMax
-	// evenWithin is by how many leaders, or replicas, two stores may differ to be called even. It is what the placement
-	// driver leaves alone.
+	// evenWithin is the difference in leader or replica counts up to which two stores count as
+	// balanced. PD tolerates the same difference.
 	evenWithin = 2
-	// spreadMax bounds how long the first generation is given to become even. If it does not, the regions are
-	// spread less evenly, and that is all.
+	// spreadMax bounds the wait for the first generation to become balanced. A timeout only leaves
+	// the regions less balanced.
 	spreadMax = 30 * time.Second
 )
 
-// startMany brings a cluster with many regions up; see Start.
+// startMany implements Start for a cluster with many regions.
 func (c *Sim) startMany() error {
 	keys := c.cfg.SplitKeys
 	if why := c.WaitQuiescent(startMax); why != "" {
@@ -49,14 +49,14 @@ func (c *Sim) startMany() error {
 	return nil
 }
 
-// generations divides borders into those that cut the first region into parts, as many for each store, and for each
-// part those that cut it further.
+// generations divides the split keys into those that split the first region into parts, an equal
+// number per store, and those that split each part further.
 func generations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 	parts := max(firstParts/stores*stores, 1)
 	regions := len(keys) + 1
 	from := 0
 	for i := 1; i <= parts; i++ {
-		to := i * regions / parts // the region with which the next part begins
+		to := i * regions / parts // the first region of the next part
 		rest = append(rest, keys[from:to-1])
 		if i < parts {
 			first = append(first, keys[to-1])
@@ -66,7 +66,7 @@ func generations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 	return first, rest
 }
 
-// cutAll cuts regions at the same time, each list of keys by a proc of its own.
+// cutAll splits regions concurrently, with one proc per list of keys.
 func (c *Sim) cutAll(lists [][][]byte) error {
 	var failed error
 	cutting := len(lists)
@@ -84,7 +84,7 @@ func (c *Sim) cutAll(lists [][][]byte) error {
 	return failed
 }
 
-// cut splits one region at keys, as many at once as a split takes, within startMax.
+// cut splits one region at keys, in batches of the maximum size, within startMax.
 func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	end := p.Now().Add(startMax)
 	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startMax})
@@ -95,11 +95,11 @@ func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 		}
 		some := keys[:min(len(keys), region.SplitKeysMax)]
 		if string(r.GetStartKey()) == string(keys[0]) {
-			keys = keys[len(some):] // a split is done as a whole
+			keys = keys[len(some):] // a batch split is atomic
 			continue
 		}
-		// The region goes on as its last part, which the next keys are for. Whatever became of it shows in the next
-		// look.
+		// The original region becomes the last part, which contains the remaining keys. The next
+		// iteration checks the outcome.
 		_, err = cl.BatchSplit(some, true)
 		if p.Now() >= end {
 			return fmt.Errorf("cluster: not split at %q after %v, the last error: %v", keys[0], startMax, err)
@@ -111,7 +111,8 @@ func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	return nil
 }
 
-// awaitEven lets time pass until every store has as many replicas, and leaders, as the others, for at most limit.
+// awaitEven runs the simulation for up to limit, until replicas and leaders are balanced across the
+// stores.
 func (c *Sim) awaitEven(limit time.Duration) {
 	end := c.World.Now().Add(limit)
 	for c.World.Now() < end && !(c.QuiescenceBlocker() == "" && even(currentOf(c.storeViews()), len(c.stores))) {
@@ -119,7 +120,7 @@ func (c *Sim) awaitEven(limit time.Duration) {
 	}
 }
 
-// even says whether stores have about as many leaders, and as many replicas, as each other.
+// even reports whether leaders and replicas are balanced across the stores.
 func even(all []regionView, stores int) bool {
 	leaders, replicas := make([]int, stores), make([]int, stores)
 	for _, r := range all {

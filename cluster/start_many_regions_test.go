@@ -13,7 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// TestGenerations: together they hold every border once, and all parts are cut into about as many regions.
+// TestGenerations checks that the two generations contain every split key once, and that all parts
+// get about the same number of regions.
 func TestGenerations(t *testing.T) {
 	for _, stores := range []int{1, 3, 5, 25, 99} {
 		for _, n := range []int{manyRegions, 1000, 9999, 16383} {

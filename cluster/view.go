@@ -68,10 +68,10 @@ func (c *Sim) OnlyDisksFail() bool {
 	return c.troubles == troubleDisk && c.World.Now() >= c.healthyFrom
 }
 
-// Merging says whether any peer of a region that is up is frozen.
+// Merging reports whether any running peer of a region is frozen for a merge.
 func (c *Sim) Merging(id uint64) bool { return len(c.MergingOn(id)) > 0 }
 
-// MergingOn are the stores on which a region is frozen.
+// MergingOn returns the running stores on which a region is frozen for a merge.
 func (c *Sim) MergingOn(id uint64) (stores []world.NodeID) {
 	for _, p := range c.Peers(nil) {
 		if p.Merging && p.Region.GetId() == id {
@@ -87,7 +87,7 @@ func (c *Sim) MayElect(region uint64, peer *metapb.Peer) bool {
 	return s != nil && c.World.Up(s.id) && s.store.MayElect(region, peer.GetId())
 }
 
-// Silence implements event.View, for leaders of PD as well.
+// Silence implements event.View. It also supports PD leaders.
 func (c *Sim) Silence(leader world.NodeID, region, peer uint64) uint64 {
 	if slices.Contains(c.PDs(), leader) {
 		return c.PDMember(leader).ContactAge(peer)
@@ -115,7 +115,8 @@ func (c *Sim) noteDeaf(e event.Load) {
 	}
 }
 
-// CountHibernating is how many of the cluster's peers sleep, and how many there are, on stores that are up.
+// CountHibernating returns the number of hibernating peers and the total number of peers on running
+// stores.
 func (c *Sim) CountHibernating() (asleep, all int) {
 	for _, p := range c.Peers(nil) {
 		all++
@@ -126,8 +127,8 @@ func (c *Sim) CountHibernating() (asleep, all int) {
 	return asleep, all
 }
 
-// SizeCheckPending is a region that its leader has still to measure, split or merge for its size, if there is one. In a
-// cluster that nobody uses each region must come to an end with that.
+// SizeCheckPending returns a region, if any, that its leader still has to measure, split or merge
+// because of its size. In an idle cluster, every region must eventually finish this work.
 func (c *Sim) SizeCheckPending() (id uint64, some bool) {
 	for _, p := range c.Peers(nil) {
 		if p.SizeCheckPending {

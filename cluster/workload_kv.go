@@ -11,16 +11,16 @@ import (
 	"ordeal/workloads"
 )
 
-// KV is a client.Client with the interface of workloads, including all optional parts: workloads talk to any system, and
-// the client must not depend on its tests. It ignores contexts: the options of the client limit each
-// call, by the clock of its proc.
+// KV adapts a kvclient.Client to the interfaces of package workloads, including all optional ones.
+// The adapter keeps workloads independent of this store, and the client independent of its tests.
+// KV ignores contexts: the client's options bound each call, using its proc's clock.
 type KV struct {
 	c *kvclient.Client
-	// places are the log positions of the last answer.
+	// places holds the log positions of the last response.
 	places []workloads.LogPosition
-	// tried, if not nil, hears of each operation.
+	// tried, if not nil, receives the statistics of each operation.
 	tried func(kvclient.OpStats)
-	// pageBytes, if not 0, is the size at which a store ends its answer to a scan.
+	// pageBytes, if not 0, is the size at which a store truncates a scan response.
 	pageBytes int
 }
 
@@ -32,25 +32,26 @@ var _ interface {
 	workloads.LogPositions
 } = (*KV)(nil)
 
-// NewKV adapts a client.
+// NewKV returns a KV that uses c.
 func NewKV(c *kvclient.Client) *KV { return &KV{c: c} }
 
-// NewWatchedKV is NewKV, and tells how much each operation has tried.
+// NewWatchedKV is like NewKV, and passes the statistics of each operation to tried.
 func NewWatchedKV(c *kvclient.Client, tried func(kvclient.OpStats)) *KV {
 	return &KV{c: c, tried: tried}
 }
 
-// Places implements workloads.Places.
+// Places implements workloads.LogPositions.
 func (k *KV) Places() []workloads.LogPosition { return k.places }
 
-// answered records the log positions of an answer, and translates its error.
+// answered records the log positions of a response and translates its error.
 func (k *KV) answered(err error, positions ...*ordealpb.ServedAt) error {
 	if k.tried != nil {
 		k.tried(k.c.LastOpStats())
 	}
 	k.places = k.places[:0]
 	for _, w := range positions {
-		e := w.GetRegionEpoch() // TiKV's protocol tells no position: an empty one is a moment of its own
+		// TiKV's protocol has no positions; each empty one stands for a separate point in time
+		e := w.GetRegionEpoch()
 		k.places = append(k.places, workloads.LogPosition{
 			Region: w.GetRegionId(), Term: w.GetTerm(), Index: w.GetApplyIndex(),
 			Epoch: checker.Epoch{ConfVer: e.GetConfVer(), Version: e.GetVersion()},
@@ -113,7 +114,8 @@ func (k *KV) Scan(_ context.Context, start, end string, limit int, reverse bool)
 		size += len(p.GetKey()) + len(p.GetValue())
 	}
 	if len(positions) == 1 && positions[0] == nil && k.pageBytes > 0 && size >= k.pageBytes {
-		positions = append(positions, nil) // the server may have put the answer together from several
+		// the server may have assembled the response from several pages
+		positions = append(positions, nil)
 	}
 	return seen, k.answered(err, positions...)
 }

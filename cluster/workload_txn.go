@@ -14,15 +14,15 @@ import (
 	"ordeal/workloads"
 )
 
-// TxnKV is a client.Client of a cluster that takes transactional calls, with the interface of workloads. How it goes about a
-// transaction is drawn: it locks keys first or not, and reads them in one of several ways. A client that has died goes on as a
-// new one.
+// TxnKV adapts a kvclient.Client of a transactional cluster to the interfaces of package workloads.
+// It randomizes how each transaction runs: whether it locks its keys first, and how it reads them.
+// After a simulated crash, it continues as a new client.
 type TxnKV struct {
 	c    *kvclient.Client
 	rand *rand.Rand
-	// tried, if not nil, hears of each transaction.
+	// tried, if not nil, receives the statistics of each transaction.
 	tried func(kvclient.OpStats)
-	// dies says that the client may die.
+	// dies is true if the client may crash.
 	dies bool
 }
 
@@ -31,23 +31,25 @@ var _ interface {
 	workloads.Transactions
 } = (*TxnKV)(nil)
 
-// NewTxnKV adapts a client. If it dies, it may do so at any moment in a transaction.
+// NewTxnKV returns a TxnKV that uses c. If dies is true, the client may crash at any point in a
+// transaction. If tried is not nil, it receives the statistics of each transaction.
 func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclient.OpStats)) *TxnKV {
 	return &TxnKV{c: c, rand: rand, dies: dies, tried: tried}
 }
 
 const (
-	// diesEvery: a client dies before one in so many calls.
+	// A client crashes before one in diesEvery calls.
 	diesEvery = 200
-	// pessimisticEvery: one in so many transactions that write locks its keys before it reads them.
+	// One in pessimisticEvery write transactions locks its keys before reading them.
 	pessimisticEvery = 3
-	// scansEvery: one in so many reads of several keys is a scan.
+	// One in scansEvery reads uses a scan.
 	scansEvery = 4
-	// scanMost bounds the pairs of such a scan. If there are more keys between those asked for, they are read one by one.
+	// scanMost is the limit of such a scan. If the range holds more keys, the requested keys are
+	// read individually.
 	scanMost = 64
 )
 
-// lockTTLs are how long locks stand. Short ones are broken while their owner lives.
+// lockTTLs are the lock TTLs to choose from. Short ones expire while their owner is still alive.
 var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, time.Second}
 
 // Transact implements workloads.Transactions.
@@ -93,7 +95,7 @@ func commit(t *kvclient.Txn, writes []*kvrpcpb.Mutation) error {
 	return workloads.NoEffect(err)
 }
 
-// read reads keys, some of them by a scan.
+// read reads keys, sometimes by using a scan.
 func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) {
 	found := map[string]string{}
 	if k.rand.IntN(scansEvery) == 0 {

@@ -13,7 +13,7 @@ import (
 	"ordeal/world/sim"
 )
 
-// inTxnCluster runs f as a client of a cluster of two regions that takes transactions.
+// inTxnCluster runs f as a client of a transactional cluster with two regions.
 func inTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	t.Helper()
 	net := sim.DefaultNet()
@@ -87,11 +87,12 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// TestLockOfASilentClient: reads pass it, and writes wait until it expires.
+// TestLockOfASilentClient checks that reads bypass the lock of a crashed client, and that writes
+// wait for it to expire.
 func TestLockOfASilentClient(t *testing.T) {
 	t.Parallel()
 	inTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
-		left := 2 // it begins, and locks the key
+		left := 2 // allow the calls that begin the transaction and lock the key
 		x, err := c.Begin(kvclient.TxnOptions{Dies: func() bool { left--; return left < 0 }})
 		require.NoError(t, err)
 		require.ErrorIs(t, x.Commit(puts("1", "a")), kvclient.ErrClientDied)
@@ -106,7 +107,8 @@ func TestLockOfASilentClient(t *testing.T) {
 	})
 }
 
-// TestClientDies at each of its calls: readers then see all of its transaction or nothing.
+// TestClientDies crashes a client at each of its calls and checks that readers see all of its
+// transaction or none of it.
 func TestClientDies(t *testing.T) {
 	t.Parallel()
 	inTxnCluster(t, func(_ world.Proc, c *kvclient.Client) {

@@ -2,15 +2,16 @@ package daemon
 
 import "runtime"
 
-// ballastBytes is how much a store may allocate at least before the collector runs.
+// ballastBytes is the minimum amount that a store can allocate between garbage collections.
 const ballastBytes = 12 << 20
 
-// ballast is counted by the collector, which runs when the heap has doubled, and is never written to, so that the system
-// gives no memory for it. What a store keeps on its heap is small, and what it allocates for each call is not: without
-// this the collector would run tens of times a second under load.
+// ballast inflates the heap size seen by the garbage collector, which runs when the heap has
+// doubled. It is never written, so it uses no physical memory. A store has a small live heap but
+// allocates a lot per request, so without ballast the collector would run tens of times per second
+// under load.
 var ballast []byte
 
-// allocBallast makes room for the garbage of a busy node.
+// allocBallast allocates the heap ballast.
 func allocBallast() {
 	ballast = make([]byte, ballastBytes)
 	runtime.KeepAlive(ballast)

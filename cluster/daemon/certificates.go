@@ -8,10 +8,11 @@ import (
 	"ordeal/world/secure"
 )
 
-// Certificates are the files by which the nodes of a cluster, and those who ask them, know each other.
+// Certificates holds the paths of the TLS files with which nodes and clients authenticate each
+// other.
 type Certificates struct{ secure.Files }
 
-// Register adds the settings for the files to fs.
+// Register adds the flags for the TLS files to fs.
 func (c *Certificates) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.Authority, "authority", "", "`file` with the certificate that signs those of this cluster, and of nobody "+
 		"else. With it, everything is encrypted, and both ends of a connection have to show a certificate")
@@ -20,7 +21,7 @@ func (c *Certificates) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.Key, "key", "", "`file` with its key. All three are read again when they change")
 }
 
-// Identity reads the files. It is nil if there are none.
+// Identity loads the TLS files. It returns nil if none is set, and an error if only some are.
 func (c *Certificates) Identity() (*secure.Identity, error) {
 	switch {
 	case c.Files == secure.Files{}:
@@ -31,7 +32,7 @@ func (c *Certificates) Identity() (*secure.Identity, error) {
 	return secure.Open(c.Files)
 }
 
-// World encrypts what nodes say to each other, if there is an identity.
+// World returns a world configuration that encrypts traffic between nodes if id is not nil.
 func World(id *secure.Identity) (c real.Config) {
 	if id != nil {
 		c.Accept, c.Dial = id.Nodes()

@@ -1,5 +1,6 @@
-// Package daemon runs one node of a cluster as a process: a store, or a PD member (PD).
+// Package daemon runs one node of a cluster, a store or a placement driver (PD) member, as a
+// process.
 //
-// A cluster needs no file that describes it. Every node knows the addresses of PD's members, in the same order; stores
-// tell PD where they are, and everybody learns it from there.
+// A cluster needs no topology file. Every node is configured with the addresses of the PD members,
+// in the same order. Stores register their addresses with PD, and other nodes discover them there.
 package daemon

@@ -9,18 +9,19 @@ import (
 	"sync"
 )
 
-// ErrNotProbed stands for the result of a read that was not tried.
+// ErrNotProbed is the probe result for a region that was not read.
 var ErrNotProbed = errors.New("not read")
 
-// Diagnose says what is wrong with a cluster, the worst first. The view is nil if PD has no leader. It is some seconds old, so
-// each node is asked as well. probe, if not nil, reads in each region, and returns the errors by region.
+// Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
+// has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
+// is not nil, it must read from each region and return the errors by region ID.
 func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
 	v, err := a.View(ctx, nodes.PD, "")
 	if err != nil {
 		return append(a.unhealthy(ctx, nodes).down, "The placement driver has no leader that answers, so clients find no regions "+
 			"that they do not know. It needs more than half of its members: start those that are down."), nil
 	}
-	nodes.Stores = nil // some may have come, left or moved
+	nodes.Stores = nil // stores may have joined, left or moved
 	for _, s := range v.Stores {
 		nodes.Stores = append(nodes.Stores, NodeAddrs{ID: s.ID, Clients: s.Clients})
 	}
@@ -31,16 +32,17 @@ func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 	return diagnose(v, seen), v
 }
 
-// findings are what Diagnose has seen by itself.
+// findings holds the results of Diagnose's own checks.
 type findings struct {
-	// down describes the nodes that do not answer, and silent are the stores among them.
+	// down describes the unreachable nodes, and silent lists the stores among them.
 	down   []string
 	silent []uint64
-	// unread has the errors of reads, by region. It is nil if none was made.
+	// unread holds the read errors by region ID. It is nil if no region was probed.
 	unread map[uint64]error
 }
 
-// unhealthy finds the nodes that fail their health check. It asks all at once, since each may take askMax.
+// unhealthy returns the nodes that fail their health check. It checks them concurrently because
+// each check may take askMax.
 func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen findings) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
 	errs := make([]error, len(all))
@@ -63,10 +65,10 @@ func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen find
 	return seen
 }
 
-// examplesMax is how many regions a finding names.
+// examplesMax is the maximum number of region IDs listed in a finding.
 const examplesMax = 5
 
-// diagnose puts into words what is wrong with the regions and stores of v.
+// diagnose describes the problems of the regions and stores in v.
 func diagnose(v *View, seen findings) (found []string) {
 	var lost, stuck, unknown, few, lags, missing []uint64
 	for _, r := range v.Regions {
@@ -119,7 +121,7 @@ func diagnose(v *View, seen findings) (found []string) {
 	return found
 }
 
-// countRegions says how many regions there are, and names some.
+// countRegions formats the number of regions and up to examplesMax of their IDs.
 func countRegions(regions []uint64) string {
 	text := "1 region"
 	if len(regions) > 1 {

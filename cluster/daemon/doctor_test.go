@@ -8,7 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDiagnose: what is worst comes first, and a cluster that is well gets no diagnosis.
+// TestDiagnose checks that findings are ordered by severity and that a healthy cluster has none.
 func TestDiagnose(t *testing.T) {
 	t.Parallel()
 	store := func(id uint64, alive bool) StoreView { return StoreView{ID: id, Alive: alive} }

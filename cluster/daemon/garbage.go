@@ -16,24 +16,25 @@ import (
 )
 
 const (
-	// defaultGCLifeTime is for how long old versions are kept, as in TiDB.
+	// defaultGCLifeTime is how long old versions are retained. The value is TiDB's default.
 	defaultGCLifeTime = 10 * time.Minute
-	// gcPauseMin and gcPauseMax bound the time between two collections. Else it is the life time. gcPauseFirst is at most in
-	// front of the first one.
+	// The interval between garbage collections is the GC life time, clamped to [gcPauseMin,
+	// gcPauseMax]. The first collection starts after at most gcPauseFirst.
 	gcPauseMin, gcPauseMax, gcPauseFirst = time.Second, 10 * time.Minute, 10 * time.Second
-	// gcPauseClients is how often PD looks whether clients have raised the safe point, if they alone do.
+	// gcPauseClients is the interval at which PD polls the safe point when only clients advance it.
 	gcPauseClients = time.Minute
-	// gcCallMax and gcOpMax bound one request of a collection, and one with its repetitions.
+	// gcCallMax bounds one GC request, and gcOpMax bounds a request including its retries.
 	gcCallMax, gcOpMax = 5 * time.Second, 30 * time.Second
 )
 
-// RegisterGC adds the setting for old versions.
+// RegisterGC adds the -gc-life-time flag to fs.
 func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
 	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "for how long a cluster for transactions keeps old versions. Transactions "+
 		"that take longer are rolled back. 0 leaves the safe point to clients")
 }
 
-// collectGarbage removes old versions from a cluster for transactions, as long as this member leads PD.
+// collectGarbage periodically removes old versions from a transactional cluster while this member
+// is the PD leader.
 func (n *node) collectGarbage(p world.Proc) {
 	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallMax, OpTimeout: gcOpMax}), uint64(0)
 	pause := min(max(n.GCLifeTime, gcPauseMin), gcPauseMax)
@@ -60,7 +61,7 @@ func (n *node) collectGarbage(p world.Proc) {
 	}
 }
 
-// leadsTxn says whether this member leads PD, and the stores take transactions.
+// leadsTxn reports whether this member is the PD leader of a transactional cluster.
 func (n *node) leadsTxn() (leads bool) {
 	ctx, cancel := context.WithTimeout(context.Background(), lookMax)
 	defer cancel()
@@ -71,7 +72,8 @@ func (n *node) leadsTxn() (leads bool) {
 	return leads
 }
 
-// TakesTxn says whether a store takes transactional calls; then all of its cluster do.
+// TakesTxn reports whether a store serves the transactional API. All stores of a cluster serve the
+// same API.
 func TakesTxn(s *metapb.Store) bool {
 	return slices.ContainsFunc(s.GetLabels(), func(l *metapb.StoreLabel) bool {
 		return l.GetKey() == region.APILabel && l.GetValue() == region.APITxn

@@ -5,13 +5,13 @@ import (
 	"time"
 )
 
-// Bounds of the heat map: half an hour, and about 1 MB at most.
+// The heat map covers half an hour and takes at most about 1 MB.
 const (
-	// heatEvery is the stores' traffic interval: they report nothing new in less.
+	// heatEvery is the sampling interval. It equals the interval at which stores report traffic.
 	heatEvery = 10 * time.Second
-	// heatSamplesMax is how many samples are kept, heatRangesMax how many key ranges one has.
+	// heatSamplesMax bounds the number of samples, and heatRangesMax the key ranges per sample.
 	heatSamplesMax, heatRangesMax = 180, 64
-	// heatKeyMax is how many bytes of a key are kept.
+	// heatKeyMax is the length in bytes to which keys are truncated.
 	heatKeyMax = 48
 )
 
@@ -22,7 +22,7 @@ type heatMap struct {
 
 type heatSample struct {
 	At time.Time `json:"at"`
-	// Ranges are in the order of keys; each ends where the next begins.
+	// Ranges are sorted by key. Each range ends where the next begins.
 	Ranges []heatRange `json:"ranges"`
 }
 
@@ -31,7 +31,8 @@ type heatRange struct {
 	Traffic
 }
 
-// with returns the map with one more sample. Neighbours share a range where there are too many regions.
+// with returns a copy of the map with one more sample. If there are too many regions, adjacent
+// regions share a range.
 func (h *heatMap) with(at time.Time, regions []RegionView) *heatMap {
 	sample := heatSample{At: at, Ranges: []heatRange{}}
 	each := (len(regions) + heatRangesMax - 1) / heatRangesMax
@@ -51,7 +52,8 @@ func (h *heatMap) with(at time.Time, regions []RegionView) *heatMap {
 	return &heatMap{append(kept, sample)}
 }
 
-// sampleTraffic keeps the heat map while this member leads PD. A new leader begins with an empty one.
+// sampleTraffic updates the heat map while this member is the PD leader. A new leader starts with
+// an empty map.
 func (n *node) sampleTraffic(ctx context.Context) {
 	for tick := time.Tick(heatEvery); ; {
 		select {
@@ -67,7 +69,8 @@ func (n *node) sampleTraffic(ctx context.Context) {
 	}
 }
 
-// heatMap returns that of PD's leader, which is asked for it if others says so. It is empty before the first sample.
+// heatMap returns the PD leader's heat map, which is empty before the first sample. If others is
+// true, it may fetch the map from other members.
 func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
 	if h := n.heat.Load(); h != nil {
 		return h, nil
@@ -78,5 +81,5 @@ func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
 	if h, err := fromFirst[heatMap](ctx, n.asker, n.places.Load().PD, heatPath+hereQuery); err == nil {
 		return h, nil
 	}
-	return &heatMap{Samples: []heatSample{}}, nil // the view says if PD has no leader
+	return &heatMap{Samples: []heatSample{}}, nil // the view reports a missing PD leader
 }

@@ -14,11 +14,13 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// envPrefix begins the names of variables: ORDEAL_ADVERTISE_CLIENTS is -advertise-clients.
+// envPrefix is the prefix of environment variables. For example, ORDEAL_ADVERTISE_CLIENTS sets
+// -advertise-clients.
 const envPrefix = "ORDEAL_"
 
-// Load gives the settings of fs their values from a file of TOML and from the environment. What the command line has
-// set stays, and the environment has precedence over the file. fs must be parsed. The path may be empty.
+// Load sets the flags of fs from the environment and from the TOML file at path, which may be
+// empty. The command line takes precedence over the environment, and the environment over the file.
+// The flag set must already be parsed.
 func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error {
 	set := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { set[f.Name] = true })
@@ -40,7 +42,7 @@ func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error 
 	return errors.Join(errs...)
 }
 
-// loadFile reads those settings that are not set yet.
+// loadFile reads the TOML file at path and applies the settings that are not in set.
 func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
@@ -75,7 +77,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	return errors.Join(errs...)
 }
 
-// words is a value of a file as the command line has it.
+// words formats a TOML value as a flag value.
 func words(value any) string {
 	list, ok := value.([]any)
 	if !ok {

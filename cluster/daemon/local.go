@@ -23,47 +23,48 @@ import (
 )
 
 const (
-	// PlacesFile is the file in a cluster's folder that says where its nodes are.
+	// PlacesFile is the file in a cluster's directory that lists the addresses of its nodes.
 	PlacesFile = "cluster.json"
-	// nodes is how many members PD has, and how many stores there are.
+	// nodes is the number of PD members, and also of stores.
 	nodes = 3
-	// tick makes for elections of 0.5 s to 1 s.
+	// tick gives an election timeout of 0.5 s to 1 s.
 	tick = 50 * time.Millisecond
-	// readyMax is how long a cluster may take to be ready, and stopMax how long a process may take to stop before it is
-	// killed.
+	// readyMax bounds the wait for a cluster to become ready. stopMax is how long a process may
+	// take to stop before it is killed.
 	readyMax = time.Minute
 	stopMax  = 10 * time.Second
-	// slowAfter is how often people hear what keeps a cluster from being ready.
+	// slowAfter is the interval between progress messages while waiting for a cluster.
 	slowAfter = 5 * time.Second
 )
 
-// LocalOptions say what cluster to run on this machine.
+// LocalOptions configures a LocalCluster.
 type LocalOptions struct {
-	// Dir is the folder for the data.
+	// Dir is the data directory.
 	Dir string
-	// Port is the first of those for people and programs; 0 takes free ones.
+	// Port is the base of the port numbers. Zero selects free ports.
 	Port int
-	// API is the kind of calls that the cluster takes: region.APIRaw or APITxn.
+	// API is the API that the cluster serves: region.APIRaw or region.APITxn.
 	API string
-	// GCLifeTime is for how long a cluster for transactions keeps old versions.
+	// GCLifeTime is how long a transactional cluster retains old versions.
 	GCLifeTime time.Duration
-	// Program is the one to start: this one.
+	// Program is the path of the binary to run, normally the current one.
 	Program string
-	// Out gets what people read.
+	// Out receives progress messages.
 	Out io.Writer
 }
 
-// LocalCluster is a whole cluster on this machine: three PD members and three stores, each a process of its own. No
-// process is started again: whoever kills one sees the others go on.
+// LocalCluster is a cluster on this machine with three PD members and three stores, each in its own
+// process. Processes that exit are not restarted, so users can kill one and watch the cluster
+// continue.
 type LocalCluster struct {
 	Places Topology
 	lock   *os.File
 	all    []*process
-	// changed is told of each process that ends.
+	// changed receives each process that exits unexpectedly.
 	changed chan *process
 }
 
-// process is one node.
+// process is the operating system process of one node.
 type process struct {
 	name  string
 	args  []string
@@ -73,11 +74,12 @@ type process struct {
 	stdin io.Closer
 	ended chan struct{}
 	err   error
-	// told says that the process was told to stop, so that nobody need hear of its end.
+	// told is true if the process was asked to stop, so its exit is not reported.
 	told atomic.Bool
 }
 
-// StartLocal starts the processes. What an earlier cluster left in the folder goes on.
+// StartLocal starts the processes of a local cluster. If o.Dir holds the data of an earlier
+// cluster, that cluster is resumed.
 func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	lock, err := Lock(o.Dir, 0)
 	if err != nil {
@@ -112,7 +114,8 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 	return c, nil
 }
 
-// choosePorts gives each node two ports: from first on, and from 50 later. If one is taken, all get free ones.
+// choosePorts assigns each node a client port above first and a peer port 50 higher. If any of
+// these ports is in use, all nodes get free ports instead.
 func choosePorts(first int) (Topology, error) {
 	var all []net.Listener
 	defer func() {
@@ -217,14 +220,15 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 			}
 			return c.keepClusterID(ctx, o.Dir)
 		case p := <-c.changed:
-			if !p.removed() { // else it has just heard of what an earlier life missed
+			if !p.removed() { // a member may exit on learning of an earlier removal
 				return fmt.Errorf("%s ended before the cluster was ready: %s", p.name, p.lastWords())
 			}
 		}
 	}
 }
 
-// keepClusterID adds the cluster's id to PlacesFile. Another cluster may get the same ports later.
+// keepClusterID records the cluster ID in PlacesFile, because another cluster may reuse the ports
+// later.
 func (c *LocalCluster) keepClusterID(ctx context.Context, dir string) (err error) {
 	for _, at := range c.Places.Stores {
 		var told Topology
@@ -250,10 +254,10 @@ func (c *LocalCluster) Stop() error {
 	return c.lock.Close()
 }
 
-// removed says whether the process was a member that was removed from PD.
+// removed reports whether the process is a member that was removed from PD.
 func (p *process) removed() bool { return Removed(filepath.Join(filepath.Dir(p.log), p.name)) }
 
-// lastWords is the last line of the log of a process that has ended.
+// lastWords returns the last log line of a process that has exited.
 func (p *process) lastWords() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
@@ -268,16 +272,17 @@ func (p *process) stop() {
 	select {
 	case <-p.ended:
 	case <-time.After(stopMax):
-		_ = p.cmd.Process.Kill() // it may have ended by now
+		_ = p.cmd.Process.Kill() // it may have exited already
 		<-p.ended
 	}
 }
 
-// writeConfig writes settings, names and values in turn.
+// writeConfig writes a TOML file. The settings alternate between names and values.
 func writeConfig(path string, settings []any) error {
 	text := "# Written anew by each `ordeal up`.\n"
 	for i := 0; i < len(settings); i += 2 {
-		value, err := json.Marshal(settings[i+1]) // numbers, strings and lists of them look alike in TOML
+		// TOML matches JSON for numbers, strings and lists
+		value, err := json.Marshal(settings[i+1])
 		if err != nil {
 			return err
 		}
@@ -286,19 +291,19 @@ func writeConfig(path string, settings []any) error {
 	return os.WriteFile(path, []byte(text), 0o644)
 }
 
-// Describe says where the nodes are.
+// Describe writes the name, process ID and address of each node to w.
 func (c *LocalCluster) Describe(w io.Writer) {
 	for _, p := range c.all {
 		fmt.Fprintf(w, "  %-7s process %-8d http://%s\n", p.name, p.cmd.Process.Pid, p.at.Clients)
 	}
 }
 
-// PIDs lists the processes.
+// PIDs returns the process IDs of the nodes.
 func (c *LocalCluster) PIDs() []int {
 	return xslices.Map(c.all, func(p *process) int { return p.cmd.Process.Pid })
 }
 
-// Wait tells of each process that ends, until ctx does. None is started again: a cluster goes on without one.
+// Wait reports each process that exits to w, until ctx is done. It does not restart processes.
 func (c *LocalCluster) Wait(ctx context.Context, w io.Writer) {
 	for {
 		select {

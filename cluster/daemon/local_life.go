@@ -11,19 +11,20 @@ import (
 	"ordeal/internal/xslices"
 )
 
-// readyStep is the pause between two looks whether a node is ready.
+// readyStep is the interval between readiness checks.
 const readyStep = 50 * time.Millisecond
 
-// launch starts a process, for the first time or again.
+// launch starts or restarts a process.
 func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
 		return fmt.Errorf("log of %s: %w", p.name, err)
 	}
-	defer log.Close() // the process has its own
+	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(o.Program, append(p.args, "-parent")...)
 	cmd.Stdout, cmd.Stderr = log, log
-	// Ctrl-C reaches all processes of the terminal's group, and these stop in an order.
+	// Use a separate process group: Ctrl-C signals the terminal's whole group, but nodes must stop
+	// in order.
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	stdin, err := cmd.StdinPipe()
 	if err != nil {
@@ -46,13 +47,13 @@ func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 	return nil
 }
 
-// Nodes are the names of the processes, PD members first.
+// Nodes returns the names of the processes, PD members first.
 func (c *LocalCluster) Nodes() []string {
 	return xslices.Map(c.all, func(p *process) string { return p.name })
 }
 
-// Restart stops a node as an operator does, so that it gives its leaders to others, starts it again, and waits until it
-// is ready: then the next one may follow.
+// Restart stops the named node gracefully, so that it transfers its leaderships, then starts it and
+// waits until it is ready. Calling it for each node in turn performs a rolling restart.
 func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string) error {
 	for _, p := range c.all {
 		if p.name != name {
@@ -75,7 +76,7 @@ func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string)
 	return fmt.Errorf("there is no node %s", name)
 }
 
-// ready waits until a node does its part.
+// ready waits until the node reports that it is ready.
 func (p *process) ready(ctx context.Context) error {
 	for asker := NewAsker(nil); ; {
 		err := asker.Ready(ctx, p.at.Clients)

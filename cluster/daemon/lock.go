@@ -10,11 +10,11 @@ import (
 	"time"
 )
 
-// lockStep is how often a lock that somebody holds is tried again.
+// lockStep is the retry interval for a lock that another process holds.
 const lockStep = 20 * time.Millisecond
 
-// Lock makes the folder dir if need be, and keeps other processes out of it until the file is closed or the process has
-// ended. It waits for patience until another one has left.
+// Lock creates dir if necessary and locks it exclusively until the returned file is closed or the
+// process exits. If another process holds the lock, Lock waits up to patience.
 func Lock(dir string, patience time.Duration) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("folder for data: %w", err)
@@ -39,14 +39,14 @@ func Lock(dir string, patience time.Duration) (*os.File, error) {
 				strings.TrimSpace(string(holder)))
 		}
 	}
-	// Who holds it is for people: that it can't be written changes nothing.
+	// The process ID is only used in error messages, so write errors are ignored.
 	if f.Truncate(0) == nil {
 		_, _ = f.WriteAt(fmt.Appendf(nil, "%d\n", os.Getpid()), 0)
 	}
 	return f, nil
 }
 
-// diskSize is the size of the disk that dir is on, in bytes; 0 if the system does not tell.
+// diskSize returns the size in bytes of the file system that holds dir, or 0 if it is unknown.
 func diskSize(dir string) uint64 {
 	var st syscall.Statfs_t
 	if syscall.Statfs(dir, &st) != nil {

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestDashboard: the dashboard shows all metrics that there are, and no others.
+// TestDashboard checks that the Grafana dashboard uses exactly the declared metrics.
 func TestDashboard(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("../../examples/deploy/grafana/ordeal.json")

@@ -23,5 +23,5 @@ func servePage(w http.ResponseWriter, _ *http.Request) {
 	// Another site must not frame the page, where it could trick a user into a click on a button.
 	w.Header().Set("Content-Security-Policy",
 		"default-src 'none'; style-src 'unsafe-inline'; script-src 'unsafe-inline'; connect-src 'self'; frame-ancestors 'none'")
-	_, _ = io.WriteString(w, page) // a client that has gone needs no answer
+	_, _ = io.WriteString(w, page) // the client may have disconnected
 }

@@ -14,8 +14,8 @@ import (
 	"ordeal/internal/browsertest"
 )
 
-// TestBrowserShowsTheCluster: the page shows regions, load, operators and findings, whatever bytes keys have, and its
-// buttons send PD's requests.
+// TestBrowserShowsTheCluster checks that the page shows regions, load, operators and findings for
+// arbitrary key bytes, and that its buttons send the right requests to PD.
 func TestBrowserShowsTheCluster(t *testing.T) {
 	t.Parallel()
 	began := time.Now()
@@ -71,7 +71,8 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	require.Empty(t, browsertest.Ask[string](t, ctx, "$('error').textContent"))
 }
 
-// TestHeatMapIsBounded: many regions share ranges without losing load, and old samples go.
+// TestHeatMapIsBounded checks that many regions are merged into few ranges without losing load, and
+// that old samples are dropped.
 func TestHeatMapIsBounded(t *testing.T) {
 	t.Parallel()
 	regions := make([]RegionView, 1000)

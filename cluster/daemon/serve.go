@@ -20,27 +20,29 @@ import (
 )
 
 const (
-	// lookMax is how long a node may take to say how it is. Its turns are much shorter.
+	// lookMax bounds a status query to the node's event loop. A normal iteration is much shorter.
 	lookMax = time.Second
-	// headerMax and headerBytesMax bound the header of a request for monitoring.
+	// headerMax and headerBytesMax bound the read time and size of a monitoring request's header.
 	headerMax, headerBytesMax = 5 * time.Second, 16 << 10
-	// monitorConnsMax is how many connections there may be for monitoring alone, and monitorMax how long one request may take.
+	// monitorConnsMax bounds the connections to the monitoring listener, and monitorMax the
+	// duration of one request.
 	monitorConnsMax, monitorMax = 256, 10 * time.Second
-	// filesKept are file descriptors that no client takes: the disk and other nodes need some.
+	// filesKept is the number of file descriptors reserved for storage and peer connections.
 	filesKept = 4096
 )
 
-// ViewPath is where every node serves the cluster's View, and PlacesPath its Places.
+// These are the HTTP paths at which every node serves the cluster's View, Topology, heat map and
+// diagnosis.
 const (
 	ViewPath   = "/cluster.json"
 	PlacesPath = "/places.json"
 	heatPath   = "/heat.json"
 	doctorPath = "/doctor.json"
-	// hereQuery asks for no other node's view.
+	// hereQuery tells a node not to forward the request to other nodes.
 	hereQuery = "?here=1"
 )
 
-// serve listens for clients, people and monitoring, until stop is called.
+// serve starts the client, web and monitoring listeners. They run until stop is called.
 func (n *node) serve() (stop func(), err error) {
 	cfg := server.Config{World: n.part.World, Node: n.id(), HTTP: n.pages(), Identity: n.identity, Insecure: n.Insecure,
 		ConnsMax: clientsMax(), Members: n.pdMembersForClients}
@@ -72,11 +74,13 @@ func (n *node) serve() (stop func(), err error) {
 	n.monitoring(mux)
 	web := &http.Server{Handler: mux, ReadHeaderTimeout: headerMax, ReadTimeout: monitorMax, WriteTimeout: monitorMax,
 		MaxHeaderBytes: headerBytesMax, IdleTimeout: time.Minute}
-	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }() // it ends when it is closed
+	// returns when the server is closed
+	go func() { _ = web.Serve(real.LimitListener(plain, monitorConnsMax)) }()
 	return func() { s.Stop(); web.Close() }, nil
 }
 
-// clientsMax is how many connections clients may have, as far as the process may open as many files.
+// clientsMax returns the maximum number of client connections, given the process's file descriptor
+// limit.
 func clientsMax() int {
 	var files syscall.Rlimit
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
@@ -86,14 +90,14 @@ func clientsMax() int {
 	return int(min(max(most, files.Cur/2, 1), server.ConnsMaxDefault))
 }
 
-// monitoring adds the pages that tell nothing of the data.
+// monitoring registers the endpoints that reveal no user data.
 func (n *node) monitoring(mux *http.ServeMux) {
 	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { answer(w, n.healthy(r.Context())) })
 	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { answer(w, n.ready(r.Context())) })
 	mux.Handle("GET /metrics", n.metrics())
 }
 
-// pages are what people and monitoring see.
+// pages returns the handler for the web page, status and monitoring endpoints.
 func (n *node) pages() http.Handler {
 	mux := http.NewServeMux()
 	n.monitoring(mux)
@@ -105,14 +109,16 @@ func (n *node) pages() http.Handler {
 	mux.HandleFunc("GET "+ViewPath, fromLeader(n.view))
 	mux.HandleFunc("GET "+heatPath, fromLeader(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {
-		found, _ := n.asker.Diagnose(r.Context(), *n.places.Load(), nil) // reads would keep regions from hibernating
+		// probe reads would prevent hibernation
+		found, _ := n.asker.Diagnose(r.Context(), *n.places.Load(), nil)
 		tellJSON(w, append([]string{}, found...))
 	})
 	mux.HandleFunc("GET /{$}", servePage)
 	return mux
 }
 
-// fromLeader serves what PD's leader has. get may ask other nodes, unless the request comes from one.
+// fromLeader returns a handler that serves data from the PD leader. The get function may query
+// other nodes unless the request itself came from a node.
 func fromLeader[T any](get func(ctx context.Context, others bool) (*T, error)) http.HandlerFunc {
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := get(r.Context(), r.URL.RawQuery == "")
@@ -126,10 +132,10 @@ func fromLeader[T any](get func(ctx context.Context, others bool) (*T, error)) h
 
 func tellJSON(w http.ResponseWriter, what any) {
 	w.Header().Set("Content-Type", "application/json")
-	_ = json.NewEncoder(w).Encode(what) // whoever has gone needs no answer
+	_ = json.NewEncoder(w).Encode(what) // the client may have disconnected
 }
 
-// answer says ok, or why not.
+// answer responds with "ok", or with err and status 503.
 func answer(w http.ResponseWriter, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
@@ -138,7 +144,8 @@ func answer(w http.ResponseWriter, err error) {
 	fmt.Fprintln(w, "ok")
 }
 
-// healthy says whether the node still works. One that does not is best started again.
+// healthy returns an error if the node's event loop is unresponsive. Such a node should be
+// restarted.
 func (n *node) healthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
@@ -148,7 +155,8 @@ func (n *node) healthy(ctx context.Context) error {
 	return nil
 }
 
-// ready says whether the node does its part for clients, so that another one may be stopped.
+// ready returns an error unless the node can serve clients, so that it is safe to stop another
+// node.
 func (n *node) ready(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("about to stop")
@@ -177,7 +185,7 @@ func (n *node) ready(ctx context.Context) error {
 	return n.pdLeads(ctx)
 }
 
-// pdLeads says whether PD has a leader.
+// pdLeads returns an error unless PD has a reachable leader.
 func (n *node) pdLeads(ctx context.Context) error {
 	got := make(chan error, 1)
 	n.part.World.Go(cluster.ProbeNode, "ready", func(p world.Proc) {
@@ -195,7 +203,8 @@ func (n *node) pdLeads(ctx context.Context) error {
 
 var errNotLeader = errors.New("this node does not lead the placement driver")
 
-// view is the cluster as PD's leader sees it. If that is another node, it is asked, if others says so.
+// view returns the PD leader's view of the cluster. If another node is the leader and others is
+// true, it fetches the view from that node.
 func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
 	look, cancel := context.WithTimeout(ctx, lookMax)

@@ -11,32 +11,32 @@ import (
 	"ordeal/world"
 )
 
-// View is a cluster as PD's leader sees it.
+// View is the state of a cluster as seen by the PD leader.
 type View struct {
-	// Leader is the member that says so. Stores that have left for good are not here.
+	// Leader is the name of the member that produced the view. The view omits tombstone stores.
 	Leader  string       `json:"leader"`
 	Stores  []StoreView  `json:"stores"`
 	Regions []RegionView `json:"regions"`
-	// Replicas is how many a region should have.
+	// Replicas is the configured number of replicas per region.
 	Replicas int `json:"replicas"`
-	// Operators are plans under way, and Ended the latest ones that have ended, the newest first.
+	// Operators lists the running operators, and Ended the recently ended ones, newest first.
 	Operators []OperatorView `json:"operators"`
 	Ended     []OperatorView `json:"ended"`
 }
 
-// OperatorView is an operator of PD: a leader transfer, a move of a replica, a split or a merge.
+// OperatorView describes a PD operator: a leader transfer, a replica move, a split or a merge.
 type OperatorView struct {
 	Region uint64    `json:"region"`
 	Kind   string    `json:"kind"`
 	Reason string    `json:"reason"`
 	Steps  string    `json:"steps"`
 	Began  time.Time `json:"began"`
-	// Ended and Outcome are empty while it runs.
+	// Ended and Outcome are zero while the operator runs.
 	Ended   time.Time `json:"ended,omitzero"`
 	Outcome string    `json:"outcome,omitempty"`
 }
 
-// String prints the operator in one line.
+// String formats the operator as a single line.
 func (o OperatorView) String() string {
 	text := fmt.Sprintf("%s r%d %s (%s): %s", o.Began.Local().Format(time.TimeOnly), o.Region, o.Kind, o.Reason, o.Steps)
 	if o.Outcome != "" {
@@ -45,11 +45,11 @@ func (o OperatorView) String() string {
 	return text
 }
 
-// StoreView is one store. Sizes are in bytes.
+// StoreView describes one store. Sizes are in bytes.
 type StoreView struct {
 	ID      uint64 `json:"id"`
 	Clients string `json:"clients"`
-	// State is what PD holds of the store, such as up or down, and Alive says whether it reports.
+	// State is the store's state in PD, such as up or down. Alive is true if it sends heartbeats.
 	State     string `json:"state"`
 	Alive     bool   `json:"alive"`
 	Leaders   int    `json:"leaders"`
@@ -57,20 +57,20 @@ type StoreView struct {
 	Size      uint64 `json:"size"`
 	Capacity  uint64 `json:"capacity"`
 	Available uint64 `json:"available"`
-	// LowSpace says that the store gets nothing new.
+	// LowSpace is true if the store is too full to receive new replicas.
 	LowSpace bool `json:"low_space"`
 }
 
-// RegionView is one region. Its replicas are named by their stores.
+// RegionView describes one region. Replicas are identified by their store IDs.
 type RegionView struct {
 	ID    uint64 `json:"id"`
 	Start []byte `json:"start"`
 	End   []byte `json:"end"`
-	// Leader is 0 if nobody has said yet that it leads.
+	// Leader is 0 if no leader has reported yet.
 	Leader   uint64   `json:"leader"`
 	Voters   []uint64 `json:"voters"`
 	Learners []uint64 `json:"learners"`
-	// Down are silent, and Pending lag far behind.
+	// Down lists the unresponsive replicas, and Pending those that lag far behind.
 	Down    []uint64 `json:"down"`
 	Pending []uint64 `json:"pending"`
 	Size    uint64   `json:"size"`
@@ -78,7 +78,7 @@ type RegionView struct {
 	Traffic
 }
 
-// Traffic is what clients read and write in a second, averaged over the stores' traffic interval.
+// Traffic is the client load per second, averaged over the stores' traffic interval.
 type Traffic struct {
 	ReadBytes  uint64 `json:"read_bytes"`
 	WriteBytes uint64 `json:"write_bytes"`
@@ -86,10 +86,10 @@ type Traffic struct {
 	WriteKeys  uint64 `json:"write_keys"`
 }
 
-// endedMax is how many operators that have ended are shown.
+// endedMax is the maximum number of ended operators in a View.
 const endedMax = 20
 
-// viewOf is called between two steps of m.
+// viewOf returns m's view of the cluster. It must be called between two steps of m.
 func (n *node) viewOf(m *pd.Member) *View {
 	zero := time.Now().Add(-n.part.World.Now().Sub(0))
 	wall := func(t world.Time) time.Time { return zero.Add(t.Sub(0)).Round(time.Millisecond) }

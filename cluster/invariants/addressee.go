@@ -8,7 +8,8 @@ var checkAddressee = property("message given to the wrong peer",
 	"A message reaches the peer that it is for, and no later one on the same store.")
 
 func watchAddressees(v *Observer) {
-	// Another peer that the store had before may have promised what this one knows nothing of.
+	// An earlier peer on the same store may have made promises that the current peer does not know
+	// of.
 	v.MessageReceived.On(func(e event.MessageReceived) {
 		v.countCheck(checkAddressee)
 		if e.Peer != e.To {

@@ -8,7 +8,7 @@ var checkAnswered = property("admin request answered too early",
 	"An order to change a region is answered once it has been carried out.")
 
 func watchAdminReplies(v *Observer) {
-	// If it had only been begun, another leader might come and know nothing of it.
+	// A change that is only proposed could be lost in a leader change.
 	v.AdminReplied.On(func(e event.AdminReplied) {
 		v.countCheck(checkAnswered)
 		id, at := e.Region.GetId(), epochOf(e.Region)
@@ -16,7 +16,7 @@ func watchAdminReplies(v *Observer) {
 			_, ranged := r.ranges.find(at.Version)
 			_, manned := r.members.find(at.ConfVer)
 			if ranged && manned || len(r.ranges.at) == 0 || at.Version < r.ranges.at[0] || at.ConfVer < r.members.at[0] {
-				return // it is so, or nobody remembers
+				return // applied, or older than the recorded history
 			}
 		}
 		v.fail(checkAnswered, v.eventNow("an admin request for region %d was answered as done, with the epoch (%s)", id, at),

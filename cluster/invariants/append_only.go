@@ -6,7 +6,8 @@ var checkAppendOnly = property("leader rewrites its log",
 	"A leader neither replaces nor leaves out entries of its log: it only appends.")
 
 func watchAppendOnly(v *Observer) {
-	// An entry of the term in which a peer leads is its own. Whoever follows another leader may have to replace entries.
+	// An entry with the term in which a peer is leader is that peer's own. A follower may have to
+	// overwrite entries.
 	type leading struct{ term, last uint64 }
 	leaders := map[peerKey]leading{}
 	v.Elected.On(func(e event.Elected) { leaders[peerKey{e.Store, e.Region}] = leading{term: e.Term} })

@@ -7,31 +7,31 @@ import (
 	"ordeal/internal/event"
 )
 
-// A client that does not know what has become of a write must not ask for it again, and a store must not say that
-// nothing has when something may have. Either mistake has an effect twice, which a history shows only if somebody
-// else writes in between, and somebody reads behind that. The logs of regions show it at once: workloads write no
-// value twice.
+// A client must not retry a write whose outcome is unknown, and a store must not report a write as
+// not executed if it may have been. Either bug applies a write twice. A history reveals that only
+// if another client writes in between and a later read observes it. The region logs reveal it
+// immediately, because workloads never write the same value twice.
 
 var checkOnce = property("write applied twice",
 	"An operation takes effect once, however often its outcome was in doubt.")
 
-// writesMax is how many of the newest writes are remembered.
+// writesMax is the number of recent writes that are remembered.
 const writesMax = 1 << 16
 
-// effect is where a value was written: by the entry of a region's log.
+// effect identifies the log entry that wrote a value.
 type effect struct {
 	region, index uint64
 }
 
-// writes are the newest writes, by the hash of key and value.
+// writes holds the most recent writes, indexed by the hash of key and value.
 type writes struct {
 	by map[uint64]effect
-	// ring has the hashes, the oldest at next once it is full.
+	// ring holds the hashes. Once it is full, next is the index of the oldest.
 	ring []uint64
 	next int
 }
 
-// put returns what is known of a write, or remembers that it is at.
+// put returns the recorded effect of a write. If there is none, it records and returns at.
 func (w *writes) put(hash uint64, at effect) effect {
 	if known, ok := w.by[hash]; ok {
 		return known
@@ -52,11 +52,11 @@ func (w *writes) put(hash uint64, at effect) effect {
 
 func watchAppliedOnce(v *Observer) {
 	var known writes
-	transactional := false // their commands may be repeated
+	transactional := false // transactional commands may be retried
 	v.TxnApplied.On(func(event.TxnApplied) { transactional = true })
 	v.Wrote.On(func(e event.Wrote) {
 		if len(e.Value) == 0 || transactional {
-			return // that one is written more than once
+			return // such values can be written more than once
 		}
 		at := effect{e.Region, e.Index}
 		v.countCheck(checkOnce)

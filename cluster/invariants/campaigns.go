@@ -7,9 +7,10 @@ import (
 var checkCampaigns = property("disruptive elections",
 	"A peer that can't win starts no election: it asks for votes without a new term first.")
 
-// campaignsMax is how often in a row a peer may start an election without winning it, while no other peer starts one and
-// the cluster is healthy. With pre-vote a peer that can't win does not campaign; but where links lose messages or disks are
-// slow, the votes may be lost or come too late: unlike pre-votes they are synced before they are sent.
+// campaignsMax is the number of consecutive elections that a peer may lose while no other peer
+// campaigns and the cluster is healthy. With pre-vote, a peer that cannot win does not campaign.
+// Votes can still be lost on lossy links or delayed by slow disks, because unlike pre-votes they
+// are synced before they are sent.
 const campaignsMax = 12
 
 func watchCampaigns(v *Observer) {

@@ -10,16 +10,16 @@ var checkOneChange = property("two membership changes at once",
 var checkHandover = property("leader transfer during a membership change",
 	"A leader hands over only once the last membership change is applied, which may remove its successor.")
 
-// entryAt is where an entry lies in a log.
+// entryAt is the position of an entry in a log.
 type entryAt struct{ index, term uint64 }
 
 func watchConfChanges(v *Observer) {
-	changes := map[uint64]entryAt{} // by region: the last change that a leader proposed
+	changes := map[uint64]entryAt{} // the last proposed change, by region
 	pending := func(region, term, applied uint64) (index uint64, yes bool) {
 		c := changes[region]
 		return c.index, c.term == term && c.index > applied
 	}
-	// Two changes at once need no common majority.
+	// With two concurrent changes, the old and new quorums need not overlap.
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		id := e.Before.GetId()
 		v.countCheck(checkOneChange)
@@ -30,7 +30,7 @@ func watchConfChanges(v *Observer) {
 		}
 		changes[id] = entryAt{e.Index, e.Term}
 	})
-	// The change may be the one that removes the peer that is to lead.
+	// The pending change may remove the transferee.
 	v.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
 		v.countCheck(checkHandover)
 		if index, yes := pending(e.Region, e.Term, e.Applied); yes {

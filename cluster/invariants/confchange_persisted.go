@@ -7,8 +7,8 @@ import (
 var checkChangeKept = property("membership change without the commit index",
 	"Whose disk has a membership change knows from it that the one before was committed, and asks the right voters.")
 
-// After a crash a peer goes by the members that the commit index on its disk tells it of. With two changes in doubt there
-// need be no voter whom both majorities have in common.
+// After a crash, a peer uses the membership implied by its persisted commit index. If two changes
+// appear uncommitted, the old and new quorums need not overlap.
 
 func watchPersistedConfChanges(v *Observer) {
 	v.ConfChangePersisted.On(func(e event.ConfChangePersisted) {

@@ -10,11 +10,11 @@ import (
 var checkQuorum = property("membership change without a quorum",
 	"A membership change leaves a majority of voters that answer.")
 
-// silenceMax is how many election timeouts of silence make a peer count as unreachable: a leader may have checked just
-// before the first of them was over.
+// silenceMax is the number of election timeouts without a message after which a peer counts as
+// unreachable. It is two because the leader may have checked just before the first one elapsed.
 const silenceMax = 2
 
-// Without a majority that answers nothing can be committed any more, not even the change back.
+// Without a responsive majority nothing can be committed, not even the reverse change.
 
 func watchConfChangeQuorum(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
@@ -23,7 +23,7 @@ func watchConfChangeQuorum(v *Observer) {
 		}
 		halves := []*metapb.Region{e.After}
 		if region.Joint(e.After) {
-			halves = append(halves, e.Before) // it takes a majority of both
+			halves = append(halves, e.Before) // a joint configuration needs both majorities
 		}
 		for _, r := range halves {
 			silent, voters := 0, region.Voters(r)
@@ -42,8 +42,9 @@ func watchConfChangeQuorum(v *Observer) {
 	})
 }
 
-// mayLeaveQuorum says whether a change is allowed however few voters answer. Leaving a joint configuration is, and so is
-// the second voter of a region that had one, which is never there yet. PD's new members have no vote, and may join.
+// mayLeaveQuorum reports whether a change is allowed no matter how few voters respond. That is true
+// for leaving a joint configuration, for adding a second voter (which cannot exist yet), and for
+// adding a PD member (which joins as a learner).
 func (v *Observer) mayLeaveQuorum(before, after *metapb.Region) bool {
 	if v.parent != nil {
 		return len(before.GetPeers()) < len(after.GetPeers())

@@ -1,11 +1,11 @@
-// Package invariants checks, while a cluster runs, what must hold at every moment in every store of a multi-raft
-// key-value store: one leader a term and region, a log that never changes once it is committed, epochs that never go
-// back, a key space without gaps.
+// Package invariants checks the safety and liveness properties of a multi-raft key-value store
+// while a cluster runs. For example, a region has at most one leader per term, committed entries
+// never change, epochs never regress, and the key space has no gaps.
 //
-// The cluster tells an Observer what happens: elections, entries that are appended, committed and applied, hard
-// states, epochs, merges. The Observer records a violation when it happens; a history of what clients saw may show it
-// much later or never. CheckLogOrder connects the two: it compares the log positions of answers with each other and with
-// what the stores did.
+// The cluster publishes events to an [Observer]: elections; appended, committed and applied
+// entries; hard states; epochs; and merges. The Observer records a violation as soon as it occurs,
+// whereas a client history may reveal it much later or never. CheckLogOrder links the two by
+// comparing the log positions of responses with each other and with the stores' events.
 //
-// Package checker judges histories alone and does not know this package.
+// Package checker verifies histories only and does not depend on this package.
 package invariants

@@ -13,31 +13,33 @@ import (
 var checkMajorityKeeps = property("committed entry not durable on a majority",
 	"An entry is committed only once a majority has it on their disks.")
 
-// stretch is a part of a peer's log, up to an index, and the commit that brings it to the store's disk.
+// stretch is a run of a peer's log entries that ends at index last, and the engine commit that
+// writes it to disk.
 type stretch struct {
 	last, commit uint64
 }
 
-// storedLog is what a peer's disk has of its region's log, or had when the peer was destroyed: lagging stores still
-// need the log of a region that was merged.
+// storedLog tracks the part of a region's log that is on a peer's disk. It outlives the peer,
+// because lagging stores still need the log of a merged region.
 type storedLog struct {
-	// kept is up to where it is durable, stretches are what comes behind.
+	// kept is the last durable index, and stretches holds the entries after it.
 	kept      uint64
 	stretches []stretch
 }
 
-// diskGone is the log of a peer that is missing after a restart of its store. If its disk was taken away, the peer
-// may have had any entry.
+// diskGone is the log of a peer that is missing after its store restarted. If the disk was wiped,
+// the peer may have had any entry.
 var diskGone = storedLog{kept: math.MaxUint64}
 
-// put records an entry that goes to the disk with a commit. It replaces whatever was at its index or behind it.
+// put records that an engine commit writes the entry at index, replacing all entries from that
+// index on.
 func (l *storedLog) put(index, commit uint64) {
 	l.kept = min(l.kept, index-1)
 	n := len(l.stretches)
 	for n > 0 && l.stretches[n-1].last >= index {
 		n--
 	}
-	if n < len(l.stretches) { // an entry in front of index may have come with those behind it
+	if n < len(l.stretches) { // a replaced stretch may start before index
 		part := stretch{index - 1, l.stretches[n].commit}
 		if l.stretches = l.stretches[:n]; index-1 > l.end() {
 			l.stretches = append(l.stretches, part)
@@ -50,7 +52,7 @@ func (l *storedLog) put(index, commit uint64) {
 	l.stretches = append(l.stretches, stretch{index, commit})
 }
 
-// end is the last index that is there.
+// end returns the last index of the log.
 func (l *storedLog) end() uint64 {
 	if n := len(l.stretches); n > 0 {
 		return l.stretches[n-1].last
@@ -58,7 +60,7 @@ func (l *storedLog) end() uint64 {
 	return l.kept
 }
 
-// sync records how many commits are durable.
+// sync advances kept, given the number of durable engine commits.
 func (l *storedLog) sync(durable uint64) {
 	n := 0
 	for n < len(l.stretches) && l.stretches[n].commit <= durable {
@@ -72,21 +74,22 @@ func watchDurableLogs(v *Observer) {
 	v.Appended.On(func(e event.Appended) { v.record(1, e.Store, v.peer(e.Store, e.Region), e.Index) })
 	v.SnapshotApplied.On(func(e event.SnapshotApplied) { v.record(0, e.Store, v.peer(e.Store, e.Region.GetId()), e.Index) })
 	v.Started.On(func(e event.Started) {
-		if v.commits != nil { // what was not durable is gone
+		if v.commits != nil { // entries that were not durable are lost
 			made, _ := v.commits(e.Store)
 			p := v.peer(e.Store, e.Region.GetId())
 			p.log.sync(made)
 			p.log.stretches = nil
 		}
 	})
-	v.Recovered.On(func(e event.Recovered) { // whether or not the store could say so before it went down
+	v.Recovered.On(func(e event.Recovered) { // the store may have crashed before reporting them
 		p := v.peer(e.Store, e.Region)
 		p.log.kept = max(p.log.kept, e.Index)
 	})
 	v.committed.On(v.checkMajorityHas)
 }
 
-// record records up to where a peer's log goes with one of the store's commits: 0 for the last one that was made.
+// record notes that a peer's log extends to index as of an engine commit. An ahead of 0 means the
+// store's latest commit, and 1 means its next.
 func (v *Observer) record(ahead uint64, store world.NodeID, p *peerState, index uint64) {
 	if v.commits == nil {
 		return
@@ -96,8 +99,8 @@ func (v *Observer) record(ahead uint64, store world.NodeID, p *peerState, index 
 	p.log.put(index, made+ahead)
 }
 
-// checkMajorityHas checks, when an entry is applied for the first time, that it is durable on a majority. A store
-// that has lost its disk since had it.
+// checkMajorityHas checks that an entry is durable on a majority when it is first applied. A store
+// that has since lost its disk counts as having the entry.
 func (v *Observer) checkMajorityHas(e entryCommitted) {
 	r := v.region(e.region)
 	if v.commits == nil || len(r.members.at) == 0 {

@@ -6,15 +6,16 @@ import (
 	"ordeal/world"
 )
 
-// A command is checked against the region when it is proposed. If the region changes before the command is applied,
-// it must have no effect. Without that check most such commands do no visible harm: a key written in the wrong region
-// is nearly always one that is still there. So each effect is compared with the epoch that its entry was proposed
-// for.
+// A command is validated against the region when it is proposed, and must have no effect if the
+// region changes before it is applied. A missing check rarely causes visible harm, because the key
+// usually still belongs to the region. This invariant therefore compares every effect with the
+// epoch that its entry was proposed for.
 
 var checkEntryEpoch = property("entry applied at a wrong epoch",
 	"An entry takes effect only on the region, at the epoch, that it was made for.")
 
-// madeFor is a peer's latest entry that names an epoch of its region, and the epoch that it came to.
+// madeFor describes a peer's latest entry that carries an epoch: the entry's epoch, and the
+// region's epoch when it was applied.
 type madeFor struct {
 	index      uint64
 	epoch, was checker.Epoch
@@ -33,9 +34,9 @@ func watchEntryEpochs(v *Observer) {
 	})
 }
 
-// checkMadeFor checks an effect that the entry at index has just had: on data, or on the region, which may have
-// another epoch since. Keys need the range that they were checked against, changes of members the members, and
-// whatever changes the range both.
+// checkMadeFor checks an effect of the entry at index, either on data or on the region, whose epoch
+// may have changed as a result. A write requires a matching version, a membership change a matching
+// conf version, and a range change both.
 func (v *Observer) checkMadeFor(store world.NodeID, region, index uint64, wrote bool) {
 	p := v.peer(store, region)
 	m := p.made

@@ -10,7 +10,7 @@ import (
 var checkHardState = property("hard state went back",
 	"A peer's term, vote and commit index survive a crash, and never go back.")
 
-// hardState is what raft must not forget.
+// hardState is the state that Raft must persist.
 type hardState struct {
 	term, vote, commit uint64
 }
@@ -32,14 +32,14 @@ func watchHardStates(v *Observer) {
 		v.forward(e.Store, e.Region, "had on its disk", p.durable, next)
 		p.durable = next
 	})
-	v.Started.On(func(e event.Started) { // what had not been durable may be lost
+	v.Started.On(func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
 		v.forward(e.Store, id, "had on its disk before it restarted", v.peer(e.Store, id).durable,
 			hardState{e.Term, e.Vote, e.Commit})
 	})
 }
 
-// forward checks that a hard state follows another one.
+// forward checks that to is a valid successor of the hard state from.
 func (v *Observer) forward(store world.NodeID, region uint64, had string, from, to hardState) {
 	if from != (hardState{}) {
 		v.countCheck(checkHardState)

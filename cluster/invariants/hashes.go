@@ -15,7 +15,7 @@ var checkHashes = property("replicas differ at one applied index",
 var checkMajority = property("consistency check without a majority",
 	"When replicas are compared, a majority says which data are right.")
 
-// statesMax is how many of its latest indexes a region's data are remembered for, as far as anybody looked at them.
+// statesMax is the number of recent data hashes that are remembered per region.
 const statesMax = 256
 
 // ReplicaHash is the hash of a peer's data at an applied index.
@@ -48,8 +48,8 @@ func watchHashes(v *Observer) {
 	v.HashAgreed.On(v.checkAgreed)
 }
 
-// checkAgreed checks that a majority has worked the hash out that a leader goes by: as long as all replicas are alike,
-// nothing else shows who counts wrong.
+// checkAgreed checks that a majority of voters computed the hash that a leader accepts. While all
+// replicas agree, nothing else would reveal a miscounted majority.
 func (v *Observer) checkAgreed(e event.HashAgreed) {
 	hashed := &v.region(e.Region.GetId()).hashed
 	i, found := hashed.find(e.Index)
@@ -71,8 +71,8 @@ func (v *Observer) checkAgreed(e event.HashAgreed) {
 	}
 }
 
-// votersOf are the stores whose peers vote, or will after a joint configuration. They are worked out here, not by the
-// store that is being checked.
+// votersOf returns the stores of the voters and incoming voters of r. It deliberately does not
+// share code with the store under test.
 func votersOf(r *metapb.Region) (stores []world.NodeID) {
 	for _, m := range r.GetPeers() {
 		if m.GetRole() == metapb.PeerRole_Voter || m.GetRole() == metapb.PeerRole_IncomingVoter {
@@ -82,7 +82,7 @@ func votersOf(r *metapb.Region) (stores []world.NodeID) {
 	return stores
 }
 
-// CheckHashes checks that peers of a region that have applied equally much hold equal data.
+// CheckHashes checks that replicas of a region with the same applied index have the same data.
 func (v *Observer) CheckHashes(hashes []ReplicaHash) {
 	hashes = slices.Clone(hashes)
 	slices.SortStableFunc(hashes, func(a, b ReplicaHash) int {

@@ -8,9 +8,10 @@ import (
 var checkSleep = property("region hibernates with a lagging peer",
 	"A region hibernates only once all of its peers have its whole log.")
 
-// A follower that lags would not catch up. What a crash has taken from a follower since does not count, as it restarts
-// awake. Nor does a destroyed one: then the leader was stalled while another one was elected, and hibernates by what it
-// knew before.
+// A lagging follower would never catch up while the region hibernates. Entries that a follower has
+// since lost in a crash are ignored, because it restarts awake. Destroyed followers are ignored
+// too: in that case the leader was stalled while another was elected, and acts on stale
+// information.
 
 func watchHibernation(v *Observer) {
 	v.Hibernated.On(func(e event.Hibernated) {

@@ -34,9 +34,8 @@ func TestHibernation(t *testing.T) {
 	})
 }
 
-// TestSleepWithALostPeer: a leader may let its region sleep in trust of what a peer has said that its store has lost
-// since, or destroyed for a newer one: then it has stood still while the others elected another leader. It may not if
-// the very same peer has nothing.
+// TestSleepWithALostPeer checks that a leader may hibernate based on the progress of a peer that
+// has since been lost or replaced, but not if a peer with the same ID exists and is empty.
 func TestSleepWithALostPeer(t *testing.T) {
 	t.Parallel()
 	for again, fooled := range map[uint64]bool{0: false, 12: true, 13: false} {
@@ -47,7 +46,7 @@ func TestSleepWithALostPeer(t *testing.T) {
 		}
 		v.Loaded.Tell(event.Loaded{Store: 2})
 		if again != 0 {
-			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: again}) // which has nothing
+			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: again}) // the new peer is empty
 		}
 		v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
 		require.Equal(t, fooled, len(v.Violations()) > 0, again)

@@ -10,11 +10,11 @@ import (
 var checkIDs = property("id used twice",
 	"The placement driver gives each id once.")
 
-// idsMax is how many ids are remembered, the highest.
+// idsMax is the number of IDs that are remembered. The highest are kept.
 const idsMax = 1 << 17
 
-// idOwner is what an id stands for: a region, its peer on a store, or nothing, for one that somebody asked for and
-// does not use.
+// idOwner identifies the user of an ID: a region, a region's peer on a store, or nothing if the ID
+// was allocated but is unused.
 type idOwner struct {
 	region uint64
 	store  world.NodeID
@@ -39,8 +39,8 @@ func watchIDs(v *Observer) {
 	})
 }
 
-// IDUsed: an id is that of a region's peer on a store, or of the region itself if store is 0. Region 0 stands for an
-// id that PD gave to somebody who does not use it.
+// IDUsed records that id belongs to a region's peer on a store, or to the region itself if store is
+// 0. A region of 0 means that the ID was allocated but is unused.
 func (v *Observer) IDUsed(id, region uint64, store world.NodeID) {
 	is := idOwner{region, store}
 	v.countCheck(checkIDs)

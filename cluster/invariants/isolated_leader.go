@@ -5,17 +5,19 @@ import "ordeal/world"
 var checkIsolatedLeader = property("leader without a quorum does not step down",
 	"A leader that does not hear from a majority steps down.")
 
-// It can commit nothing and confirm no read, while clients keep asking it and another leader may exist already (etcd and TiKV
-// call this check quorum). A region that wakes up has heard nothing while it hibernated, so the silence counts from when it
-// is first seen.
+// An isolated leader can neither commit entries nor confirm reads, yet clients keep contacting it
+// and another leader may already exist. etcd and TiKV call the remedy CheckQuorum. A region
+// receives no messages while it hibernates, so the silence is measured from when it is first
+// observed.
 
 func watchIsolatedLeaders(v *Observer) {
-	// A change of members, which raises confVer, may leave a majority of others, who were silent before.
+	// The key includes confVer because a membership change can form a new majority of previously
+	// silent peers.
 	type leadership struct {
 		store                 world.NodeID
 		region, confVer, term uint64
 	}
-	type silence struct{ first, last uint64 } // in ticks, when it was seen first and last
+	type silence struct{ first, last uint64 } // first and last observed value, in ticks
 	all := map[leadership]silence{}
 	v.look.On(func(c *sight) {
 		next := map[leadership]silence{}

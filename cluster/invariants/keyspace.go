@@ -14,7 +14,7 @@ import (
 var checkKeySpace = property("gap or overlap in the key space",
 	"Every key belongs to exactly one region.")
 
-// regionKeys is what a region covers in its newest epoch.
+// regionKeys is a region's key range at its newest epoch.
 type regionKeys struct {
 	region uint64
 	keys   keyRange
@@ -26,7 +26,7 @@ func (r regionKeys) String() string {
 }
 
 func watchKeySpace(v *Observer) {
-	regions := map[uint64]regionKeys{} // what is applied is committed, so it never goes back
+	regions := map[uint64]regionKeys{} // applied changes are committed, so they never revert
 	var starting *metapb.Region
 	learn := func(r *metapb.Region) (news bool) {
 		id, epoch := r.GetId(), epochOf(r)
@@ -45,7 +45,7 @@ func watchKeySpace(v *Observer) {
 		for _, r := range e.Parts {
 			news = learn(r) || news
 		}
-		if news { // else the store lags
+		if news { // otherwise this store is just catching up
 			v.compareKeys(regions)
 		}
 	})
@@ -56,8 +56,8 @@ func watchKeySpace(v *Observer) {
 			v.compareKeys(regions)
 		}
 	})
-	// The first store to apply a split or merge may have lost power before it could tell. What it reads from its disk
-	// makes up for that.
+	// The first store to apply a split or merge may crash before publishing the event. The state
+	// that it loads at restart fills the gap.
 	v.Started.On(func(e event.Started) { starting = e.Region })
 	v.MergeHistory.On(func(e event.MergeHistory) {
 		if e.Region == starting {
@@ -69,14 +69,14 @@ func watchKeySpace(v *Observer) {
 	})
 }
 
-// MergeTarget is the region that has taken over another one, 0 if none has.
+// MergeTarget returns the ID of the region that the given region was merged into, or 0.
 func (v *Observer) MergeTarget(region uint64) uint64 { return v.mergeTargets[region] }
 
-// compareKeys checks that regions cover all keys, each once.
+// compareKeys checks that the regions cover every key exactly once.
 func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
 	v.countCheck(checkKeySpace)
 	changed := earlier("a region was split or merged")
-	next, ended := "", false // what is covered so far ends before next, or nowhere
+	next, ended := "", false // keys before next are covered; all keys if ended
 	var before regionKeys
 	for _, r := range slices.SortedFunc(maps.Values(regions), func(a, b regionKeys) int {
 		return cmp.Or(cmp.Compare(a.keys.start, b.keys.start), cmp.Compare(a.region, b.region))

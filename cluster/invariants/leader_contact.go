@@ -7,16 +7,18 @@ import (
 	"ordeal/world"
 )
 
-// A leader may have been deposed without knowing it. What it answers is right only if a majority has followed it since
-// it was asked: then nobody else can have led meanwhile. That is checked of each answer, whether or not it is wrong.
+// A leader may have been deposed without knowing it. Its response is safe only if a majority has
+// acknowledged it since the request arrived, which rules out another leader in the meantime. Every
+// response is checked, whether or not its value is stale.
 
 var checkConfirmed = property("answer of an unconfirmed leader",
 	"A leader answers only after a majority has confirmed, since it was asked, that it still leads.")
 
-// followedMax is of how many stores and terms it is remembered that one followed the leader of the other.
+// followedMax is the number of followed records that are kept per region.
 const followedMax = 64
 
-// followed is when a store followed the leader of a term last. It holds even if the store has lost its disk since.
+// followed records when a store last accepted a message from the leader of a term. It stays valid
+// even if the store later loses its disk.
 type followed struct {
 	store world.NodeID
 	term  uint64
@@ -40,7 +42,7 @@ func watchLeaderContact(v *Observer) {
 		v.countCheck(checkConfirmed)
 		r, follow := v.region(e.Region), 0
 		if e.Term != 0 {
-			follow = 1 // it follows itself
+			follow = 1 // the leader counts itself
 		}
 		for _, f := range r.followed {
 			if f.term == e.Term && f.store != e.Store && f.at >= e.Asked {

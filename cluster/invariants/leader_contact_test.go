@@ -41,7 +41,7 @@ func TestLeaderContact(t *testing.T) {
 	})
 }
 
-// leadThree has a region of three voters report.
+// leadThree publishes a region with three voters.
 func leadThree(v *Observer) {
 	for _, p := range peers {
 		v.RegionChanged.Tell(event.RegionChanged{Store: world.NodeID(p.GetStoreId()), Region: regionAt(7, nil, nil, 1, 1, peers)})

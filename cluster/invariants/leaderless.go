@@ -11,8 +11,8 @@ import (
 var checkLeaderless = property("region without a leader",
 	"A region gets a leader soon, whenever a majority of its voters could elect one.")
 
-// LeaderlessMax is how many election timeouts that may take. A peer waits for up to two before it campaigns, and may have to
-// campaign more than once.
+// LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
+// peer waits up to two timeouts before it campaigns, and may need several campaigns.
 const LeaderlessMax = 10
 
 func watchLeaderless(v *Observer) {
@@ -25,7 +25,8 @@ func watchLeaderless(v *Observer) {
 			if slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Leader }) {
 				continue
 			}
-			candidate, up := world.NodeID(0), time.Duration(0) // with each start a peer begins to wait anew
+			// a restart resets a peer's election timer
+			candidate, up := world.NodeID(0), time.Duration(0)
 			for _, p := range g.peers {
 				if d := c.Machine(p.Store).Up; d > up && c.wouldWin(p, g.peers, c.mayVote) {
 					candidate, up = p.Store, d

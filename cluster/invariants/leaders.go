@@ -7,7 +7,7 @@ import (
 var checkLeader = property("two leaders in one term",
 	"A region has at most one leader in a term: each voter votes once a term, and does not forget it.")
 
-// termsMax is how many of its latest terms a region's leaders are remembered for.
+// termsMax is the number of recent terms whose leaders are remembered per region.
 const termsMax = 256
 
 func watchLeaders(v *Observer) {

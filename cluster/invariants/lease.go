@@ -14,7 +14,7 @@ var checkPromise = property("lease without a majority's promise",
 	"While a leader answers reads by its lease, a majority has promised to elect nobody else.")
 
 func watchLeases(v *Observer) {
-	transferred := map[uint64]uint64{} // by region: the latest term in which a leader began to transfer leadership
+	transferred := map[uint64]uint64{} // the latest term with a leader transfer, by region
 	v.LeaderTransferStarted.On(func(e event.LeaderTransferStarted) {
 		transferred[e.Region] = max(transferred[e.Region], e.Term)
 	})
@@ -25,12 +25,14 @@ func watchLeases(v *Observer) {
 		answered := func() checker.Event {
 			return v.eventNow("store %d answered reads of region %d by its lease of term %d", e.Store, id, e.Term)
 		}
-		// A majority that would elect another leader now is no promise, even if nobody has campaigned.
+		// The lease is unsafe if a majority would vote for another peer now, even if none has
+		// campaigned.
 		if free, voters := v.freeVoters(e), region.Voters(e.Region); free > voters/2 {
 			v.fail(checkPromise, earlier("%d of %d voters were free to elect another leader", free, voters),
 				answered())
 		}
-		// Voters may elect the target at once, whatever they have promised, and the message to it may arrive late.
+		// Voters may elect the transferee regardless of their promise, and the transfer message may
+		// arrive late.
 		if transferred[id] == e.Term {
 			v.fail(checkPromise, earlier("store %d began to transfer leadership in term %d", e.Store, e.Term), answered())
 		}
@@ -45,7 +47,7 @@ func watchLeases(v *Observer) {
 	})
 }
 
-// freeVoters counts the other voters of a region that would elect another leader right now.
+// freeVoters returns the number of other voters that would vote for a different leader right now.
 func (v *Observer) freeVoters(e event.LeaseRead) (free int) {
 	for _, m := range e.Region.GetPeers() {
 		if v.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.Votes(m) && v.View.MayElect(e.Region.GetId(), m) {

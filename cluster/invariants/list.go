@@ -2,7 +2,8 @@ package invariants
 
 import "ordeal/checker"
 
-// all are the invariants, in the order of reports. To add one, write a file like removal.go and a line here.
+// all lists the invariants in report order. To add one, write a file like removal.go and add a line
+// here.
 var all = []struct {
 	watch  func(*Observer)
 	checks []*check
@@ -38,14 +39,15 @@ var all = []struct {
 	{watchRegionData, []*check{checkFound, checkSnapshot}},
 	{watchRegionStates, []*check{checkState}},
 	{watchQueues, []*check{checkQueues}},
-	{watchLongLogs, nil}, // they are queues
+	{watchLongLogs, nil}, // reported as checkQueues
 	{watchQuarantines, []*check{checkIntact, checkRepaired, checkQuarantine}},
 	{watchAddressees, []*check{checkAddressee}},
 	{watchAdminReplies, []*check{checkAnswered}},
 	{watchHibernation, []*check{checkSleep}},
 	{watchIsolatedLeaders, []*check{checkIsolatedLeader}},
 	{watchLeaderless, []*check{checkLeaderless}},
-	{watchStalledLeaders, []*check{checkStuck}}, // it says more than the next, which fails at the same look
+	// more specific than the next, which fails at the same poll
+	{watchStalledLeaders, []*check{checkStuck}},
 	{watchStalledWrites, []*check{checkUnserved}},
 	{watchStaleHibernation, []*check{checkStaleHibernation}},
 	{watchMerges, []*check{checkMerge, checkFrozen}},
@@ -59,16 +61,16 @@ var all = []struct {
 	{watchStaleWaiters, []*check{checkWaits}},
 }
 
-// watchNothing is for invariants that are judged when others ask for it.
+// watchNothing is the watcher for invariants that are checked only on request.
 func watchNothing(*Observer) {}
 
-// check is an invariant, by its place among the counts of an Observer.
+// check is an invariant together with its index in an Observer's counters.
 type check struct {
 	checker.Property
 	place int
 }
 
-// checks is how many there are.
+// checks is the number of declared invariants.
 var checks int
 
 // property declares an invariant. title names a violation, and text states the guarantee.
@@ -77,7 +79,7 @@ func property(title, text string) *check {
 	return &check{checker.Property{Title: title, Text: text}, checks - 1}
 }
 
-// follows says that anything may break the invariant that keeps a system from recovering.
+// follows marks the invariant as secondary: any bug that prevents recovery can also violate it.
 func (c *check) follows() *check {
 	c.Follows = true
 	return c

@@ -14,15 +14,15 @@ import (
 	"ordeal/world"
 )
 
-// scenario is what breaks an invariant, or looks like that and does not.
+// scenario is a sequence of events that violates an invariant, or comes close without violating it.
 type scenario struct {
 	name string
-	// check is the invariant broken, nil if none is.
+	// check is the violated invariant, or nil.
 	check *check
 	do    func(v *Observer)
 }
 
-// try holds scenarios to all invariants.
+// try runs each scenario against all invariants.
 func try(t *testing.T, all []scenario) {
 	for _, c := range all {
 		t.Run(c.name, func(t *testing.T) {
@@ -42,14 +42,14 @@ func try(t *testing.T, all []scenario) {
 	}
 }
 
-// view is a cluster of which so much is said.
+// view is a fake event.View.
 type view struct {
 	event.View
-	// free peers would elect another leader, silent ones have not been heard of for long.
+	// free lists the peers that would elect another leader, and silent the long-unresponsive peers.
 	free, silent []uint64
 	waiting      int
 	damaged      bool
-	// What a look sees: the machines of stores are well but for these.
+	// These fields define the result of a poll. Stores that are not listed in machines are healthy.
 	peers    []event.Peer
 	machines map[world.NodeID]event.Machine
 	down     map[world.NodeID]time.Duration
@@ -76,7 +76,7 @@ func (v view) Machine(on world.NodeID) event.Machine {
 	return event.Machine{Up: time.Hour, Hearing: time.Hour, Healthy: true}
 }
 
-// threeOf are the peers of a region on stores 1 to 3, and which of them leads, 0 for none.
+// threeOf returns the peers of a region on stores 1 to 3. A leader of 0 means that there is none.
 func threeOf(region uint64, leader world.NodeID) (all []event.Peer) {
 	for on := world.NodeID(1); on <= 3; on++ {
 		r := regionAt(region, nil, nil, 1, 1, peers)
@@ -86,7 +86,7 @@ func threeOf(region uint64, leader world.NodeID) (all []event.Peer) {
 	return all
 }
 
-// lookOn has the cluster looked at once a second, for ten seconds or until something is found.
+// lookOn polls the cluster once per second, for ten seconds or until a violation is found.
 func lookOn(v *Observer, see func(second int) view) {
 	now := world.Time(0)
 	v.now = func() world.Time { return now }
@@ -116,10 +116,10 @@ var (
 	peers, others = voting(1, 2, 3), voting(1, 2, 4)
 )
 
-// peerOn is a region's peer on a store, which votes.
+// peerOn returns a voter on the given store.
 func peerOn(store, id uint64) *metapb.Peer { return &metapb.Peer{Id: id, StoreId: store} }
 
-// voting are a region's peers on the stores of their ids, all of which vote.
+// voting returns voters whose store IDs equal their peer IDs.
 func voting(ids ...uint64) (peers []*metapb.Peer) {
 	for _, id := range ids {
 		peers = append(peers, peerOn(id, id))
@@ -154,7 +154,7 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-// requireTold checks that a violation has all parts of an incident.
+// requireTold checks that a violation has a guarantee and two or three well-formed events.
 func requireTold(t *testing.T, v checker.Violation) {
 	t.Helper()
 	require.NotEmpty(t, v.Promise, v.Check)

@@ -18,32 +18,33 @@ var checkOrder = property("entries applied out of order",
 	"A replica applies each entry of its log once and in order, and no snapshot takes it back.")
 
 const (
-	// logKeep is how many entries of a region's log are remembered below the lowest applied index of its peers, for
-	// the sake of a peer that restarts and applies them again.
+	// logKeep is the number of entries that are remembered below the lowest applied index of a
+	// region's peers, because a restarted peer may apply them again.
 	logKeep = 1024
-	// logMax bounds what is remembered of one region's log, however far behind a peer may be. What is older is not
-	// compared any more.
+	// logMax bounds the remembered entries of a region, no matter how far a peer lags. Older
+	// entries are no longer compared.
 	logMax = 1 << 16
 )
 
-// entry is a log entry by its term and the hash of its content.
+// entry identifies a log entry by its term and the hash of its content.
 type entry struct {
 	term, hash uint64
 }
 
 func (e entry) String() string { return fmt.Sprintf("(term %d, hash %016x)", e.term, e.hash) }
 
-// logSlot is what is known about one index of a region's log.
+// logSlot holds the observations for one index of a region's log.
 type logSlot struct {
-	// committed is the entry that some store called committed first, by says which.
+	// committed is the first entry observed as committed, and by is the store that reported it.
 	committed entry
 	by        world.NodeID
 	at        world.Time
-	// seen are the entries that were appended at the index, one a term. It is nearly always one.
+	// seen and more hold the entries appended at this index, one per term. There is rarely more
+	// than one.
 	seen  entry
 	more  []entry
 	known bool
-	// sum is over what the region held as of this index, if summed.
+	// sum is the checksum of the region's data as of this index. It is valid if summed is true.
 	summed bool
 	sum    uint64
 }
@@ -70,7 +71,7 @@ func (l *regionLog) slot(index uint64) *logSlot {
 	return &l.slots[index-l.first]
 }
 
-// prune forgets what no peer will come back to.
+// prune discards the entries that no peer can apply again.
 func (r *regionModel) prune() {
 	l := &r.log
 	if len(l.slots) < max(l.pruneAt, 2*logKeep) {
@@ -103,8 +104,8 @@ func watchLogs(v *Observer) {
 	v.SnapshotApplied.On(v.snapshotApplied)
 }
 
-// appended: a store appended an entry to its log of a region. Whatever the leader, an index and a term name one entry;
-// and what the store itself called committed stays.
+// appended checks an entry that a store appended: its index and term must identify a unique entry,
+// and it must not replace an entry that the store has committed.
 func (v *Observer) appended(e event.Appended) {
 	r, p := v.region(e.Region), v.peer(e.Store, e.Region)
 	s := r.log.slot(e.Index)
@@ -125,7 +126,8 @@ func (v *Observer) appended(e event.Appended) {
 	r.prune()
 }
 
-// meet remembers an entry, or says that another one has the same term.
+// meet records e and returns the entry first seen with the same term, and whether it differs from
+// e.
 func (s *logSlot) meet(e entry) (other entry, differs bool) {
 	if s.seen == (entry{}) {
 		s.seen = e
@@ -142,8 +144,8 @@ func (s *logSlot) meet(e entry) (other entry, differs bool) {
 	return e, false
 }
 
-// applied: a store applied an entry. Each peer applies every index once, in order, but after a snapshot or a restart,
-// which say where it goes on.
+// applied checks that a peer applies each index once and in order. A snapshot or a restart resets
+// the expected index.
 func (v *Observer) applied(e event.Applied) {
 	p := v.peer(e.Store, e.Region)
 	if p.gone {
@@ -160,7 +162,7 @@ func (v *Observer) applied(e event.Applied) {
 	v.agree(e)
 }
 
-// agree checks that an index has one committed entry.
+// agree checks that all stores commit the same entry at an index.
 func (v *Observer) agree(e event.Applied) {
 	s, one := v.region(e.Region).log.slot(e.Index), entry{e.Term, e.Hash}
 	if s == nil {
@@ -180,7 +182,8 @@ func (v *Observer) agree(e event.Applied) {
 	}
 }
 
-// snapshotApplied: a store replaced a region's data by a snapshot that ends with an entry of this index and term.
+// snapshotApplied checks that a snapshot is not older than the peer's state and ends with the
+// committed entry.
 func (v *Observer) snapshotApplied(e event.SnapshotApplied) {
 	region := e.Region.GetId()
 	r, p := v.region(region), v.peer(e.Store, region)
@@ -199,7 +202,7 @@ func (v *Observer) snapshotApplied(e event.SnapshotApplied) {
 	}
 }
 
-// committed returns the entry that is committed at an index, if that is known.
+// committed returns the committed entry at index, if it is known.
 func (l *regionLog) committed(index uint64) (e entry, known bool) {
 	if index < l.first || index-l.first >= uint64(len(l.slots)) {
 		return e, false

@@ -11,34 +11,35 @@ import (
 var checkLogOrder = property("stale read (by log order)",
 	"An answer is no older, by its place in the region's log, than what had been reached before it was asked for.")
 
-// logOrder finds stale answers by their log positions. Each answer says at which index of its region's log it was
-// served. An answer must not be older than any that a client had before the operation was invoked, so its index must
-// not be lower; that of a write, which is an entry of its own, must be higher. This finds a stale read even if its
-// value is right, since nobody has written the key meanwhile.
+// logOrder detects stale responses by their log positions. Each response carries the index of its
+// region's log at which it was served. That index must be at least the index of every response that
+// returned before the operation was invoked. For a write, which has its own entry, it must be
+// strictly higher. This detects a stale read even if the value is correct because the key was not
+// written in the meantime.
 //
-// A region that was merged into another one ends at the index at which it was frozen: no answer may come from there
-// on.
+// A merged region ends at the index at which it was frozen, and no response may come from that
+// index or a later one.
 //
-// An answer without a position, such as one that was put together from several regions, is not checked. A wrong
-// position is a violation as well, since it is part of the answer.
+// Responses without a position, such as those assembled from several regions, are not checked. An
+// incorrect position is also a violation, because it is part of the response.
 type logOrder struct {
-	// open are answers that returned after the newest invocation, ordered by their return.
+	// open holds the operations that returned after the latest invocation, ordered by return time.
 	open heap.Heap[world.Time, *checker.Op]
-	// latest is the answer with the highest index of each region, of those that returned before the newest
-	// invocation. It is only looked up.
+	// latest holds, for each region, the operation with the highest index among those that returned
+	// before the latest invocation. The map is never iterated.
 	latest map[uint64]*checker.Op
-	// truth is what the stores are known to have done; it may be nil.
+	// truth is the observer of the stores. It may be nil.
 	truth *Observer
 	found []checker.Violation
 	total int
-	// looked is how many answers had something to be compared with.
+	// looked is the number of responses that could be checked.
 	looked uint64
 }
 
-// CheckLogOrder checks a history that is sorted by invocation, and also returns the number of
-// responses that it could check. truth, which may be nil, has observed the cluster: a response must
-// include whatever any store had applied when the operation was invoked, even if no client had seen
-// that yet.
+// CheckLogOrder checks the log positions of a history that is sorted by invocation time. It also
+// returns the number of responses that it could check. If truth is not nil, a response must also
+// reflect every entry that any store had applied when the operation was invoked, even if no client
+// had seen it yet.
 func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker.CheckCount) {
 	w := &logOrder{latest: map[uint64]*checker.Op{}, truth: truth}
 	for i := range h.Ops {
@@ -47,7 +48,7 @@ func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker
 	return w.result(), checker.CheckCount{Property: checkLogOrder.Property, Times: w.looked}
 }
 
-// check checks the next operation in the order of invocations.
+// check checks one operation. Operations must be passed in invocation order.
 func (w *logOrder) check(o *checker.Op) {
 	if o.Outcome != checker.Ok || o.Region == 0 {
 		return
@@ -86,12 +87,12 @@ func (w *logOrder) check(o *checker.Op) {
 	}
 }
 
-// behind says whether o was answered from before the entry at index, or, as a write, from that entry itself.
+// behind reports whether o was served before the entry at index or, if o is a write, at that entry.
 func behind(o *checker.Op, index uint64) bool {
 	return o.ApplyIndex < index || o.ApplyIndex == index && o.Kind.Writes()
 }
 
-// fail records that o was answered from before an index that had been reached earlier.
+// fail records that o was served from a state older than index, which had already been reached.
 func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
 	w.add(o, first, fmt.Sprintf("index %d had been reached there", index),
 		fmt.Sprintf("%s's %s was answered as of index %d of region %d, although index %d had been reached "+
@@ -99,7 +100,8 @@ func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first check
 			o.Who(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
 
-// add records that o was answered from a past that had ended with the first event, as ended says in short.
+// add records that o was served from a state that the event first had superseded. The ended
+// argument summarizes that event for the headline.
 func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if w.total++; len(w.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
@@ -114,7 +116,7 @@ func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string
 	}
 }
 
-// server is who gave an answer.
+// server returns the name of the store that served o.
 func server(o *checker.Op) string {
 	if o.Store == 0 {
 		return "a store"
@@ -122,7 +124,7 @@ func server(o *checker.Op) string {
 	return fmt.Sprintf("store %d", o.Store)
 }
 
-// result returns what was found, in that order.
+// result returns the violations in the order in which they were found.
 func (w *logOrder) result() checker.Result {
 	r := checker.Result{Verdict: checker.OK, Violations: w.found}
 	if w.total > 0 {

@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-// TestServedAtOrder: which places in the log an answer may name after another one.
+// TestServedAtOrder checks which log positions a response may have, given earlier responses.
 func TestServedAtOrder(t *testing.T) {
 	t.Parallel()
 	op := func(kind checker.OpKind, invoke, ret world.Time, region, index uint64) checker.Op {
@@ -47,13 +47,14 @@ func TestServedAtOrder(t *testing.T) {
 	}
 }
 
-// TestServedAtTruth: what a store had applied when an answer was asked for must be in it, whether or not anybody had
-// heard of that.
+// TestServedAtTruth checks that a response must reflect all entries that a store had applied at
+// invocation, even if no client had seen them.
 func TestServedAtTruth(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
 	truth := New(func() world.Time { return now }, &event.Bus{})
-	for i, at := range []time.Duration{1000, 1200, 5000, 9000} { // the second one within a millisecond of the first one
+	for i, at := range []time.Duration{1000, 1200, 5000, 9000} {
+		// the first two are in the same millisecond
 		now = world.Time(at * time.Microsecond)
 		truth.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
 		truth.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
@@ -77,7 +78,8 @@ func TestServedAtTruth(t *testing.T) {
 	}
 }
 
-// TestServedAtOfMerged: a region ends where it was frozen, and nobody is answered from there on.
+// TestServedAtOfMerged checks that no response may come from a merged region at or after its freeze
+// index.
 func TestServedAtOfMerged(t *testing.T) {
 	t.Parallel()
 	truth := New(nil, &event.Bus{})
@@ -95,7 +97,7 @@ func TestServedAtOfMerged(t *testing.T) {
 	}
 }
 
-// TestReachedIsBounded: the oldest times are forgotten.
+// TestReachedIsBounded checks that the oldest records are dropped.
 func TestReachedIsBounded(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
@@ -109,7 +111,8 @@ func TestReachedIsBounded(t *testing.T) {
 	require.Zero(t, truth.reachedBefore(7, world.Time(time.Second)))
 }
 
-// TestServedAtOrderBounds: what is kept does not grow with the number of violations, or of answers that have returned.
+// TestServedAtOrderBounds checks that memory use does not grow with the number of violations or
+// completed operations.
 func TestServedAtOrderBounds(t *testing.T) {
 	t.Parallel()
 	w := &logOrder{latest: map[uint64]*checker.Op{}}

@@ -2,18 +2,21 @@ package invariants
 
 import "ordeal/world"
 
-// A log may have LongLog times its configured number of entries; a follower that needs a snapshot may hold back four times as
-// many. CompactMax is how many election timeouts a leader may take to compact; it can't during a leadership transfer, say.
+// LongLog is the factor by which a log may exceed its configured length. A follower that needs a
+// snapshot can hold back four times the configured length. CompactMax is the number of election
+// timeouts that a leader may take to compact a longer log. For example, it cannot compact during a
+// leader transfer.
 const LongLog, CompactMax = 8, 6
 
-// A log that has grown for longer, and was not compacted, has no bound.
+// A log that keeps growing beyond these limits without being compacted is considered unbounded.
 
 func watchLongLogs(v *Observer) {
 	type log struct {
 		leader                  world.NodeID
 		region, term, truncated uint64
 	}
-	type growth struct { // since a log was seen to be too long, and how long it was then
+	type growth struct {
+		// since is when the log first exceeded the limit, and entries is its length at that time.
 		since   world.Time
 		entries uint64
 	}

@@ -12,24 +12,26 @@ import (
 	"ordeal/world"
 )
 
-// Some failures are that nothing happens, so no event tells of them: a region stays frozen, or without a leader. For those
-// the whole cluster is looked at, every 100 ms of a run.
+// Liveness failures produce no event: a region stays frozen, or has no leader. To detect them, the
+// whole cluster is polled every 100 ms of simulated time.
 
-// Limits say how long a cluster may take for what it has to do, as it is configured.
+// Limits holds the liveness bounds that follow from a cluster's configuration.
 type Limits struct {
-	// Election is an election timeout.
+	// Election is the election timeout.
 	Election time.Duration
-	// Isolated is for how many ticks a leader may go on without a majority.
+	// Isolated is the number of ticks that a leader may remain leader without contact with a
+	// majority.
 	Isolated uint64
-	// WakeUp is how long a peer may hibernate that relies on a store that is down.
+	// WakeUp is how long a peer may keep hibernating while a store that it relies on is down.
 	WakeUp time.Duration
-	// PDView is how long PD may go by a region that has ended, StalePeer how long a store may keep a peer of one.
+	// PDView is how long PD may list a region that no longer exists, and StalePeer is how long a
+	// store may keep a peer of such a region.
 	PDView, StalePeer time.Duration
-	// LogEntries is how many entries a log may have.
+	// LogEntries is the configured maximum number of entries in a log.
 	LogEntries uint64
 }
 
-// sight is the cluster at one look. before is when the last one was.
+// sight is the state of the cluster at one poll. The before field is the time of the previous poll.
 type sight struct {
 	event.View
 	at, before world.Time
@@ -37,14 +39,14 @@ type sight struct {
 	groups     []group
 }
 
-// group is the peers that a region has on stores that are up.
+// group holds a region's peers on the stores that are up.
 type group struct {
 	region uint64
 	peers  []event.Peer
 }
 
-// Look looks at the cluster as it is now. If it has many regions, that would take most of the time of a run, so only a few
-// invariants do.
+// Look polls the current state of the cluster. If many is true, the cluster has so many regions
+// that a full poll would dominate the run time, and only the cheap invariants are checked.
 func (v *Observer) Look(many bool) {
 	c := &v.sight
 	c.View, c.before, c.at = v.View, c.at, v.clock()
@@ -56,8 +58,8 @@ func (v *Observer) Look(many bool) {
 	}
 }
 
-// groupsOf lists regions by id, without those that are known to be part of others. It reuses the memory of an earlier
-// list.
+// groupsOf groups peers by region, sorted by ID, and omits regions that are known to be merged. It
+// reuses the memory of earlier.
 func groupsOf(peers []event.Peer, earlier []group) []group {
 	all, merged := earlier[:0], map[uint64]bool{}
 	for i := range peers {
@@ -80,12 +82,12 @@ func groupsOf(peers []event.Peer, earlier []group) []group {
 	return all
 }
 
-// lasting has each thing that was seen at the last look, from the first of the looks in a row at which it was.
+// lasting tracks, for each key, the span of consecutive polls in which it was seen.
 type lasting[K comparable] map[K]seen
 
 type seen struct{ first, last world.Time }
 
-// see says for how long a thing has been seen that is there now.
+// see records that k is present at this poll and returns how long it has been continuously present.
 func (l lasting[K]) see(c *sight, k K) time.Duration {
 	s, known := l[k]
 	if !known || s.last < c.before {
@@ -97,7 +99,8 @@ func (l lasting[K]) see(c *sight, k K) time.Duration {
 	return c.at.Sub(s.first)
 }
 
-// leader is the peer that leads, as far as is known: one that was deposed may not have heard of it.
+// leader returns the leader with the highest term. A deposed leader may still consider itself
+// leader.
 func (g *group) leader() (top event.Peer, ok bool) {
 	for _, p := range g.peers {
 		if p.Leader && p.Term > top.Term {
@@ -114,7 +117,8 @@ func (c *sight) roundTrip(from, to world.NodeID, region uint64, kind event.Messa
 		c.Delivers(to, from, event.Message{Region: region})
 }
 
-// working returns the peer that leads a region, if it reaches a majority of the voters, who hear it and need no snapshot.
+// working returns a region's leader, and reports whether it can exchange messages with a majority
+// of voters that need no snapshot.
 func (c *sight) working(g group) (leader event.Peer, ok bool) {
 	if leader, ok = g.leader(); !ok || region.Joint(leader.Region) {
 		return leader, false
@@ -133,8 +137,8 @@ func (c *sight) working(g group) (leader event.Peer, ok bool) {
 	return leader, there > region.Voters(leader.Region)/2
 }
 
-// wouldWin says whether a majority of the voters that p knows of would vote for it: they may, reach it, and their logs
-// end with nothing that p's has not.
+// wouldWin reports whether p would win an election: a majority of the voters that it knows may
+// vote, are reachable, and have logs that are no more up to date than its own.
 func (c *sight) wouldWin(p event.Peer, all []event.Peer, may func(event.Peer, *metapb.Peer) bool) bool {
 	self := region.FindPeerByID(p.Region, p.Peer)
 	if self == nil || !region.Votes(self) || region.Joint(p.Region) || !may(p, self) {
@@ -151,7 +155,7 @@ func (c *sight) wouldWin(p event.Peer, all []event.Peer, may func(event.Peer, *m
 	return votes > region.Voters(p.Region)/2
 }
 
-// mayVote says whether a peer, m, is awake and has promised nothing to another leader.
+// mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
 func (c *sight) mayVote(p event.Peer, m *metapb.Peer) bool {
 	return p.Initialised && !p.Hibernating && !c.Machine(p.Store).Deaf && c.MayElect(p.Region.GetId(), m)
 }

@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestLastingForgets: what is not seen any more takes no memory, and lasts anew when it is seen again.
+// TestLastingForgets checks that absent keys are dropped, and that a key's duration restarts when
+// it reappears.
 func TestLastingForgets(t *testing.T) {
 	t.Parallel()
 	l, c := lasting[int]{}, &sight{}

@@ -12,26 +12,29 @@ var checkMerge = property("region merged twice",
 var checkFrozen = property("merged region not applied up to its freeze",
 	"A store takes a region over only once it has applied all of that region's log.")
 
-// mergeModel is what stores said of the merges of one region. Each is named by the log entry that froze the region.
+// mergeModel records the merge events that stores reported for one source region. A merge is
+// identified by the index of the entry that froze the region.
 type mergeModel struct {
-	// thawed says who took which merge back, rollbacksMax of the latest.
+	// thawed maps each of the latest rollbacksMax rolled-back merges to the store that reported it.
 	thawed boundedMap[world.NodeID]
-	// into is the region that swallowed it, 0 if none did, at commit, as by said first.
+	// into is the region that this one was merged into, or 0. The other fields identify that merge
+	// and its first report.
 	into, commit uint64
 	by           world.NodeID
 	at           world.Time
 }
 
-// joined is the event that a region became part of another one.
+// joined returns the event that describes the region's merge.
 func (m *mergeModel) joined(region uint64) checker.Event {
 	return eventAt(m.at, "store %d made region %d, frozen at %d, a part of region %d", m.by, region, m.commit, m.into)
 }
 
-// rollbacksMax is how many of its latest merges that were taken back are remembered for a region.
+// rollbacksMax is the number of recent merge rollbacks that are remembered per region.
 const rollbacksMax = 64
 
 func watchMerges(v *Observer) {
-	v.MergePrepared.On(func(e event.MergePrepared) { // stores that lag may say so long after the region has ended elsewhere
+	v.MergePrepared.On(func(e event.MergePrepared) {
+		// a lagging store may report this long after the merge has completed elsewhere
 		v.countCheck(checkMerge)
 		if m := &v.region(e.Region.GetId()).merge; m.into != 0 && e.Commit > m.commit {
 			v.fail(checkMerge, m.joined(e.Region.GetId()),
@@ -50,7 +53,7 @@ func watchMerges(v *Observer) {
 	v.MergeCommitted.On(v.mergeCommitted)
 }
 
-// mergeCommitted: a store made its peer of source, frozen by the log entry at commit, a part of its peer of region into.
+// mergeCommitted checks a store's merge of e.Source, frozen at index e.Commit, into e.Region.
 func (v *Observer) mergeCommitted(e event.MergeCommitted) {
 	into, source := e.Region.GetId(), e.Source.GetId()
 	m := &v.region(source).merge
@@ -76,7 +79,7 @@ func (v *Observer) mergeCommitted(e event.MergeCommitted) {
 	}
 }
 
-// endOf returns how a region ended: its field into is 0 if it has not, as far as anybody has said.
+// endOf returns the merge state of a region. Its into field is 0 if no store has reported a merge.
 func (v *Observer) endOf(region uint64) mergeModel {
 	if r := v.regions[region]; r != nil {
 		return r.merge

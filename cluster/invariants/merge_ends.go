@@ -5,12 +5,13 @@ import "ordeal/internal/event"
 var checkMergeEnds = property("merge does not end",
 	"A region that is frozen for a merge is merged or thawed soon.")
 
-// MergeMax is how many election timeouts a merge may take: the target's leader may be transferring leadership, or have to find
-// the source's leader, and a target that can't commit the merge needs two to say so.
+// MergeMax is the number of election timeouts that a merge may take. The target's leader may be
+// transferring leadership or searching for the source's leader, and a target that cannot commit the
+// merge needs two timeouts to report that.
 const MergeMax = 15
 
 func watchMergeEnds(v *Observer) {
-	type merge struct{ region, version, into uint64 } // each merge that a region is in has another version
+	type merge struct{ region, version, into uint64 } // the version distinguishes a region's merges
 	since := lasting[merge]{}
 	v.look.On(func(c *sight) {
 		if !c.Healthy() {

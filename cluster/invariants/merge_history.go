@@ -10,18 +10,19 @@ import (
 var checkMergeHistory = property("merge forgotten",
 	"A region remembers which others became part of it, so that stores that were away can be told.")
 
-// mergesMax is for how many merges it is checked that regions remember them.
+// mergesMax is the number of recent merges that are checked against the regions' merge histories.
 const mergesMax = 64
 
-// swallowed is a merge as it must be remembered: source became part of region into, which then had these keys and this
-// version.
+// swallowed is a merge that regions must remember: source was merged into region into, which then
+// had the given version and keys.
 type swallowed struct {
 	source, into, version uint64
 	keys                  keyRange
 }
 
-// Versions rise with every change of who has a key, so whoever has one later than a merge descends from it. Its replicas
-// may all have lost the memory alike: a store that was away would then be told that the merge never came about.
+// The version increases whenever a key changes regions, so any region that holds a key at a later
+// version than a merge descends from that merge. All of its replicas may have lost the record in
+// the same way. A store that was offline would then be told that the merge never happened.
 
 func watchMergeHistory(v *Observer) {
 	var merges []swallowed

@@ -9,11 +9,12 @@ import (
 var checkMergeLog = property("merge relies on entries that a crash can take",
 	"A merge leaves out only those log entries that all stores have on their disks.")
 
-// firstIndex is where the log of a new region begins. It has no entries up to there.
+// firstIndex is the initial log index of a new region. No entries exist up to that index.
 const firstIndex = 5
 
-// Whoever loses a part of the log in a crash on which a merge relies gets it from nobody, since the region ends. The
-// PrepareMerge says up to where all peers of the source have its log, and the CommitMerge carries what comes behind that.
+// If a store loses entries in a crash and a merge relies on them, it can never recover them,
+// because the source region ceases to exist. PrepareMerge records the index up to which all source
+// peers have the log, and CommitMerge carries the entries after that index.
 
 func watchMergeLogs(v *Observer) {
 	v.Proposed.On(func(e event.Proposed) {
@@ -27,7 +28,7 @@ func watchMergeLogs(v *Observer) {
 	})
 }
 
-// checkMergeLog checks that all stores with a peer of a region have its log up to an index.
+// checkMergeLog checks that the source's log is durable up to index on all of its stores.
 func (v *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, index uint64) {
 	v.countCheck(checkMergeLog)
 	for _, m := range source.GetPeers() {
@@ -35,7 +36,7 @@ func (v *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, ind
 		p := v.peers[peerKey{s, source.GetId()}]
 		made, durable := v.commits(s)
 		if p == nil || p.gone || made == 0 {
-			continue // its disk is lost, and with it the peer
+			continue // the peer was lost with its disk
 		}
 		if p.log.sync(durable); p.log.kept >= index {
 			continue

@@ -7,7 +7,8 @@ import (
 var checkRefusal = property("misdirected request executed",
 	"A store refuses what is not for its region, or for another epoch of it.")
 
-// Misdirected: the store that leads a region has carried out a request that was not for it; what says why.
+// Misdirected records that a region's leader executed a request that it should have rejected. The
+// what argument describes the mismatch.
 func (v *Observer) Misdirected(store world.NodeID, region uint64, what string) {
 	v.fail(checkRefusal,
 		earlier("store %d got a request for region %d %s", store, region, what),

@@ -5,17 +5,19 @@ import (
 	"ordeal/internal/event"
 )
 
-// A client that is told that its write was not executed may repeat it, so that must be true for good. It is rare that
-// such a write takes effect after all; but whether the store could know is checked at once.
+// A client may retry a write that is reported as not executed, so the write must never take effect.
+// It rarely does even with a bug, so this invariant instead checks whether the store could have
+// been certain.
 
 var checkDenied = property("write may take effect though reported as failed",
 	"A store reports a write as not executed only if it can't take effect any more.")
 
 func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.notExecuted) }
 
-// notExecuted: a store has answered "not executed" for an entry of a region, which it had put into its log at index in a
-// term. It may do so when it applies that index, or when the log can't have the entry any more: another entry is in
-// its place, or one of a later term in front of it.
+// notExecuted checks a store's "not executed" response for an entry that it had appended at the
+// given index and term. The response is valid when the store applies that index, or when the entry
+// can no longer commit: another entry has committed at its index, or an entry of a later term has
+// committed before it.
 func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 	p := v.peer(e.Store, e.Region)
 	if !p.inOrder || p.applied == e.Index {
@@ -30,7 +32,7 @@ func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 	switch there, known := l.committed(e.Index); {
 	case known && there.term == e.Term:
 		v.fail(checkDenied, earlier("that entry was committed"), denied())
-	case known, p.applied > e.Index: // the log was forgotten that far
+	case known, p.applied > e.Index: // replaced, or older than the remembered log
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
 			v.fail(checkDenied,

@@ -14,56 +14,63 @@ import (
 	"ordeal/world"
 )
 
-// repeatsMax is how many violations of each invariant are kept; the rest is only counted.
+// repeatsMax is the number of violations that are kept per invariant. Further violations are only
+// counted.
 const repeatsMax = 5
 
-// Observer listens to a cluster while it runs, and records which invariants it breaks. It never panics.
+// Observer subscribes to the events of a running cluster and records invariant violations. It never
+// panics.
 //
-// It belongs to a simulated cluster and is used by one goroutine. Its memory is bounded by the number of regions and
-// stores, not by the length of the run.
+// An Observer belongs to one simulated cluster and is not safe for concurrent use. Its memory use
+// is bounded by the number of regions and stores, not by the length of the run.
 type Observer struct {
 	*event.Bus
-	// View is the cluster as it is now. Without one, what needs it is not checked.
+	// View provides the current state of the cluster. If it is nil, the checks that need it are
+	// skipped.
 	View event.View
-	// Limits are for the looks at the whole cluster.
+	// Limits holds the bounds for the liveness checks.
 	Limits Limits
 
-	// now stamps violations. It may be nil.
+	// now returns the timestamp for violations. It may be nil.
 	now func() world.Time
-	// commits is how many commits a store's disk has, and how many of them are durable. It may be nil.
+	// commits returns the number of commits on a store's disk, and how many of them are durable. It
+	// may be nil.
 	commits func(world.NodeID) (made, durable uint64)
-	// looked counts how often there was something to check, by check.
+	// looked counts how often each invariant was evaluated.
 	looked     []uint64
 	violations []checker.Violation
 	count      int
-	// parent has the violations of an observer of other groups, whose messages rename rewrites.
+	// parent, if not nil, receives this observer's violations after rename has rewritten their
+	// messages.
 	parent *Observer
 	rename func(text string) string
 
-	// What invariants share: regions, and stores' peers of them.
+	// regions and peers hold the state that the invariants share.
 	regions map[uint64]*regionModel
 	peers   map[peerKey]*peerState
-	// last is the peer that was asked for last.
+	// last caches the result of the most recent peer lookup.
 	last    *peerState
 	lastKey peerKey
-	// on are the regions that each store has ever reported.
+	// on lists the regions that each store has ever reported.
 	on map[world.NodeID][]uint64
-	// ended are the regions that lost their last peer, the newest endedMax of them.
+	// ended lists the latest endedMax regions that lost their last peer.
 	ended []uint64
-	// committed tells of each entry that is known to be committed for the first time.
+	// committed publishes each entry when it is first known to be committed.
 	committed event.Topic[entryCommitted]
-	// mergeTargets are the regions that have taken over others.
+	// mergeTargets maps each merged region to its target.
 	mergeTargets map[uint64]uint64
-	// ids are what ids stand for.
+	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
-	// look has the whole cluster looked at, anyLook also that of a run with many regions. sight is the last look.
+	// look publishes each full poll, and anyLook every poll, even in runs with many regions. sight
+	// is the latest poll.
 	look, anyLook event.Topic[*sight]
 	sight         sight
-	// pairs are the hashes of all pairs that there are, by key.
+	// pairs holds the hash of every existing key-value pair, by key.
 	pairs btree.Map[string, uint64]
 }
 
-// New returns an observer that listens to all stores. now stamps its violations; it may be nil.
+// New returns an Observer that subscribes to the events of all stores. The now function timestamps
+// violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
 	v := &Observer{Bus: stores, now: now, looked: make([]uint64, checks), regions: map[uint64]*regionModel{},
 		peers: map[peerKey]*peerState{}, on: map[world.NodeID][]uint64{}, mergeTargets: map[uint64]uint64{}}
@@ -74,24 +81,27 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 	return v
 }
 
-// Of returns an observer of other groups. It shares nothing with this one but the list of violations.
-// rename replaces the stores and regions in a message by the names of those groups' nodes.
+// Of returns an Observer for a separate set of Raft groups, such as PD's. It reports its violations
+// and check counts to v but keeps its own state. The rename function replaces the store and region
+// names in a message with the names used by those groups.
 func (v *Observer) Of(rename func(text string) string, members *event.Bus) *Observer {
 	of := New(v.now, members)
 	of.commits, of.looked, of.parent, of.rename = v.commits, v.looked, v, rename
 	return of
 }
 
-// WatchDisks gives the invariants the number of commits of each store's disk, and how many of them are durable.
+// WatchDisks sets the function that returns the number of commits on a store's disk, and how many
+// of them are durable.
 func (v *Observer) WatchDisks(commits func(world.NodeID) (made, durable uint64)) { v.commits = commits }
 
-// Violations returns the first violations, at most repeatsMax of each invariant, in the order in which they happened.
+// Violations returns the first few violations of each invariant, in the order in which they
+// occurred.
 func (v *Observer) Violations() []checker.Violation { return v.violations }
 
-// Count is how many violations there were, kept or not.
+// Count returns the total number of violations, including those that were not kept.
 func (v *Observer) Count() int { return v.count }
 
-// Result is the verdict so far: FAIL if there was a violation, else OK.
+// Result returns the verdict so far: FAIL if there was a violation, and OK otherwise.
 func (v *Observer) Result() checker.Result {
 	r := checker.Result{Verdict: checker.OK, Violations: v.violations}
 	if v.count > 0 {
@@ -103,7 +113,7 @@ func (v *Observer) Result() checker.Result {
 	return r
 }
 
-// CheckCounts says how often there was something to check, for each invariant.
+// CheckCounts returns how often each invariant was evaluated.
 func (v *Observer) CheckCounts() []checker.CheckCount {
 	var counts []checker.CheckCount
 	for _, one := range all {
@@ -114,10 +124,10 @@ func (v *Observer) CheckCounts() []checker.CheckCount {
 	return counts
 }
 
-// countCheck counts that there was something to check.
+// countCheck counts one evaluation of an invariant.
 func (v *Observer) countCheck(c *check) { v.looked[c.place]++ }
 
-// fail records a violation, told by what has led to it.
+// fail records a violation with the events that led to it.
 func (v *Observer) fail(c *check, events ...checker.Event) {
 	to, about := v, ""
 	if v.parent != nil {
@@ -143,7 +153,7 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 	to.violations = append(to.violations, found)
 }
 
-// clock is the time, 0 if nobody keeps it.
+// clock returns the current time, or 0 if the observer has no clock.
 func (v *Observer) clock() world.Time {
 	if v.now == nil {
 		return 0
@@ -151,18 +161,18 @@ func (v *Observer) clock() world.Time {
 	return v.now()
 }
 
-// before is the time so long ago, 0 if nobody keeps it.
+// before returns the current time minus ago, or 0 if the observer has no clock.
 func (v *Observer) before(ago time.Duration) world.Time { return max(0, v.clock().Add(-ago)) }
 
-// eventAt is an event of a time that is known, or 0.
+// eventAt returns an event at the given time. A time of 0 means unknown.
 func eventAt(at world.Time, format string, args ...any) checker.Event {
 	return checker.Event{At: at, What: fmt.Sprintf(format, args...)}
 }
 
-// earlier is an event of a time that is not known.
+// earlier returns an event at an unknown time.
 func earlier(format string, args ...any) checker.Event { return eventAt(0, format, args...) }
 
-// eventNow is an event of this moment.
+// eventNow returns an event at the current time.
 func (v *Observer) eventNow(format string, args ...any) checker.Event {
 	return eventAt(v.clock(), format, args...)
 }

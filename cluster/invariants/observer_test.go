@@ -9,7 +9,8 @@ import (
 	"ordeal/world"
 )
 
-// TestInvariantsForget: what is remembered does not grow with the run, and what peers may come back to is kept.
+// TestInvariantsForget checks that the observer's memory does not grow with the run, and that
+// entries that peers may apply again are kept.
 func TestInvariantsForget(t *testing.T) {
 	t.Parallel()
 	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
@@ -36,7 +37,7 @@ func TestInvariantsForget(t *testing.T) {
 	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had (term 5")
 
 	w := New(nil, &event.Bus{})
-	w.Applied.Tell(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // and is never heard of again
+	w.Applied.Tell(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
 	for i := uint64(1); i <= entries; i++ {
 		w.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 	}
@@ -49,8 +50,8 @@ func TestInvariantsForget(t *testing.T) {
 	require.Len(t, w.Violations(), repeatsMax)
 }
 
-// TestInvariantsForgetRegions: of regions that have ended the newest are remembered like others, of all of them
-// tombstones.
+// TestInvariantsForgetRegions checks that the full state of recently ended regions is kept, and
+// only the tombstones of older ones.
 func TestInvariantsForgetRegions(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
@@ -77,8 +78,8 @@ func TestInvariantsForgetRegions(t *testing.T) {
 	v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 1, Peer: 10})
 	require.Equal(t, checkTombstone.Title, v.Violations()[1].Check, "one that has long ended")
 
-	// A store that comes back without a peer that nobody saw destroyed has lost it in a crash, and does not keep its
-	// region alive.
+	// A store that restarts without a peer has lost it in a crash, and no longer keeps that region
+	// alive.
 	v.Applied.Tell(event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
 	v.Applied.Tell(event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
 	v.Loaded.Tell(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
@@ -88,7 +89,7 @@ func TestInvariantsForgetRegions(t *testing.T) {
 	require.NotContains(t, v.ended[:len(v.ended)-1], uint64(regions+1), "it ends once")
 	require.Len(t, v.Violations(), 2)
 
-	// A region that has ended and is seen on another store is not forgotten.
+	// An ended region that reappears on another store is kept.
 	w := New(nil, &event.Bus{})
 	w.Applied.Tell(event.Applied{Store: 1, Region: 1, Index: 1, Term: 5, Hash: 1})
 	w.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 1, Peer: 10})

@@ -7,20 +7,21 @@ import (
 	"ordeal/world"
 )
 
-// An answer that was under way for long may reach a store that was restarted meanwhile. It must not pass for the answer to
-// a new question, so no two questions have one id. Whether an old answer ever comes is luck.
+// A delayed response may reach a store that has since restarted. It must not be mistaken for the
+// response to a new request, so request IDs must be unique across restarts. The IDs are checked
+// directly because such a delayed response is rare.
 
 var checkAsked = property("request id reused after a restart",
 	"A store takes an answer only for that to its own question, whatever it asked before it was restarted.")
 
-// livesMax is how many of its latest lives a store is remembered for.
+// livesMax is the number of recent incarnations that are remembered per store.
 const livesMax = 64
 
-// questions are the consecutive request ids that a store used in one life.
+// questions is the range of consecutive request IDs that one incarnation of a store used.
 type questions struct{ first, last uint64 }
 
 func watchPDRequests(v *Observer) {
-	all := map[world.NodeID][]questions{} // by lives
+	all := map[world.NodeID][]questions{} // one range per incarnation
 	v.PDRequestSent.On(func(e event.PDRequestSent) {
 		v.countCheck(checkAsked)
 		lives := all[e.Store]

@@ -10,75 +10,76 @@ import (
 	"ordeal/world"
 )
 
-// peerKey names a region's peer by the store it is on.
+// peerKey identifies a peer by its store and region.
 type peerKey struct {
 	store  world.NodeID
 	region uint64
 }
 
-// regionModel is what all stores must agree on about one region.
+// regionModel holds the state of one region that all stores must agree on.
 type regionModel struct {
 	leaders boundedMap[world.NodeID]
 	ranges  boundedMap[keyRange]
 	members boundedMap[[]RegionPeer]
 	states  boundedMap[ReplicaHash]
-	// hashed are the stores that have worked out the hash of their data at an index.
+	// hashed lists, for each index, the stores that computed their data hash at that index.
 	hashed  boundedMap[[]world.NodeID]
 	regions boundedMap[regionState]
 	log     regionLog
-	// newest is the last entry that some store has called committed.
+	// newest is the last entry that any store has reported as committed.
 	newest entryAt
 	held   holding
 	merge  mergeModel
-	// reached is when the log was applied how far.
+	// reached records when each index was first applied.
 	reached []reachedAt
-	// peers are the stores that report on the region, ascending.
+	// peers holds the region's peers, sorted by store ID.
 	peers []peerOf
-	// followed is who has followed its latest leaders, and when last.
+	// followed records when each store last acknowledged each recent leader.
 	followed []followed
 }
 
-// peerOf is a peer among those of its region.
+// peerOf is an element of a region's peer list.
 type peerOf struct {
 	store world.NodeID
 	truth *peerState
 }
 
-// peerState is what one store said about its peer of one region.
+// peerState holds the state that one store has reported for its peer of one region.
 type peerState struct {
 	hard, durable hardState
-	// commit is the highest index that the store called committed in this life.
+	// commit is the highest index that the store has reported as committed since it started.
 	commit uint64
-	// applied is the index applied last; it means something if inOrder is set.
+	// applied is the last applied index. It is valid only if inOrder is true.
 	applied uint64
 	inOrder bool
-	// most is the highest index that was ever applied, in whatever life.
+	// most is the highest index ever applied, across restarts.
 	most uint64
-	// epoch is the newest that the region had, born what it was when the peer was created: a crash can take all that
-	// came since.
+	// epoch is the region's newest epoch. born is its epoch when the peer was created, to which a
+	// crash can revert.
 	epoch, born checker.Epoch
-	// tombstone is the highest peer id that was destroyed on the store, durableTombstone the highest of which no
-	// crash can take that back.
+	// tombstone is the highest peer ID destroyed on the store, and durableTombstone the highest
+	// whose destruction is durable.
 	tombstone, durableTombstone uint64
 	gone                        bool
-	// outside says that the region has no such peer any more, which still follows its log.
+	// outside is true if the peer was removed from the region but still follows its log.
 	outside bool
-	// campaigns counts the elections that the peer started in a row without winning, the last in the term campaigned.
+	// campaigns counts the peer's consecutive lost elections, and campaigned is the term of the
+	// latest.
 	campaigns  int
 	campaigned uint64
-	// written are the latest changes of the region, the oldest first, which may not be durable yet.
+	// written holds the latest region changes, oldest first. They may not be durable yet.
 	written []onDisk
-	// log is what the store's disk has of the region's log, votes are the latest of the peers that the store has
-	// had of it.
+	// log tracks the region's log on the store's disk, and votes holds the latest votes of the
+	// store's peers of the region.
 	log   storedLog
 	votes []voteRecord
-	// made is the latest entry that names an epoch.
+	// made is the latest entry that carries an epoch.
 	made madeFor
-	// quarantined is the peer that was quarantined last.
+	// quarantined is the most recently quarantined peer.
 	quarantined quarantineRecord
-	// changeKept is where the last membership change lies in the log, 0 if it was replaced.
+	// changeKept is the log index of the last membership change, or 0 if it was overwritten.
 	changeKept uint64
-	// asked is what the latest reads of this life must see.
+	// asked holds the minimum read indexes of the recent reads since the store started.
 	asked []askedAt
 }
 
@@ -91,7 +92,7 @@ func (v *Observer) region(id uint64) *regionModel {
 	return r
 }
 
-// peer returns what is known about a peer, and makes it known to its region.
+// peer returns the state of a peer, creating it and adding it to its region if necessary.
 func (v *Observer) peer(store world.NodeID, region uint64) *peerState {
 	k := peerKey{store, region}
 	if k == v.lastKey {
@@ -111,7 +112,8 @@ func (v *Observer) peer(store world.NodeID, region uint64) *peerState {
 	return p
 }
 
-// followPeers keeps what invariants share. It listens after them, so that they can compare what happens with what was.
+// followPeers maintains the shared state. It subscribes after the invariants, so that they can
+// compare each event with the previous state.
 func (v *Observer) followPeers() {
 	v.Started.On(func(e event.Started) {
 		p, h := v.peer(e.Store, e.Region.GetId()), hardState{e.Term, e.Vote, e.Commit}
@@ -153,8 +155,8 @@ func (v *Observer) followPeers() {
 	v.Fenced.On(func(e event.Fenced) { v.loaded(event.Loaded{Store: e.Store}) })
 }
 
-// loaded takes note that a store has restarted. A crash may have undone the creation of a peer, or destroyed one before
-// that was told.
+// loaded records a store's restart. A crash may have undone the creation of a peer, or hidden its
+// destruction.
 func (v *Observer) loaded(e event.Loaded) {
 	for _, id := range v.on[e.Store] {
 		p := v.peer(e.Store, id)
@@ -167,23 +169,25 @@ func (v *Observer) loaded(e event.Loaded) {
 	}
 }
 
-// known says whether a peer knows its region. One without a snapshot does not yet.
+// known reports whether r is initialized. A peer that has not received a snapshot has an
+// uninitialized region.
 func known(r *metapb.Region) bool { return r.GetRegionEpoch().GetVersion() != 0 }
 
 func epochOf(r *metapb.Region) checker.Epoch {
 	return checker.Epoch{ConfVer: r.GetRegionEpoch().GetConfVer(), Version: r.GetRegionEpoch().GetVersion()}
 }
 
-// endedMax is how many regions that have ended are remembered like others.
+// endedMax is the number of ended regions whose full state is kept.
 const endedMax = 64
 
-// deserted says whether all known peers of a region are gone.
+// deserted reports whether all known peers of a region are gone.
 func (r *regionModel) deserted() bool {
 	return !slices.ContainsFunc(r.peers, func(p peerOf) bool { return !p.truth.gone })
 }
 
-// end records that a region has lost a peer. If that was the last one the region has ended: everything is kept of the
-// newest such regions, since stores that lag may still create a peer, and only tombstones and merges of older ones.
+// end records that a region lost a peer. A region without peers has ended. The full state of
+// recently ended regions is kept, because a lagging store may still create a peer. Older ones keep
+// only their tombstones and merge state.
 func (v *Observer) end(region uint64) {
 	if !v.region(region).deserted() {
 		return
@@ -197,11 +201,11 @@ func (v *Observer) end(region uint64) {
 	v.ended = slices.Delete(v.ended, 0, 1)
 }
 
-// memberships is how many of a region's latest memberships a leader may have counted by: it may not have applied the
-// newest one yet.
+// memberships is the number of recent memberships that a leader may be using, because it may not
+// have applied the newest yet.
 const memberships = 3
 
-// majority is the least number of votes that is a majority.
+// majority returns the smallest majority among the region's recent memberships.
 func (r *regionModel) majority() int {
 	need := len(r.peers)
 	for _, members := range r.members.value[max(0, len(r.members.value)-memberships):] {

@@ -10,7 +10,8 @@ import (
 var checkPromoted = property("a learner that lags gets a vote",
 	"A learner becomes a voter only once it has nearly all of the log.")
 
-// Else the region could soon need a voter that has nothing yet.
+// Promoting a lagging learner could make the region's quorum depend on a voter that has no data
+// yet.
 
 func watchPromotions(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {

@@ -15,7 +15,8 @@ var checkRepaired = property("disk damage not repaired",
 var checkQuarantine = property("quarantined replica in service",
 	"A replica that was taken out of service stays out, restarts included.")
 
-// quarantineRecord is a quarantined peer, and the commit that took it out of service on the store's disk.
+// quarantineRecord identifies a quarantined peer and the engine commit that recorded the
+// quarantine.
 type quarantineRecord struct {
 	peer, commit uint64
 }
@@ -33,7 +34,7 @@ func watchQuarantines(v *Observer) {
 			v.peer(e.Store, id).quarantined = quarantineRecord{peer: e.Peer, commit: made}
 		}
 	})
-	// A crash may have taken from a store that it had quarantined a peer, if that was not durable yet.
+	// A crash may undo a quarantine that was not yet durable.
 	v.Started.On(func(e event.Started) {
 		id, self := e.Region.GetId(), region.FindPeer(e.Region, uint64(e.Store)).GetId()
 		p := v.peer(e.Store, id)
@@ -50,8 +51,9 @@ func watchQuarantines(v *Observer) {
 	})
 }
 
-// CheckRepaired checks, in a cluster at rest, that a store has noticed the damage to its disk and replaced what it
-// has lost: unreadable are the regions of those of its peers in service that can't read their data.
+// CheckRepaired checks that a store of a quiescent cluster has detected the corruption described by
+// what and replaced the lost data. The unreadable argument lists the regions whose active peers on
+// the store cannot read their data.
 func (v *Observer) CheckRepaired(store world.NodeID, what string, unreadable []uint64) {
 	v.countCheck(checkRepaired)
 	if len(unreadable) > 0 {

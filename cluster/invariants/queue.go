@@ -18,7 +18,7 @@ func watchQueues(v *Observer) {
 	})
 }
 
-// Queue: n things wait in one of a store's queues, of at most bound.
+// Queue checks that the length n of a store's queue, named by what, does not exceed bound.
 func (v *Observer) Queue(store world.NodeID, what string, n, bound uint64) {
 	v.countCheck(checkQueues)
 	if n > bound {

@@ -9,21 +9,21 @@ import (
 )
 
 const (
-	// reachedStep is how exactly it is remembered when a region's log was applied how far.
+	// reachedStep is the time resolution at which a region's apply progress is recorded.
 	reachedStep = world.Time(time.Millisecond)
-	// reachedMax is how many such times are remembered for a region. What an answer to an earlier call should have
-	// seen is not known any more.
+	// reachedMax is the number of progress records kept per region. Operations invoked before the
+	// oldest record cannot be checked.
 	reachedMax = 1 << 16
 )
 
-// reachedAt says that a store had applied a region's log up to index at a time, the first to do so.
+// reachedAt records the first store to apply a region's log up to index, and when it did so.
 type reachedAt struct {
 	at    world.Time
 	index uint64
 	store world.NodeID
 }
 
-// reach takes note that a store has applied the region's log up to index.
+// reach records that a store has applied the region's log up to index.
 func (v *Observer) reach(r *regionModel, store world.NodeID, index uint64) {
 	last := len(r.reached) - 1
 	if v.now == nil || last >= 0 && index <= r.reached[last].index {
@@ -40,8 +40,8 @@ func (v *Observer) reach(r *regionModel, store world.NodeID, index uint64) {
 	r.reached = append(r.reached, next)
 }
 
-// reachedBefore is up to where a region's log had certainly been applied by some store before a time, and so was
-// committed; the zero value if that is not known.
+// reachedBefore returns the highest index of a region that is known to have been applied, and thus
+// committed, before the given time. It returns the zero value if there is no record.
 func (v *Observer) reachedBefore(region uint64, before world.Time) reachedAt {
 	r := v.regions[region]
 	if r == nil {

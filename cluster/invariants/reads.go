@@ -7,8 +7,9 @@ import (
 	"ordeal/internal/event"
 )
 
-// A read is linearizable if it waits for all that was committed before it was asked for. A client notices an index that
-// is too low only if somebody has just written the key; here every read counts.
+// A read is linearizable if it waits for every entry that was committed before it was requested. A
+// client notices a read index that is too low only if the key was just written, whereas this
+// invariant checks every read.
 
 var checkReadIndex = property("read index behind the log",
 	"A read waits for all that any store had applied of its region's log before it was asked for.")
@@ -16,11 +17,11 @@ var checkReadIndex = property("read index behind the log",
 var checkOwnTerm = property("read before an entry of the leader's term",
 	"A new leader lets reads be answered only once an entry of its own term is committed.")
 
-// askedMax is how many times a peer is remembered to have been asked for a read that must see more than the one before.
-// Of older reads nothing is known any more.
+// askedMax is the number of askedAt records kept per peer. A record is added only when the minimum
+// index rises. Older reads cannot be checked.
 const askedMax = 64
 
-// askedAt says how far the region's log had certainly been applied when a peer was asked for reads from token on.
+// askedAt records the index that had been applied when a peer received the reads starting at token.
 type askedAt struct {
 	token uint64
 	reachedAt
@@ -51,7 +52,7 @@ func watchReads(v *Observer) {
 				v.eventNow("store %d answers a read that was asked for later as soon as it has applied %d", e.Store, e.Index))
 		}
 	})
-	// The commit index of a leader is that of the whole region only once an entry of its own term is committed.
+	// A leader's commit index is current only after it has committed an entry of its own term.
 	v.ReadIndexServed.On(func(e event.ReadIndexServed) {
 		l := &v.region(e.Region).log
 		if e.Index < l.first || e.Index-l.first >= uint64(len(l.slots)) {
@@ -67,7 +68,7 @@ func watchReads(v *Observer) {
 	})
 }
 
-// has says whether the entry at the index may be of a term.
+// has reports whether the entry at this index may have the given term.
 func (s *logSlot) has(term uint64) bool {
 	if s.known {
 		return s.committed.term == term

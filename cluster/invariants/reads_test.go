@@ -30,7 +30,8 @@ func TestReads(t *testing.T) {
 	})
 }
 
-// TestReadIndex: a read sees all that was applied before it was asked for, and need not see what came later.
+// TestReadIndex checks that a read must see every entry applied before it was requested, but need
+// not see later ones.
 func TestReadIndex(t *testing.T) {
 	t.Parallel()
 	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
@@ -39,7 +40,7 @@ func TestReadIndex(t *testing.T) {
 	v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 13, Term: 5, Hash: 2})
 	v.ReadReceived.Tell(event.ReadReceived{Store: 2, Region: 7, Token: 5})
 	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 4, Index: 12})
-	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 2, Index: 1}) // asked for when nothing was known yet
+	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 2, Index: 1}) // requested before any record
 	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 8, Token: 5, Index: 1})
 	require.Empty(t, v.Violations())
 

@@ -21,7 +21,7 @@ var checkRange = property("two ranges of one region version",
 var checkMembers = property("two memberships of one conf_ver",
 	"All replicas of a region agree on its members at each conf_ver.")
 
-// versionsMax is how many of its latest versions a region's ranges and members are remembered for.
+// versionsMax is the number of recent ranges and memberships that are remembered per region.
 const versionsMax = 256
 
 // keyRange is [start, end); an empty end is the end of the key space.
@@ -29,7 +29,7 @@ type keyRange struct {
 	start, end string
 }
 
-// meets says whether two ranges have a key in common.
+// meets reports whether two ranges overlap.
 func (r keyRange) meets(o keyRange) bool {
 	return (o.end == "" || r.start < o.end) && (r.end == "" || o.start < r.end)
 }
@@ -42,18 +42,18 @@ func (r keyRange) String() string {
 	return fmt.Sprintf("[%s, %s)", checker.KeyName(r.start), end)
 }
 
-// keysOf is the range of a region.
+// keysOf returns the key range of a region.
 func keysOf(r *metapb.Region) keyRange {
 	return keyRange{string(r.GetStartKey()), string(r.GetEndKey())}
 }
 
-// RegionPeer is a peer that a region has, with or without a vote.
+// RegionPeer is a voter or learner of a region.
 type RegionPeer struct {
 	ID    uint64
 	Votes bool
 }
 
-// String is the peer's id, with a note if it does not vote.
+// String returns the peer's ID, followed by "(learner)" if it is not a voter.
 func (p RegionPeer) String() string {
 	if p.Votes {
 		return fmt.Sprint(p.ID)
@@ -69,7 +69,8 @@ func watchRegions(v *Observer) {
 	})
 }
 
-// compareRegion compares a region with what this store had, and with what others have at the same epoch.
+// compareRegion compares a region with this store's previous state, and with the state of other
+// stores at the same epoch.
 func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	id, next, keys := now.GetId(), epochOf(now), keysOf(now)
 	r, p := v.region(id), v.peer(store, id)

@@ -9,9 +9,10 @@ import (
 	"ordeal/world"
 )
 
-// A store that comes back from a crash applies entries again that it had applied before. That may repair its data before
-// anybody compares them. So what each region holds is followed here, entry by entry, as told by the first store that
-// applies one; and what a store finds when it starts must be what its applied index says.
+// A store that recovers from a crash replays entries, which may repair its data before any
+// comparison sees the damage. This file therefore tracks each region's data entry by entry, as
+// reported by the first store to apply each entry. The data that a store finds at startup must
+// match its applied index.
 
 var checkFound = property("data after a restart differ from the applied index",
 	"What a store finds on its disk is what its applied index says, before it replays anything.")
@@ -19,28 +20,31 @@ var checkFound = property("data after a restart differ from the applied index",
 var checkSnapshot = property("snapshot differs from its applied index",
 	"A snapshot has exactly what its region held at the entry up to which it goes.")
 
-// holding is what a region holds, by the latest entry that any store has applied.
+// holding is a region's data as of the latest entry that any store has applied.
 type holding struct {
 	keys    keyRange
 	version uint64
-	// applied is the index of that entry, 0 if there is none yet. sum is over all pairs.
+	// applied is the index of that entry, or 0 if there is none yet. sum is the checksum of all
+	// pairs.
 	applied, sum uint64
-	// born is what the region held at first, as of the index in front of its first entry.
+	// born is the region's initial data, at the index before its first entry.
 	born heldAt
-	// lost says that entries were missed, so that nothing is known any more.
+	// lost is true if entries were missed, so that the data is no longer known.
 	lost bool
 }
 
-// heldAt is the sum over what a region held as of an index.
+// heldAt is the checksum of a region's data at an index.
 type heldAt struct{ index, sum uint64 }
 
-// Sum is a hash of pairs in any order. The zero value is that of none.
+// Sum is an order-independent checksum of key-value pairs. The zero value is the checksum of no
+// pairs.
 type Sum uint64
 
-// Add counts a pair in.
+// Add adds a key-value pair to the checksum.
 func (s *Sum) Add(key, value []byte) { *s += Sum(hashPair(key, value)) }
 
-// hashPair tells a pair from one with the same key or the same value. Sums of it tell sets of pairs from each other.
+// hashPair hashes a key-value pair such that sums of hashes distinguish sets of pairs, even if the
+// sets only swap values between keys.
 func hashPair(key, value []byte) uint64 { return xxhash.Sum64(key) * (xxhash.Sum64(value) | 1) }
 
 func watchRegionData(v *Observer) {
@@ -69,8 +73,8 @@ func watchRegionData(v *Observer) {
 	})
 }
 
-// compareData compares pairs with what a region held at an index, as far as that is known. A damaged block is for the
-// store to find.
+// compareData compares pairs with a region's data at index, if that is known. Read errors are
+// ignored, because the store itself must detect corrupt blocks.
 func (v *Observer) compareData(c *check, store world.NodeID, region, index uint64, pairs event.Pairs, did string) {
 	want, known := v.region(region).heldAt(index)
 	var sum Sum
@@ -85,8 +89,8 @@ func (v *Observer) compareData(c *check, store world.NodeID, region, index uint6
 	}
 }
 
-// covers takes note of the range that a store's peer has. One that was removed follows the log for a while, but writes
-// nothing.
+// covers records the key range of a store's peer. A removed peer follows the log for a while but
+// writes nothing.
 func (v *Observer) covers(store world.NodeID, now *metapb.Region) {
 	r, version, member := v.region(now.GetId()), now.GetRegionEpoch().GetVersion(), region.FindPeer(now, uint64(store)) != nil
 	v.peer(store, now.GetId()).outside = !member
@@ -99,7 +103,7 @@ func (v *Observer) covers(store world.NodeID, now *metapb.Region) {
 	r.held.version = version
 }
 
-// sumOf adds up what is there now in a range.
+// sumOf returns the checksum of the current pairs in a range.
 func (v *Observer) sumOf(keys keyRange) (sum uint64) {
 	v.pairs.Ascend(keys.start, func(key string, hash uint64) bool {
 		if keys.end != "" && key >= keys.end {
@@ -111,7 +115,8 @@ func (v *Observer) sumOf(keys keyRange) (sum uint64) {
 	return sum
 }
 
-// follow takes note that a peer applies the entry at an index: what its region held up to there is complete.
+// follow records that a peer is applying the entry at index, which completes the region's data for
+// the previous index.
 func (r *regionModel) follow(p *peerState, index uint64) {
 	h := &r.held
 	switch {
@@ -129,14 +134,14 @@ func (r *regionModel) follow(p *peerState, index uint64) {
 	h.applied = index
 }
 
-// follows says whether what a peer tells of the entry at an index is news. Of the latest entry it may be: the store that
-// came to it first may have gone down halfway.
+// follows reports whether a peer's effects for the entry at index must be recorded. That holds for
+// the latest entry on every store, because the first store to apply it may have crashed halfway.
 func (v *Observer) follows(store world.NodeID, region, index uint64) bool {
 	return index == v.region(region).held.applied && !v.peer(store, region).outside
 }
 
-// deleted: the entry at index has deleted the keys of [start, end) in a store's peer; an empty end is that of the key
-// space.
+// deleted records the deletion of the keys in [e.Start, e.End). An empty end means the end of the
+// key space.
 func (v *Observer) deleted(e event.Deleted) {
 	if !v.follows(e.Store, e.Region, e.Index) {
 		return
@@ -155,7 +160,7 @@ func (v *Observer) deleted(e event.Deleted) {
 	}
 }
 
-// heldAt is the sum over what a region held once the entry at an index was applied.
+// heldAt returns the checksum of the region's data after the entry at index was applied.
 func (r *regionModel) heldAt(index uint64) (sum uint64, known bool) {
 	h := &r.held
 	switch {

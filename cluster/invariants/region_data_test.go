@@ -10,7 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// story tells an observer of two stores with region 7, and what the second finds when it starts.
+// story feeds an observer the events of region 7 on two stores, and checks the data that the second
+// store recovers.
 type story struct {
 	t *testing.T
 	v *Observer
@@ -23,13 +24,13 @@ func newStory(t *testing.T) story {
 	return s
 }
 
-// covers has a store's peer of a region have a range.
+// covers publishes the key range of a store's peer.
 func (s story) covers(store world.NodeID, region uint64, start, end []byte, version uint64) {
 	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
 	s.v.RegionChanged.Tell(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
 }
 
-// pairsOf visits these keys and values, the last ones first.
+// pairsOf returns an iterator over the given keys and values, in reverse order.
 func pairsOf(pairs ...string) event.Pairs {
 	return func(visit func(key, value []byte)) error {
 		for i := len(pairs) - 2; i >= 0; i -= 2 {
@@ -39,20 +40,22 @@ func pairsOf(pairs ...string) event.Pairs {
 	}
 }
 
-// put has a store apply an entry that writes a pair.
+// put publishes that a store applied an entry that writes a pair.
 func (s story) put(store world.NodeID, region, index uint64, key, value string) {
 	s.v.Applied.Tell(event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
 	s.v.Wrote.Tell(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
 }
 
-// finds has store 2 start with these keys and values, and says whether they fit.
+// finds publishes that store 2 recovered the given keys and values, and reports whether the
+// observer accepts them.
 func (s story) finds(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
 	s.v.Recovered.Tell(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
 	return s.v.Count() == before
 }
 
-// TestSnapshotOfAnotherTime: a snapshot has what its region held at its index, neither less nor more.
+// TestSnapshotOfAnotherTime checks that a snapshot must contain exactly the region's data at its
+// index.
 func TestSnapshotOfAnotherTime(t *testing.T) {
 	t.Parallel()
 	s := newStory(t)
@@ -71,14 +74,15 @@ func TestSnapshotOfAnotherTime(t *testing.T) {
 	requireTold(t, s.v.Violations()[0])
 }
 
-// TestFoundAfterACrash: data must be those of the applied index, whatever came later.
+// TestFoundAfterACrash checks that recovered data must match the applied index, regardless of later
+// entries.
 func TestFoundAfterACrash(t *testing.T) {
 	t.Parallel()
 	s := newStory(t)
 	require.True(t, s.finds(7, 5))
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
-	s.put(2, 7, 6, "a", "1") // late, and no news
+	s.put(2, 7, 6, "a", "1") // a lagging store repeats a known entry
 	s.put(1, 7, 8, "a", "2")
 	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
 	s.v.Deleted.Tell(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
@@ -94,7 +98,8 @@ func TestFoundAfterACrash(t *testing.T) {
 	requireTold(t, s.v.Violations()[0])
 }
 
-// TestFoundAfterHalfAnEntry: the store that came first to an entry went down in the middle of it.
+// TestFoundAfterHalfAnEntry covers a crash of the first store to apply an entry, in the middle of
+// that entry.
 func TestFoundAfterHalfAnEntry(t *testing.T) {
 	t.Parallel()
 	s := newStory(t)
@@ -105,7 +110,7 @@ func TestFoundAfterHalfAnEntry(t *testing.T) {
 	require.True(t, s.finds(7, 6, "a", "1", "b", "1"))
 }
 
-// TestFoundAfterSplitsAndMerges: a region's pairs are its own, whoever had them before.
+// TestFoundAfterSplitsAndMerges checks that pairs move between regions with splits and merges.
 func TestFoundAfterSplitsAndMerges(t *testing.T) {
 	t.Parallel()
 	s := newStory(t)
@@ -124,14 +129,14 @@ func TestFoundAfterSplitsAndMerges(t *testing.T) {
 	s.covers(1, 7, nil, nil, 3)
 	s.v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
 	s.put(1, 7, 10, "b", "3")
-	s.covers(2, 9, keyB, nil, 2) // a store that lags
+	s.covers(2, 9, keyB, nil, 2) // a lagging store
 	require.True(t, s.finds(9, 5, "b", "1"))
 	require.True(t, s.finds(7, 9, "a", "1", "b", "2"))
 	require.True(t, s.finds(7, 10, "a", "1", "b", "3"))
 	require.Empty(t, s.v.Violations())
 }
 
-// TestFoundByARemovedPeer: who was removed follows the log, and writes nothing.
+// TestFoundByARemovedPeer covers a removed peer, which follows the log but writes nothing.
 func TestFoundByARemovedPeer(t *testing.T) {
 	t.Parallel()
 	s := newStory(t)
@@ -141,6 +146,6 @@ func TestFoundByARemovedPeer(t *testing.T) {
 	s.v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.put(1, 7, 7, "a", "2")
 	require.True(t, s.finds(7, 7, "a", "2"))
-	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // somebody has missed an entry
+	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
 	require.True(t, s.finds(7, 7, "b", "2"))
 }

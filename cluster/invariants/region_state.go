@@ -8,7 +8,7 @@ import (
 var checkState = property("region states differ at one applied index",
 	"Replicas that have applied equally much agree on what their region is: range, members and merges.")
 
-// regionState is what a region came to be, and the first store that said so.
+// regionState is a region's state and the first store that reported it.
 type regionState struct {
 	store world.NodeID
 	state string
@@ -16,9 +16,9 @@ type regionState struct {
 
 func watchRegionStates(v *Observer) { v.RegionState.On(v.compareState) }
 
-// compareState: this is what a store's peer has after it applied the entry at index beside its data. changed says that
-// this entry made it so; else the peer found it on its disk or in a snapshot, and then it is what the last change up
-// to there has made.
+// compareState checks a peer's region state at e.Index. If e.Changed is set, that entry produced
+// the state. Otherwise the peer loaded the state from disk or a snapshot, and it must equal the
+// result of the last change up to that index.
 func (v *Observer) compareState(e event.RegionState) {
 	known := &v.region(e.Region).regions
 	has := regionState{store: e.Store, state: e.State}
@@ -34,7 +34,7 @@ func (v *Observer) compareState(e event.RegionState) {
 		}
 		return
 	case !found && i == 0:
-		return // nobody remembers what it was then
+		return // older than the recorded history
 	case !found:
 		i--
 	}

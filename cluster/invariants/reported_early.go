@@ -8,19 +8,20 @@ import (
 	"ordeal/world"
 )
 
-// PD and other stores act on what a store reports of its regions: peers are destroyed for it. So a store must not
-// report it before it is durable, which the simulated disks tell without a crash.
+// PD and other stores act on a store's region reports, for example by destroying peers. A store
+// must therefore not report a state before it is durable. The simulated disks let this be checked
+// without a crash.
 
 var checkReportedEarly = property("region reported before it was durable",
 	"What a store tells others of its regions is on its disk before.")
 
-// onDisk is a region's epoch and the commit that brings it to the store's disk.
+// onDisk is a region epoch and the engine commit that writes it to disk.
 type onDisk struct {
 	epoch  checker.Epoch
 	commit uint64
 }
 
-// writtenMax is how many of its latest changes a peer is remembered for.
+// writtenMax is the number of recent region changes that are remembered per peer.
 const writtenMax = 16
 
 func watchReportedEarly(v *Observer) {
@@ -46,16 +47,16 @@ func watchReportedEarly(v *Observer) {
 	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecond(e.Store, e.Region, e.Peer) })
 }
 
-// keeps says whether a crash of the store now could not take from it that its peer's region has had this epoch. A
-// machine that was taken away has no disk any more, and no crash; what it had said may still come.
+// keeps reports whether the peer's epoch that matches had would survive a crash of the store now. A
+// destroyed machine has no disk and cannot crash again, but its earlier messages may still arrive.
 func (v *Observer) keeps(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
 	made, durable := v.commits(store)
 	i := slices.IndexFunc(p.written, func(w onDisk) bool { return had(w.epoch) })
 	return i < 0 || p.written[i].commit <= durable || made == 0
 }
 
-// checkSecond checks, when a peer is destroyed that was the second of two voters, that the first one knows for good
-// that it is alone. If it forgot, it would need the other one's vote, for ever.
+// checkSecond checks that when one of two voters is destroyed, the other has durably applied the
+// removal. Otherwise, after a crash, it would wait forever for the destroyed peer's vote.
 func (v *Observer) checkSecond(store world.NodeID, region, peerID uint64) {
 	r := v.region(region)
 	n := len(r.members.at)
@@ -74,15 +75,14 @@ func (v *Observer) checkSecond(store world.NodeID, region, peerID uint64) {
 		v.eventNow("store %d destroyed the other voter, whose vote may still be needed after a crash", store))
 }
 
-// secondVoter says whether a peer was one of two voters before a change, and is not in the region after it, which has
-// one.
+// secondVoter reports whether a change removed the peer and thereby reduced two voters to one.
 func secondVoter(peerID uint64, before, after []RegionPeer) bool {
 	is := func(p RegionPeer) bool { return p.ID == peerID }
 	i := slices.IndexFunc(before, is)
 	return i >= 0 && before[i].Votes && voters(before) == 2 && voters(after) == 1 && !slices.ContainsFunc(after, is)
 }
 
-// voters counts the peers that vote.
+// voters returns the number of voters among peers.
 func voters(peers []RegionPeer) int {
 	n := 0
 	for _, p := range peers {

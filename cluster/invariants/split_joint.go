@@ -9,7 +9,8 @@ var checkBorn = property("split in a joint configuration",
 	"A region does not split while its members change.")
 
 func watchSplits(v *Observer) {
-	// Nobody has the task to take a region out of a joint configuration that it did not enter.
+	// Nothing would ever make a new region leave a joint configuration that it did not enter
+	// itself.
 	v.Split.On(func(e event.Split) {
 		for _, r := range e.Parts {
 			v.countCheck(checkBorn)

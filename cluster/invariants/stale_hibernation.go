@@ -36,8 +36,8 @@ func watchStaleHibernation(v *Observer) {
 	})
 }
 
-// reliesOn returns the stores that a hibernating peer relies on: a follower on that of its leader, a leader on those of its
-// followers.
+// reliesOn returns the stores that a hibernating peer depends on: the leader's store for a
+// follower, and the followers' stores for a leader.
 func reliesOn(p event.Peer) (stores []world.NodeID) {
 	if !p.Leader {
 		return []world.NodeID{p.Leads}

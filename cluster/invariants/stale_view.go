@@ -12,11 +12,12 @@ import (
 var checkStaleView = property("store missed a merge or removal",
 	"Who has missed a merge, or that a peer was removed, hears of it soon: stores, and the placement driver.")
 
-// Whoever goes by what was takes part in elections that nobody wins, or sends clients there.
+// A store with a stale view takes part in elections that no peer can win, and PD with a stale view
+// sends clients to a region that no longer exists.
 
 func watchStaleViews(v *Observer) {
-	// staleView is a node that goes by a region that has become part of another one, or that has kept a peer which has left
-	// its region: then into is that region itself.
+	// staleView identifies a node that still has a merged region or a removed peer. For a removed
+	// peer, into equals region.
 	type staleView struct {
 		node         world.NodeID
 		region, into uint64
@@ -27,7 +28,7 @@ func watchStaleViews(v *Observer) {
 		if pd == 0 || !c.LinksHealthy() {
 			return
 		}
-		leaders := map[uint64]event.Peer{} // those who could tell
+		leaders := map[uint64]event.Peer{} // leaders that can reach PD
 		for _, g := range c.groups {
 			if leader, ok := c.working(g); ok && c.roundTrip(leader.Store, pd, g.region, event.MessageOther) {
 				leaders[g.region] = leader
@@ -68,7 +69,8 @@ func watchStaleViews(v *Observer) {
 	})
 }
 
-// lastMergeTarget is the region that has a region's keys now, which may be that region itself.
+// lastMergeTarget follows a region's merges and returns the final target, or id if the region was
+// not merged.
 func (v *Observer) lastMergeTarget(id uint64) uint64 {
 	for next := v.MergeTarget(id); next != 0; next = v.MergeTarget(id) {
 		id = next

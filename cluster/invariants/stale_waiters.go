@@ -7,8 +7,9 @@ import (
 var checkWaits = property("write waits for a log that was replaced",
 	"Whoever waits for an entry of a log that a snapshot replaces is told that the outcome is unknown.")
 
-// The snapshot may have the entries that clients wait for, but the store can't know that: what it meets in the log later
-// tells it nothing about them. A member of PD answers all who wait at the end of the turn in which it has stopped leading.
+// The snapshot may include the entries that clients wait for, but the store cannot know, and later
+// log entries reveal nothing about them. PD members are exempt: they fail all waiters at the end of
+// the step in which they lose leadership.
 
 func watchStaleWaiters(v *Observer) {
 	v.SnapshotApplied.On(func(e event.SnapshotApplied) {

@@ -22,7 +22,8 @@ func TestStaleWaiters(t *testing.T) {
 	})
 }
 
-// TestNoWaitersInPD: PD's members answer all who wait when they stop leading, so there is nothing to check.
+// TestNoWaitersInPD checks that the invariant is skipped for PD members, which fail all waiters
+// when they lose leadership.
 func TestNoWaitersInPD(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})

@@ -12,8 +12,8 @@ import (
 var checkStuck = property("leader with a stalled disk does not step down",
 	"A leader whose disk stands still lets another one lead.")
 
-// StalledLeaderMax is how many election timeouts a leader with a stalled disk may go on leading: it waits for the disk for
-// four, then another peer has to be elected.
+// StalledLeaderMax is the number of election timeouts that a leader with a stalled disk may remain
+// leader: four to wait for the disk, plus the time to elect another peer.
 const StalledLeaderMax = LeaderlessMax + 4
 
 func watchStalledLeaders(v *Observer) {
@@ -30,12 +30,12 @@ func watchStalledLeaders(v *Observer) {
 			on := c.Machine(p.Store)
 			return p.Initialised && !p.Hibernating && !on.Deaf && !on.DiskFails
 		}
-		up := time.Duration(c.at) // who has just started votes for nobody for a while
+		up := time.Duration(c.at) // a store that has just started withholds its vote for a while
 		for _, p := range c.peers {
 			up = min(up, c.Machine(p.Store).Up)
 		}
 		for _, g := range c.groups {
-			// The leader has entries in its log that it can't apply.
+			// Only consider leaders that have entries that they cannot apply.
 			top, led := g.leader()
 			if !led || top.Hibernating || top.Applied == top.Last || !c.Machine(top.Store).DiskStalls {
 				continue

@@ -15,18 +15,21 @@ var checkUnserved = property("region takes no writes",
 	"Whenever a majority of a region's voters can reach each other, it soon takes writes.")
 
 const (
-	// stalledWritesMax is how many election timeouts a region may take no writes for that clients ask for. It may need as many
-	// as LeaderlessMax to elect a leader; that one may then try to hand over, which takes up to one, twice as a rule.
+	// stalledWritesMax is the number of election timeouts for which a region may fail to commit
+	// requested writes. Electing a leader may take LeaderlessMax. The new leader may then attempt
+	// leader transfers, typically two, each taking up to one timeout.
 	stalledWritesMax = LeaderlessMax + 4
-	// askedWithin is how long after a refusal a client is taken to want the same still: it waits for less than that.
+	// askedWithin is how long after a rejection a client is assumed to still want the write. It
+	// exceeds the client's backoff.
 	askedWithin = 500 * time.Millisecond
 )
 
-// A region may have a leader that is of no use to clients: it refuses their writes, or lets them wait.
+// A region may have a leader and still be unavailable, because the leader rejects writes or leaves
+// them pending.
 
 func watchStalledWrites(v *Observer) {
-	// wanted is since when clients want writes of a region that it does not take; refused is the last refusal, and why it
-	// was given.
+	// wanted records since when a region has had unserved writes, and the time and reason of the
+	// last rejection.
 	type wanted struct {
 		since, refused world.Time
 		why            string
@@ -35,7 +38,7 @@ func watchStalledWrites(v *Observer) {
 	v.WriteAnswered.On(func(e event.WriteAnswered) {
 		if e.Refused == nil {
 			delete(all, e.Region)
-		} else if e.Refused.GetServerIsBusy() != nil { // else the client has asked the wrong store
+		} else if e.Refused.GetServerIsBusy() != nil { // other errors mean that the client chose the wrong store
 			w, known := all[e.Region]
 			if !known {
 				w.since = v.clock()
@@ -50,7 +53,7 @@ func watchStalledWrites(v *Observer) {
 			leader, able := c.writable(g)
 			w, known := all[g.region]
 			if !able || leader.Waiting == 0 && (w.refused == 0 || c.at.Sub(w.refused) > askedWithin) {
-				continue // or nobody wants anything
+				continue // unavailable, or no writes are wanted
 			}
 			if !known {
 				w.since = c.at
@@ -74,9 +77,10 @@ func whyStalled(leader event.Peer, refusal string) string {
 	return now + "; " + cmp.Or(refusal, "writes wait there")
 }
 
-// writable says whether a region could take writes, and who leads it, if anyone: a majority of its voters is well, and
-// follows its leader or would elect one. Where messages get lost, no region counts. Nor does one that is frozen for a merge,
-// or whose leader's disk is nearly full: that one refuses what would take more room, and nobody takes over.
+// writable reports whether a region should be able to commit writes, and returns its leader, if
+// any. That requires a healthy majority of voters that follows the leader or could elect one. It
+// returns false while links lose messages, while the region is frozen for a merge, and while the
+// leader's disk is nearly full, because such a leader rejects writes but does not step down.
 func (c *sight) writable(g group) (leader event.Peer, able bool) {
 	if !c.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
@@ -86,7 +90,7 @@ func (c *sight) writable(g group) (leader event.Peer, able bool) {
 	}
 	return event.Peer{}, slices.ContainsFunc(g.peers, func(p event.Peer) bool {
 		return c.wouldWin(p, g.peers, func(q event.Peer, m *metapb.Peer) bool {
-			// Who needs a snapshot may vote, but acknowledges no entries before it has got that.
+			// A peer that needs a snapshot can vote but cannot acknowledge entries yet.
 			return c.Machine(q.Store).Healthy && c.mayVote(q, m) && q.Last >= p.Truncated &&
 				c.roundTrip(p.Store, q.Store, g.region, event.MessageLog)
 		})

@@ -20,7 +20,7 @@ func TestStalledWrites(t *testing.T) {
 		}
 		return func(int) view { return view{peers: all, free: []uint64{1, 2, 3}} }
 	}
-	// refused and carriedOut happen once a second.
+	// If set, a rejected write and an executed write each occur once per second.
 	look := func(refused *errorpb.Error, carriedOut bool, see func(int) view) func(*Observer) {
 		return func(v *Observer) {
 			lookOn(v, func(s int) view {

@@ -8,7 +8,8 @@ var checkTombstone = property("destroyed peer came back",
 	"A peer that was destroyed does not come back, whatever late messages say.")
 
 func watchTombstones(v *Observer) {
-	// All peers with lower ids are destroyed by now. The store does not tell of one that was replaced in the same turn.
+	// Creating a peer implies that all peers with lower IDs are destroyed. The store publishes no
+	// event for a peer that was replaced in the same step.
 	v.PeerCreated.On(func(e event.PeerCreated) {
 		dead := v.peer(e.Store, e.Region).tombstone
 		if dead == 0 {

@@ -20,14 +20,16 @@ var checkOneEnd = property("transaction that ended twice",
 var checkPassedLock = property("commit below a read that has passed its lock",
 	"A transaction commits above the timestamp of each read that has passed its lock.")
 
-// endsMax is how many of the newest transactions are remembered.
+// endsMax is the number of recent transactions that are remembered.
 const endsMax = 1 << 12
 
-// endOf says how a command has ended a transaction, or found that it had ended: with its commit timestamp, 0 for a rollback.
+// endOf reports whether a command ended a transaction or found it ended, and returns its start and
+// commit timestamps. The commit timestamp is 0 for a rollback.
 func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
-		// A delayed request changes nothing, and its response has the timestamp of the actual commit.
+		// A delayed request changes nothing, and its response has the timestamp of the actual
+		// commit.
 		done := answer.(*kvrpcpb.CommitResponse)
 		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
@@ -43,17 +45,19 @@ func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
 	return 0, 0, false
 }
 
-// passes is the timestamp of a read that was told to pass the lock of a living transaction, 0 if there is none.
+// passes returns the timestamp of a read that was allowed to bypass the lock of a live transaction,
+// or 0.
 func passes(call, answer proto.Message) uint64 {
 	asked, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
 	is, _ := answer.(*kvrpcpb.CheckTxnStatusResponse)
 	if is.GetAction() != kvrpcpb.Action_MinCommitTSPushed || asked.GetCallerStartTs() == math.MaxUint64 {
-		return 0 // a read of the latest version takes whatever is committed
+		return 0 // a read of the latest version accepts any commit timestamp
 	}
 	return asked.GetCallerStartTs()
 }
 
-// primaryPrewritten is the start timestamp of a transaction whose primary key a command has prewritten, 0 for other commands.
+// primaryPrewritten returns the start timestamp of the transaction whose primary key the command
+// prewrote, or 0 for other commands.
 func primaryPrewritten(call, answer proto.Message) uint64 {
 	r, _ := call.(*kvrpcpb.PrewriteRequest)
 	done, _ := answer.(*kvrpcpb.PrewriteResponse)
@@ -68,12 +72,12 @@ func watchTransactions(v *Observer) {
 	type end struct {
 		commit, region, index uint64
 		by                    string
-		// prewritten is the index of a later prewrite of the primary key that succeeded, 0 for none.
+		// prewritten is the index of a later successful prewrite of the primary key, or 0.
 		prewritten uint64
 	}
 	var ends boundedMap[end]
-	var passed boundedMap[uint64] // the latest read that has passed a transaction's lock
-	var safePoint uint64          // the highest of any region: the primary's may be ahead of the others'
+	var passed boundedMap[uint64] // the latest read that bypassed each transaction's lock
+	var safePoint uint64          // the maximum over all regions, since the primary's may be ahead
 	says := func(e end) string {
 		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
 		if e.commit == 0 {
@@ -98,7 +102,7 @@ func watchTransactions(v *Observer) {
 			}
 		}
 		if safePoint = max(safePoint, e.SafePoint); !ended || commit == 0 && start < safePoint {
-			return // who finds no record of an old transaction rolls it back, which has no effect
+			return // a transaction whose record was collected is rolled back with no effect
 		}
 		if i, known := passed.find(start); known && commit != 0 {
 			v.countCheck(checkPassedLock)

@@ -9,12 +9,12 @@ import (
 var checkElected = property("leader's votes not durable on a majority",
 	"A vote is on the voter's disk before the candidate hears of it.")
 
-// voteRecord is whom a peer votes for in a term, 0 for nobody, and the commit that brings that to the store's disk.
+// voteRecord is a peer's vote in a term (0 for none) and the engine commit that writes it to disk.
 type voteRecord struct {
 	term, vote, commit uint64
 }
 
-// ballotsMax is how many of its latest ballots a peer is remembered for.
+// ballotsMax is the number of recent votes that are remembered per peer.
 const ballotsMax = 16
 
 func watchVotes(v *Observer) {
@@ -29,7 +29,7 @@ func watchVotes(v *Observer) {
 		}
 	})
 	v.Started.On(func(e event.Started) {
-		if v.commits != nil { // what was not durable is gone
+		if v.commits != nil { // votes that were not durable are lost
 			made, _ := v.commits(e.Store)
 			p := v.peer(e.Store, e.Region.GetId())
 			p.votes = slices.DeleteFunc(p.votes, func(b voteRecord) bool { return b.commit > made })
@@ -38,9 +38,9 @@ func watchVotes(v *Observer) {
 	v.Elected.On(v.checkVotes)
 }
 
-// checkVotes checks that the votes for a new leader are durable on a majority: a voter that forgets its vote in a
-// crash could elect another leader in the same term. A voter that is in a later term can't, whether or not its vote
-// was durable, and a store that has lost its disk had it.
+// checkVotes checks that the votes for a new leader are durable on a majority. A voter that loses
+// its vote in a crash could elect a second leader in the same term. A voter that has persisted a
+// later term cannot, so it counts as durable, as does a store that has lost its disk.
 func (v *Observer) checkVotes(e event.Elected) {
 	r, own := v.region(e.Region), uint64(0)
 	for _, b := range v.peer(e.Store, e.Region).votes {

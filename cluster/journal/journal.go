@@ -1,8 +1,8 @@
-// Package journal turns the events of stores and PD into lines that people read: who was
-// elected, how a region is split or merged, which snapshots are sent, what PD wants.
+// Package journal turns the events of stores and PD into human-readable log lines, such as
+// elections, splits, merges, snapshots and PD's operators.
 //
-// A line is an event and what there is to say of it, as words and key=value.
-// Nothing in a cluster depends on it, and a cluster without one spends nothing on it.
+// A line consists of an event name and details, as text or key=value pairs. A cluster's behavior
+// does not depend on the journal, and a cluster without a journal incurs no cost.
 package journal
 
 import (
@@ -12,16 +12,17 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// Journal listens to the nodes of one cluster. One goroutine at a time may tell it events.
+// Journal logs the events of one cluster's nodes. It is not safe for concurrent use.
 type Journal struct {
 	now func() world.Time
 	// log receives each line.
 	log func(nodelog.Line)
 
-	// said is when a state was written last, so that one that comes again and again does not fill the journal.
+	// said records when each state was last logged, to rate-limit repeated states.
 	said map[saying]world.Time
-	// campaigns is the last term in which a peer campaigned: stores tell it more than once. reports is the newest epoch
-	// of each region that was reported to PD.
+	// campaigns holds the last term in which each peer campaigned, because stores publish a
+	// campaign more than once. reports holds the newest epoch of each region that was reported to
+	// PD.
 	campaigns map[peer]uint64
 	reports   map[uint64]epoch
 }
@@ -51,10 +52,12 @@ func (j *Journal) write(node string, region uint64, event, format string, args .
 	j.log(nodelog.Line{At: j.now(), Node: node, Region: region, Event: event, Text: fmt.Sprintf(format, args...)})
 }
 
-// rememberMax bounds what is known of regions, of which a cluster that runs for months has had any number.
+// rememberMax bounds the size of each map, because a long-running cluster sees an unbounded number
+// of regions.
 const rememberMax = 1 << 16
 
-// remember forgets everything else once there is too much: then a line may come twice.
+// remember stores a value in known, clearing the map first if it is full. A line may then be logged
+// twice.
 func remember[K comparable, V any](known map[K]V, key K, value V) {
 	if _, old := known[key]; !old && len(known) == rememberMax {
 		clear(known)
@@ -62,10 +65,10 @@ func remember[K comparable, V any](known map[K]V, key K, value V) {
 	known[key] = value
 }
 
-// stateEvery is how often one state of one region is written at most.
+// stateEvery is the minimum interval between lines for the same state and region.
 const stateEvery = world.Time(1e9)
 
-// state writes that a node has come to a declared state, which says in words what that means.
+// state logs that a node reached a coverage state, with the state's description.
 func (j *Journal) state(node, name, about string, region, other uint64) {
 	key := saying{node, name, region, other}
 	if last, before := j.said[key]; before && j.now() < last+stateEvery {

@@ -14,7 +14,7 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// listen has a journal listen to nodes.
+// listen subscribes a journal to new event buses and returns them.
 func listen(j *Journal) (*event.Bus, *pd.Events) {
 	stores, pds := &event.Bus{}, &pd.Events{}
 	j.Listen(stores, pds, func(world.NodeID) string { return "pd" })
@@ -48,7 +48,8 @@ func TestJournalWritesLines(t *testing.T) {
 	}, lines)
 }
 
-// A state that comes again and again, and reports that say nothing new, do not push out what matters.
+// TestJournalDoesNotRepeatItself checks that repeated states are rate-limited and duplicate reports
+// are dropped.
 func TestJournalDoesNotRepeatItself(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
@@ -78,7 +79,7 @@ func TestJournalTellsProposals(t *testing.T) {
 	require.Equal(t, "split-proposed new=8@k1,9@k2", (*written)[0].Message())
 }
 
-// A node runs for months, and regions come and go.
+// TestJournalForgetsRegions checks that memory stays bounded as regions come and go.
 func TestJournalForgetsRegions(t *testing.T) {
 	t.Parallel()
 	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})

@@ -1,5 +1,5 @@
-// Package ordealkv tries our own store as processes: its stores, and PD beside them. The program is this
-// one, started again as a node.
+// Package ordealkv is the process adapter for Ordeal's own store. It runs stores and PD members as
+// separate processes by re-executing the current binary.
 package ordealkv
 
 import (
@@ -27,9 +27,10 @@ import (
 )
 
 const (
-	// port is where a node usually listens for others, and clientsPort for clients of other programs.
+	// port is a node's default peer port, and clientsPort its default client port.
 	port, clientsPort = 7451, 7401
-	// tick makes for elections of 0.2 s to 0.4 s, and downAfter has stores replaced within a trial.
+	// tick gives an election timeout of 0.2 s to 0.4 s, and downAfter is short enough for stores to
+	// be replaced within a run.
 	tick, downAfter = 20 * time.Millisecond, 10 * time.Second
 )
 
@@ -41,13 +42,13 @@ type adapter struct {
 	remote *cluster.Remote
 	// pdMembers are the nodes of PD.
 	pdMembers []*process.Node
-	// txn says that the cluster takes transactional calls.
+	// txn is true if the cluster serves the transactional API.
 	txn bool
-	// settled says that the cluster was at rest once.
+	// settled is set once the cluster has been quiescent.
 	settled atomic.Bool
 }
 
-// pdMembersOf is how many members PD has beside so many stores.
+// pdMembersOf returns the number of PD members for a cluster with the given number of stores.
 func pdMembersOf(stores int) int {
 	if stores < 3 {
 		return 1
@@ -63,7 +64,7 @@ func (*adapter) Helpers(stores int) (all []process.Helper) {
 	return all
 }
 
-// idOf is the id that the store itself gives a node: PD members count from cluster.PDNode.
+// idOf returns a node's ID within the cluster. PD members are numbered from cluster.PDNode.
 func idOf(n *process.Node) world.NodeID {
 	if n.Role == nemesis.RoleStore {
 		return world.NodeID(n.ID)
@@ -103,7 +104,7 @@ func (a *adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return exec.Command(cmp.Or(n.Settings.Bin, self), append(args, n.Settings.Args...)...), nil
 }
 
-// configFor is the configuration of a cluster with these nodes.
+// configFor returns the configuration of a cluster with the given nodes.
 func configFor(nodes map[world.NodeID]string) cluster.Config {
 	c := cluster.DefaultRealConfig()
 	c.Stores, c.PDs = 0, 0
@@ -123,7 +124,7 @@ func (a *adapter) Reach(nodes []*process.Node, room *harness.Testbed) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.remote != nil {
-		_ = a.remote.Close() // that of the trial before; nothing of it is needed
+		_ = a.remote.Close() // left over from the previous run
 	}
 	listen, by := map[world.NodeID]string{}, map[world.NodeID]*process.Node{}
 	a.pdMembers, a.txn = nil, room.Workload.Transactions
@@ -147,7 +148,7 @@ func (a *adapter) cluster() *cluster.Remote {
 	return a.remote
 }
 
-// opMax is how long a client tries to get an answer.
+// opMax bounds a client operation, including its retries.
 const opMax = 2 * time.Second
 
 // Client implements process.Native.
@@ -165,11 +166,12 @@ func (a *adapter) Client(p world.Proc, _ int) workloads.KV {
 // Isolation implements harness.Isolated.
 func (*adapter) Isolation() txn.Level { return txn.StrongSnapshotIsolation }
 
-// settleMax is how long one look for a cluster at rest takes.
+// settleMax bounds one wait for the cluster to become quiescent.
 const settleMax = 300 * time.Millisecond
 
-// Ready implements process.Ready. A cluster begins at rest, with all its replicas. While clients write it never is, and
-// nodes say themselves whether they do their part.
+// Ready implements process.Ready. At first it waits for the cluster to be quiescent and fully
+// replicated. A cluster is never quiescent while clients write, so later calls use the node's
+// readiness endpoint.
 func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 	if !n.Up() {
 		return errors.New("it does not run")
@@ -178,7 +180,7 @@ func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 		return daemon.NewAsker(nil).Ready(ctx, n.Addr(clientsPort))
 	}
 	if n.ID != 1 {
-		return nil // one look is for all
+		return nil // the check on node 1 covers the whole cluster
 	}
 	if why := a.cluster().WaitQuiescent(settleMax); why != "" {
 		return errors.New(why)

@@ -11,8 +11,8 @@ import (
 	"ordeal/workloads"
 )
 
-// Dial implements process.Adapter. It returns the client that applications import, which reaches the stores as TiKV's
-// clients do: over gRPC, in batches, through system/server.
+// Dial implements process.Adapter. It returns the client that applications import, which connects
+// to the stores as TiKV's clients do: with batched gRPC requests served by system/server.
 func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
@@ -24,7 +24,8 @@ func (a *adapter) Dial(context.Context, *process.Node) (process.Client, error) {
 	return rawClient{c}, err
 }
 
-// outcome translates an error of package client: all but one have no effect.
+// outcome translates an error of package client. Every error except ErrUnknown means that the
+// operation had no effect.
 func outcome(err error) error {
 	if err == nil || errors.Is(err, client.ErrUnknown) {
 		return err
@@ -56,9 +57,9 @@ func (r rawClient) CompareAndSwap(ctx context.Context, key string, old workloads
 	return workloads.Swap{Swapped: swapped, Seen: new(valueOf(seen))}, outcome(err)
 }
 
-func (r rawClient) Close() { _ = r.c.Close() } // it only ends connections
+func (r rawClient) Close() { _ = r.c.Close() } // only closes connections
 
-// txnClient is for a cluster that takes transactions, and refuses raw calls.
+// txnClient is the client for a transactional cluster, which rejects raw requests.
 type txnClient struct{ rawClient }
 
 // Transact implements workloads.Transactions.

@@ -6,7 +6,8 @@ import (
 	"ordeal/world"
 )
 
-// orders are what a nemesis can tell and ask a cluster of ours, beyond what can be done to any process.
+// orders provides the nemesis with the cluster's admin commands and queries, in addition to the
+// faults that apply to any process.
 type orders struct {
 	*cluster.Remote
 	a *adapter

@@ -1,5 +1,5 @@
-// Package servertest runs a cluster with its servers in one process, for tests. Every node has its own port, so that
-// clients can't tell it from a cluster of machines.
+// Package servertest runs a cluster and its servers in one process, for tests. Every node has its
+// own port, so clients cannot distinguish it from a cluster of separate machines.
 package servertest
 
 import (
@@ -17,23 +17,23 @@ import (
 	"ordeal/world"
 )
 
-// Cluster is three stores and one member of PD.
+// Cluster is a running cluster of three stores and one PD member.
 type Cluster struct {
 	*cluster.Real
-	// PDs and Stores are where clients reach them.
+	// PDs and Stores hold the client addresses of the nodes.
 	PDs    []string
 	Stores map[world.NodeID]string
 	lines  []*breakable
 }
 
-// Break closes all connections of clients, whatever is under way on them.
+// Break closes all client connections, including those with requests in flight.
 func (c *Cluster) Break() {
 	for _, l := range c.lines {
 		l.closeAll()
 	}
 }
 
-// breakable is a listener that knows what it has accepted.
+// breakable is a listener that tracks the connections that it has accepted.
 type breakable struct {
 	net.Listener
 	mu    sync.Mutex
@@ -59,16 +59,17 @@ func (b *breakable) closeAll() {
 	b.conns = nil
 }
 
-// readyMax is how long a cluster may take to be at rest, on a machine that has other things to do.
+// readyMax bounds the wait for a cluster to become quiescent on a busy machine.
 const readyMax = 30 * time.Second
 
-// Start starts a cluster that ends with the test. change may change what its servers are configured with; it may be nil.
+// Start starts a cluster that is stopped when the test ends. If change is not nil, it can modify
+// each server's configuration.
 func Start(t testing.TB, change func(*server.Config)) *Cluster {
 	t.Helper()
 	return start(t, cluster.DefaultRealConfig(), change)
 }
 
-// StartTxn is Start for a cluster that takes transactional calls.
+// StartTxn is like Start, for a cluster that serves the transactional API.
 func StartTxn(t testing.TB) *Cluster {
 	t.Helper()
 	cfg := cluster.DefaultRealConfig()

@@ -1,9 +1,10 @@
-// Package simrpc runs packages system/kvclient/multiplex and system/tikvrpc in a simulated world, in
-// place of gRPC and goroutines.
+// Package simrpc runs packages system/kvclient/multiplex and system/tikvrpc in a simulated world,
+// replacing gRPC and goroutines.
 //
-// An App is an application whose clients share one connection to each node, as the goroutines of a program share a
-// client.Client. A connection keeps the order of its messages and loses none, until it breaks. It stands still while its link
-// is cut or its node is paused. The server's end runs in procs on that node, and ends with the node's life.
+// An [App] is an application whose clients share one connection to each node, as the goroutines of
+// a program share a client.Client. A connection delivers its messages in order and without loss
+// until it breaks. It stalls while its link is cut or its node is paused. The server side runs in
+// procs on that node and ends when the node goes down.
 package simrpc
 
 import (
@@ -21,11 +22,12 @@ import (
 	"ordeal/world/sim"
 )
 
-// Faults are those of connections. The zero value has none.
+// Faults configures connection faults. The zero value injects none.
 type Faults struct {
-	// BreakEvery: a connection breaks after one in so many messages.
+	// BreakEvery is the mean number of messages after which a connection breaks. Zero disables
+	// breaks.
 	BreakEvery int
-	// SlowEvery: one in so many messages is read late, by up to SlowMax.
+	// One in SlowEvery messages is delayed by up to SlowMax. Zero disables delays.
 	SlowEvery int
 	SlowMax   time.Duration
 }
@@ -33,10 +35,10 @@ type Faults struct {
 // Config describes an App and its cluster.
 type Config struct {
 	ClusterID uint64
-	// PD tells where the PD members are now.
+	// PD returns the current addresses of the PD members.
 	PD     func() []world.Addr
 	Faults Faults
-	// Healed says that the time of faults is over.
+	// Healed reports whether fault injection has ended.
 	Healed func() bool
 }
 
@@ -46,24 +48,25 @@ type App struct {
 	cfg  Config
 	node world.NodeID
 	rand *rand.Rand
-	// These are by node, and only looked up.
+	// These maps are keyed by node and never iterated.
 	conns      map[world.NodeID]*conn
 	idle       map[world.NodeID][]*worker
 	timestamps map[world.NodeID]*timestamps
 }
 
-// New returns an application without clients.
+// New returns an application on the given node, with no clients yet. The seed determines its
+// latencies and faults.
 func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 	return &App{w: w, cfg: cfg, node: node, rand: rand.New(rand.NewPCG(seed, uint64(node))),
 		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestamps{}}
 }
 
-// strikes draws whether a fault comes that does so once in every so many times.
+// strikes reports whether to inject a fault that occurs with probability 1/every.
 func (a *App) strikes(every int) bool { return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0 }
 
 func (a *App) upTo(d time.Duration) time.Duration { return time.Duration(a.rand.Int64N(int64(d) + 1)) }
 
-// Caller returns the world of a client that runs in p.
+// Caller returns the kvclient.Caller for a client that runs in p.
 func (a *App) Caller(p world.Proc) kvclient.Caller { return &caller{kvclient.ProcCaller(p), a} }
 
 // caller sends the calls of one client over the connections of its App.
@@ -72,7 +75,7 @@ type caller struct {
 	app *App
 }
 
-// connect returns the connection to a node, and what is left of timeout.
+// connect returns the connection to a node, and the remainder of timeout.
 func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Duration, error) {
 	if a.conns[to] == nil {
 		took := min(a.latency()+a.latency(), timeout)
@@ -84,18 +87,18 @@ func (a *App) connect(to world.NodeID, timeout time.Duration) (*conn, time.Durat
 			return nil, 0, fmt.Errorf("%w: no connection after %v", world.ErrRefused, took)
 		}
 	}
-	if a.conns[to] == nil { // or another client was faster
+	if a.conns[to] == nil { // another client may have connected meanwhile
 		a.conns[to] = newConn(a, to)
 	}
 	return a.conns[to], timeout, nil
 }
 
-// pending is a call whose client waits.
+// pending is a call that a client is waiting for.
 type pending struct {
 	w    *sim.World
 	proc world.Proc
 	done bool
-	// batched is the answer to a call on the stream.
+	// batched is the response to a call on the batch stream.
 	batched proto.Message
 	err     error
 }
@@ -144,7 +147,7 @@ func (c *caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	return multiplex.Result(call, p.batched), p.err
 }
 
-// must panics if a message that sound code has written can't be read.
+// must panics on an error that only a bug can cause, such as a message that cannot be decoded.
 func must(err error) {
 	if err != nil {
 		panic(fmt.Sprintf("simrpc: %v", err))

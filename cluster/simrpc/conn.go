@@ -16,28 +16,28 @@ import (
 	"ordeal/world"
 )
 
-// conn is a connection with both of its ends. It has one stream, and calls of their own.
+// conn models both ends of a connection, which carries one batch stream and unary calls.
 type conn struct {
 	app      *App
 	node     world.NodeID
 	up, down pipe
 
-	// The client's end.
+	// Client side.
 	calls multiplex.Calls
 	alone []*pending
 
-	// The server's end, in one life of its node.
+	// Server side, tied to one incarnation of the node.
 	life    uint64
 	ctx     context.Context
 	cancel  context.CancelFunc
 	store   tikvrpc.Store
 	encoder tikvrpc.Encoder
 	answers []tikvrpc.Answer
-	// open counts the calls of the stream that were started and whose answers are not sent.
+	// open counts the stream's calls that have started but whose responses have not been sent.
 	open int
-	// stopping says that no more calls are started.
+	// stopping is true once the server no longer starts new calls.
 	stopping bool
-	// pdLeader is the member of PD that is asked first.
+	// pdLeader is the PD member to try first.
 	pdLeader world.NodeID
 }
 
@@ -87,7 +87,7 @@ func (c *conn) sendAnswers() {
 	}
 }
 
-// invoke makes a call of its own, which serve executes at the server's end.
+// invoke makes a unary call, which serve executes on the server side.
 func (c *conn) invoke(call, answer proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
 	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
 	var reply []byte
@@ -123,7 +123,7 @@ func (c *conn) toClient(read func()) {
 	}
 }
 
-// serves says whether the server's end is there.
+// serves reports whether the server side is still alive.
 func (c *conn) serves() bool {
 	if c.app.w.Life(c.node) != c.life {
 		c.endServer(errBroken)
@@ -131,7 +131,8 @@ func (c *conn) serves() bool {
 	return c.ctx.Err() == nil
 }
 
-// mayBreak ends the connection at one end. What is on its way to the other end arrives all the same.
+// mayBreak randomly closes one end of the connection. Messages already in flight to the other end
+// are still delivered.
 func (c *conn) mayBreak() {
 	if !c.app.strikes(c.app.cfg.Faults.BreakEvery) {
 		return
@@ -141,7 +142,7 @@ func (c *conn) mayBreak() {
 		c.endClient(errBroken)
 	case 1:
 		c.endServer(errBroken)
-	default: // as a server that is stopped, which answers the calls that it has started
+	default: // graceful stop: the server completes the calls that it has started
 		c.stopping = true
 		c.down.notify()
 	}

@@ -14,10 +14,11 @@ import (
 	"ordeal/world"
 )
 
-// host is the tikvrpc.Host of the server's end of a connection.
+// host implements tikvrpc.Host for the server side of a connection.
 type host struct{ *conn }
 
-// worker is a proc that stands for one goroutine after the other. There are as many as have run at one time.
+// worker is a pooled proc that runs jobs in place of goroutines. The pool grows to the peak
+// concurrency.
 type worker struct {
 	proc world.Proc
 	job  func()

@@ -7,19 +7,22 @@ import (
 )
 
 const (
-	// A message takes from latencyMin to latencyMax, as in sim.DefaultNet.
+	// A message takes between latencyMin and latencyMax, as in sim.DefaultNet.
 	latencyMin, latencyMax = 200 * time.Microsecond, time.Millisecond
-	// lingerMax is how long a sender may take to wake up. What comes meanwhile shares its message.
+	// lingerMax bounds the delay before a sender wakes up. Calls that arrive in the meantime are
+	// batched into one message.
 	lingerMax = 400 * time.Microsecond
-	// windowMax is how many messages may be unread before the sender of a stream waits.
+	// windowMax is the number of unread messages at which the sender of a stream blocks.
 	windowMax = 2
-	// resendEvery is how often a message tries to pass a cut, and silenceMax for how long.
+	// resendEvery is the retransmission interval while a link is cut, and silenceMax is the time
+	// after which the connection fails.
 	resendEvery, silenceMax = 40 * time.Millisecond, 3 * time.Second
 )
 
 func (a *App) latency() time.Duration { return latencyMin + a.upTo(latencyMax-latencyMin) }
 
-// reaches says whether messages pass between the application and a node. TCP needs both directions.
+// reaches reports whether messages can pass between the application and node n. TCP needs both
+// directions.
 func (a *App) reaches(n world.NodeID) bool {
 	return a.w.Delivers(a.node, n) && a.w.Delivers(n, a.node) && !a.w.Paused(n)
 }
@@ -28,7 +31,8 @@ func (a *App) reaches(n world.NodeID) bool {
 type pipe struct {
 	conn   *conn
 	unread []message
-	// fill sends what the stream has to send. wanted says that there is something, planned that fill is about to be called.
+	// fill sends the stream's pending data. wanted is true if there is such data, and planned if a
+	// call of fill is scheduled.
 	fill            func()
 	wanted, planned bool
 }
@@ -38,7 +42,7 @@ type message struct {
 	read func()
 }
 
-// notify has fill called soon, or when the reader has made room.
+// notify schedules a call of fill, or defers it until the window has space.
 func (p *pipe) notify() {
 	if p.wanted = true; p.planned || len(p.unread) >= windowMax {
 		return
@@ -50,7 +54,7 @@ func (p *pipe) notify() {
 	})
 }
 
-// send has read called at the other end, after all that was sent before.
+// send schedules read to run at the other end, after all earlier messages.
 func (p *pipe) send(read func()) {
 	a := p.conn.app
 	takes := a.latency()
@@ -62,7 +66,7 @@ func (p *pipe) send(read func()) {
 	}
 }
 
-// deliver has the first message read. It is planned whenever there is one.
+// deliver delivers the first unread message. A call is scheduled whenever the pipe is not empty.
 func (p *pipe) deliver() {
 	c, w, first := p.conn, p.conn.app.w, p.unread[0]
 	if !c.app.reaches(c.node) {

@@ -11,16 +11,17 @@ import (
 	"ordeal/world"
 )
 
-// roundMax is how long one request for timestamps may take, as in package client.
+// roundMax bounds one timestamp request, as in package client.
 const roundMax = 2 * time.Second
 
-// timestamps asks one member of PD, in one round after the other.
+// timestamps batches the timestamp requests to one PD member into sequential rounds.
 type timestamps struct {
 	multiplex.Timestamps[[]*pending]
 	asking bool
 }
 
-// CallPD takes timestamps over the application's connections. Other calls go to the members directly.
+// CallPD sends timestamp requests over the application's connections, and other requests directly
+// to the member.
 func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
 	if req.GetTso() == nil {
 		return c.Caller.CallPD(to, req, timeout)
@@ -58,7 +59,7 @@ func (a *App) askRounds(member world.NodeID, t *timestamps) {
 	}
 }
 
-// serveTso passes a call on to the member that leads.
+// serveTso forwards a timestamp request to the PD leader.
 func (c *conn) serveTso(call proto.Message, then func(proto.Message, error)) {
 	c.app.spawn(c.node, func() {
 		resp, err := c.askLeader(c.ctx, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: call.(*pdpb.TsoRequest)}})

@@ -7,12 +7,13 @@ import (
 	"ordeal/nemesis"
 )
 
-// awaited are the states that random faults wait for, and the faults that can cause them: states with something under
-// way that a fault may break. Schedules written by hand may name any declared state. A state that is listed twice is
-// drawn twice as often.
+// awaited lists the coverage states that random conditional faults wait for, with the fault
+// families that can cause them. In each state, an operation is in progress that a fault may break.
+// Handwritten schedules may name any declared state. A state that is listed twice is chosen twice
+// as often.
 //
-// PD reserves ids and timestamps all the time, so a fault that waits for pd-promised always strikes, and at a moment
-// that counts.
+// PD reserves IDs and timestamps constantly, so a fault that waits for pd-promised always triggers,
+// and at a critical moment.
 var awaited = append(slices.Repeat([]nemesis.Awaited{{State: "pd-promised"}}, 8), []nemesis.Awaited{
 	{State: "merging", By: "merge"},
 	{State: "merging", By: "merge"},
@@ -50,7 +51,7 @@ var awaited = append(slices.Repeat([]nemesis.Awaited{{State: "pd-promised"}}, 8)
 	{State: "pd-operator-cancelled", By: "pd-operator-burst"},
 }...)
 
-// checkConditions rejects conditions of a hand-written schedule that can never come true.
+// checkConditions rejects a handwritten schedule with a condition that can never hold.
 func (r *run) checkConditions() error {
 	for _, e := range r.Schedule {
 		w, ok := e.Fault.(nemesis.When)

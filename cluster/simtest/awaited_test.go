@@ -11,8 +11,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// TestAwaitedStatesAreDeclared: the states that random faults wait for are declared, and so are the faults that cause
-// them.
+// TestAwaitedStatesAreDeclared checks that the states and fault families in awaited exist.
 func TestAwaitedStatesAreDeclared(t *testing.T) {
 	t.Parallel()
 	for _, a := range awaited {

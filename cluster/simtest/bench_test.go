@@ -11,8 +11,9 @@ import (
 	"ordeal/nemesis"
 )
 
-// The benchmarks give the two speeds of a simulation, on one core: judged client operations a second under load with
-// all nemeses, and virtual seconds a second when clients are idle. Run them with -cpu=1; ns/op means nothing here.
+// The benchmarks measure the speed of a simulation on one core: checked client operations per
+// second under load with all faults, and virtual seconds per second with idle clients. Run them
+// with -cpu=1, and ignore ns/op.
 //
 //	go test ./cluster/simtest -run='^$' -bench=. -cpu=1
 

@@ -12,17 +12,19 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-// Bug is a planted bug: a real mistake for the harness to find. All of it is in bugs/NAME.txt: the fields below, and
-// the change of the code in the format that package failpoint describes.
+// Bug is a planted bug: a realistic defect for the harness to find. The file bugs/NAME.txt holds
+// the fields below and the code change, in the format that package failpoint describes.
 type Bug struct {
 	Name string
-	// Wrong says in one line what is wrong, Symptom how that usually shows.
+	// Wrong describes the defect in one line, and Symptom how it usually manifests.
 	Wrong, Symptom string
-	// Workload and Nemesis are flags with which a few seeds find it; the defaults find it with more.
+	// Workload and Nemesis are flag values that find the bug within a few seeds. The defaults need
+	// more seeds.
 	Workload, Nemesis string
-	// Origin names public reports of such a bug, as owner/repository#number or by address; "" if none is known.
+	// Origin lists public reports of similar bugs, as owner/repository#number or as URLs. It is ""
+	// if none is known.
 	Origin string
-	// Files are those that it changes, from the module's root.
+	// Files lists the files that the bug changes, relative to the module root.
 	Files []string
 }
 
@@ -33,7 +35,7 @@ var bugFiles embed.FS
 func Bugs() (all []Bug) {
 	entries, err := bugFiles.ReadDir("bugs")
 	if err != nil {
-		panic(err) // the folder is part of the program
+		panic(err) // the directory is embedded
 	}
 	for _, e := range entries {
 		text, err := bugFiles.ReadFile(path.Join("bugs", e.Name()))
@@ -45,7 +47,7 @@ func Bugs() (all []Bug) {
 	return all
 }
 
-// parseBug reads what a bug's file says of it. The worker's build checks the rest.
+// parseBug parses the header and file names of a bug file. The worker's build validates the rest.
 func parseBug(name, text string) Bug {
 	b := Bug{Name: name}
 	fields := map[string]*string{
@@ -63,7 +65,7 @@ func parseBug(name, text string) Bug {
 	return b
 }
 
-// enableBug switches the planted bug on; it must have been compiled in.
+// enableBug enables the planted bug, which must have been compiled in.
 func (r *run) enableBug() error {
 	if r.cfg.Bug == "" {
 		return nil
@@ -80,9 +82,9 @@ func (r *run) enableBug() error {
 	return nil
 }
 
-// disableBug switches it off again for the next run of the process.
+// disableBug disables the planted bug, so that it does not affect the next run in this process.
 func (r *run) disableBug() {
 	for _, point := range failpoint.OfBug(r.cfg.Bug, gofail.List()) {
-		_ = gofail.Disable(point) // it says only that the point was off
+		_ = gofail.Disable(point) // fails only if it is already disabled
 	}
 }

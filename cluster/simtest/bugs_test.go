@@ -17,8 +17,8 @@ import (
 
 var rewrite = flag.Bool("rewrite", false, "write the table of planted bugs in docs/bugs.md anew")
 
-// TestEveryBugIsDescribed: each planted bug says what is wrong and which flags find it, and the code has the places
-// that it changes. Whether a bug compiles, the worker's build shows.
+// TestEveryBugIsDescribed checks that each planted bug has a description and valid flags, and that
+// its patch applies. The worker's build checks that it compiles.
 func TestEveryBugIsDescribed(t *testing.T) {
 	t.Parallel()
 	root, err := failpoint.ModuleRoot(".")
@@ -35,7 +35,7 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	}
 }
 
-// TestBugsPage: the table of docs/bugs.md has what the files of the planted bugs say.
+// TestBugsPage checks that the table in docs/bugs.md matches the files of the planted bugs.
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
 	const page, head = "../../docs/bugs.md", "| bug | changes | wrong | workload: faults | known from |\n|-|-|-|-|-|\n"
@@ -60,7 +60,8 @@ func TestBugsPage(t *testing.T) {
 
 var issueRef = regexp.MustCompile(`([\w.-]+/([\w.-]+))#(\d+)`)
 
-// links makes links of reports such as etcd-io/etcd#741. GitHub leads to pull requests from there as well.
+// links converts references such as etcd-io/etcd#741 to Markdown links. GitHub redirects them to
+// pull requests as needed.
 func links(origin string) string {
 	return issueRef.ReplaceAllString(origin, "[$2#$3](https://github.com/$1/issues/$3)")
 }

@@ -15,19 +15,21 @@ import (
 	"ordeal/world"
 )
 
-// Regions of runs hold kilobytes, and some bounds are no knobs: the bytes hashed in a tick, a page of a scan, a segment of the
-// WAL, the MiB by which PD weighs regions. So some runs end by filling regions beyond these, and have the cluster hash, move,
-// split and recover them.
+// The regions of a run hold only kilobytes, but some limits cannot be scaled down by knobs: the
+// bytes hashed per tick, the scan page size, the WAL segment size, and the MiB unit in which PD
+// weighs regions. Some runs therefore end by filling regions beyond these limits, and make the
+// cluster hash, move, split and recover them.
 
 var checkBulk = phaseCheck("a region of several MiB loses data or does not serve",
 	"A region of several MiB returns what was written, also after it was compared, moved, split and recovered.")
 
 const bulkValueBytes = 192 << 10
 
-// bulkValues is how many values each of some regions gets: more than 4 MiB for one, more than 2 MiB for the others.
+// bulkValues is the number of values written to each region: over 4 MiB to the first, and over 2
+// MiB to the others.
 var bulkValues = []int{24, 12, 12}
 
-// bulkFaults strike one after the other, at the largest region first.
+// bulkFaults is the fault schedule for the largest region.
 const bulkFaults = `
 +0.000s replace region(%[1]d) 0->0
 +0.200s for 0.200s kill leader(%[1]d)
@@ -56,7 +58,7 @@ func (r *run) fillRegions(rng *rand.Rand) {
 	)
 }
 
-// eachPair does something with each pair, until it succeeds or gets a wrong answer.
+// eachPair calls do for each pair, retrying until it succeeds or gets an incorrect result.
 func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *checker.KV) error) {
 	r.do("bulk", settleMax+drainMax, func(p world.Proc) {
 		kv, end := r.cluster.KV(p, kvclient.Leader), p.Now().Add(settleMax)
@@ -70,7 +72,7 @@ func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *c
 	})
 }
 
-// writesBulk gives a pair a new value, as each write must have, and writes it.
+// writesBulk assigns a new unique value to p and writes it.
 func (r *run) writesBulk(kv workloads.KV, p *checker.KV) error {
 	word := fmt.Sprintf("%20d", r.w.Now())
 	p.Value = strings.Repeat(word, bulkValueBytes/len(word))
@@ -82,7 +84,7 @@ func readsBack(kv workloads.KV, p *checker.KV) error {
 	return mustBe(err, got == workloads.Some(p.Value), "got %d bytes: %.40q", len(got.Value), got.Value)
 }
 
-// scansOf scans pairs in both directions.
+// scansOf returns a function that verifies pairs by scanning in both directions.
 func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	return func(kv workloads.KV, from *checker.KV) error {
 		ranges, ok := kv.(workloads.Ranges)
@@ -99,10 +101,10 @@ func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 	}
 }
 
-// compareHashes has the replicas of a region compare their hashes, and gives them time for it.
+// compareHashes starts a consistency check of a region and waits for it to run.
 func (r *run) compareHashes(region uint64) {
 	r.do("bulk", harness.RecoverMax, func(p world.Proc) {
-		_ = r.cluster.Check(p, region) // PD may be moving the region: then it is not compared
+		_ = r.cluster.Check(p, region) // skipped if PD is moving the region
 		p.Sleep(r.knobs.elections(1))
 	})
 }
@@ -110,7 +112,7 @@ func (r *run) compareHashes(region uint64) {
 func (r *run) strikeBulk(region int) {
 	faults, err := nemesis.ParseSchedule(fmt.Sprintf(bulkFaults, region))
 	if err != nil {
-		panic(err) // it is a constant
+		panic(err) // the schedule is a constant
 	}
 	r.do("bulk", drainMax, func(p world.Proc) { nemesis.Run(p, r.cluster, faults, drainMax, nil) })
 }

@@ -8,15 +8,16 @@ import (
 	"ordeal/workloads"
 )
 
-// check is a property that a phase of a run checks, beside the history and the invariants. It is declared in the file of
-// its phase.
+// check is a property that a phase of a run verifies, in addition to the history and the
+// invariants. Each check is declared in the file of its phase.
 type check struct {
 	checker.Property
-	// counter is the check whose count it shares: itself, or one that is checked at the same moments.
+	// counter is the check whose count this one reports: itself, or another that is evaluated at
+	// the same time.
 	counter *check
 }
 
-// checks are all of them, in the order of their files.
+// checks lists all declared checks, in file order.
 var checks []*check
 
 // phaseCheck declares a check. title names a violation, and text states the guarantee.
@@ -26,13 +27,14 @@ func phaseCheck(title, text string) *check {
 	return c
 }
 
-// countedAs says that c is checked whenever other is.
+// countedAs declares that c is evaluated whenever other is, and returns c.
 func (c *check) countedAs(other *check) *check {
 	c.counter = other
 	return c
 }
 
-// finding is a violation that is reported later, or by somebody else. Its zero value is none.
+// finding is a violation that is returned for the caller to report. The zero value means no
+// violation.
 type finding struct {
 	check *check
 	why   string
@@ -42,13 +44,14 @@ func (c *check) found(format string, args ...any) finding {
 	return finding{c, fmt.Sprintf(format, args...)}
 }
 
-// violate fails the run by a check.
+// violate fails the run with a violation of c.
 func (r *run) violate(c *check, format string, args ...any) { r.Violate(c.Property, format, args...) }
 
-// countChecks counts things that a phase has checked.
+// countChecks counts n evaluations of c.
 func (r *run) countChecks(c *check, n int) { r.checkCounts[c] += uint64(n) }
 
-// listChecks lists what was checked beside the history, with how often there was something to check.
+// listChecks returns all checks other than that of the history, with the number of times that each
+// was evaluated.
 func (r *run) listChecks() []checker.CheckCount {
 	all := append(r.watch.inv.CheckCounts(), r.logOrderCount)
 	r.checkCounts[checkSafeOperators] = uint64(r.watch.placement.operators)

@@ -5,8 +5,8 @@ import "ordeal/system/kvclient"
 var checkAttempts = phaseCheck("a client retries without backoff",
 	"An operation makes no more attempts than its backoff allows.")
 
-// countTries checks that an operation of a client has not taken more attempts than the client's waits between them leave
-// room for. One report is enough.
+// countTries checks that a client operation made no more attempts than its backoff allows. Only the
+// first violation is reported.
 func (r *run) countTries(t kvclient.OpStats) {
 	r.countChecks(checkAttempts, 1)
 	if limit := r.knobs.Client.TriesMax(t.Parts, t.Took); t.Attempts > limit && !r.tooManyAttempts {

@@ -22,42 +22,44 @@ var (
 		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkAnswers)
 )
 
-// Workloads behave like applications: they rarely read an absent key among others, expect an empty value, or delete
-// what is not there. So in the healed cluster a single client does all of that on keys of its own, and each answer
-// must be what a map would return.
+// Workloads behave like applications: they rarely read an absent key in a batch, expect an empty
+// value, or delete an absent key. After healing, a single client therefore does all of these on its
+// own keys, and each result must match that of a map.
 
 const (
-	// comparedRegions is the number of regions for each prober, comparedSteps the number of operations in each
-	// region.
+	// comparedRegions is the number of regions per prober, and comparedSteps the number of
+	// operations per region.
 	comparedRegions, comparedSteps = 3, 24
-	// emptyValueOdds: one value in so many is empty.
+	// One in emptyValueOdds values is empty.
 	emptyValueOdds = 4
 )
 
-// comparedKeys are the suffixes of the keys. Some are prefixes of others: a scan that continues behind one key must
-// not skip the next.
+// comparedKeys are the key suffixes. Some are prefixes of others, to check that a scan that resumes
+// after one key does not skip the next.
 var comparedKeys = []string{"a", "a\x00", "a\x00b", "b", "b\xff"}
 
 // mapComparison is a client with the expected content of its keys in one region.
 type mapComparison struct {
 	cl  *kvclient.Client
 	rng *rand.Rand
-	// base is the prefix of the keys, tag that of the values, n the number of values so far.
+	// base is the key prefix, tag is the value prefix, and n counts the generated values.
 	base, tag string
 	n         int
 	has       map[string]string
 }
 
-// compareMax bounds the comparison of one prober: operations of unknown outcome are repeated.
+// compareMax bounds one prober's comparison, including retries of operations with an unknown
+// outcome.
 const compareMax = 30 * time.Second
 
-// compareWithMap returns what went wrong, "" for nothing.
+// compareWithMap runs random operations and compares their results with a map. It returns the first
+// mismatch, if any.
 func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region) finding {
 	deadline := p.Now().Add(compareMax)
 	for _, r := range regions[:min(len(regions), comparedRegions)] {
 		d := &mapComparison{cl: cl, rng: p.Rand(), base: string(r.Start) + "\x00", has: map[string]string{}}
 		d.tag = fmt.Sprintf("drill of region %d at %d, ", r.ID,
-			p.Now()) // written to disks: another text is another trace
+			p.Now()) // written to disk, so this text is part of the trace hash
 		if len(r.End) > 0 && d.base+"~" >= string(r.End) {
 			continue
 		}
@@ -78,8 +80,9 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 	return finding{}
 }
 
-// untilAnswered repeats an operation until it gets a response. After an error the content of the
-// keys is unknown, so they are deleted first; operations need not keep d.has correct in that case.
+// untilAnswered retries an operation until it gets a response. After an error the keys' contents
+// are unknown, so it deletes them before retrying. Operations need not keep d.has accurate when
+// they fail.
 func (d *mapComparison) untilAnswered(p world.Proc, do func() error, deadline world.Time) error {
 	err := do()
 	for err != nil && !errors.As(err, new(*wrongAnswer)) && p.Now() < deadline {
@@ -100,7 +103,7 @@ func (d *mapComparison) reset() error {
 
 func (d *mapComparison) key() string { return d.base + comparedKeys[d.rng.IntN(len(comparedKeys))] }
 
-// value is a new unique value, or the empty one.
+// value returns a new unique value, or occasionally the empty value.
 func (d *mapComparison) value() string {
 	if d.rng.IntN(emptyValueOdds) == 0 {
 		return ""
@@ -130,7 +133,8 @@ func (d *mapComparison) remove() error {
 	return err
 }
 
-// swap expects the current value, absence, an empty value, or one that was never written.
+// swap runs a compare-and-swap that expects the current value, absence, an empty value, or a value
+// that was never written.
 func (d *mapComparison) swap() error {
 	k, v := d.key(), d.value()
 	was, there := d.has[k]

@@ -1,9 +1,9 @@
-// Package simtest is this repository's store as a harness.System: a simulated cluster whose knobs
-// are generated from the seed, with invariants that are checked during the run, and with phases
-// that check more after the faults have healed.
+// Package simtest implements harness.System for Ordeal's store. It runs a simulated cluster whose
+// knobs are generated from the seed, checks invariants during the run, and runs further checks in
+// phases after the faults have healed.
 //
-// A run uses one goroutine, and the same configuration in the same binary gives the same trace.
-// Package runner spreads runs over worker processes.
+// A run uses one goroutine, and the same configuration in the same binary produces the same trace.
+// Package runner distributes runs across worker processes.
 package simtest
 
 import (
@@ -40,28 +40,29 @@ type Config struct {
 	Join int
 	// Bug is the planted bug to enable, "" for none.
 	Bug string
-	// Defaults lists the groups of knobs, of KnobGroups, that get their simplest values. If it
-	// contains "drawn", the seed gives some other knobs their production values.
+	// Defaults lists the groups of knobs, from KnobGroups, that get their simplest values. If it
+	// contains "drawn", the seed also gives some other knobs their production values.
 	Defaults []string
-	// Checker checks the history; "" is checker.Auto.
+	// Checker selects the history checker. The empty value means checker.Auto.
 	Checker checker.Engine
 }
 
-// Bounds of the options. A simulated cluster lives in one process, which limits memory and time.
+// These are the upper bounds of the options. A simulated cluster runs in one process, which limits
+// its memory and speed.
 const (
 	StoresMax   = 25
 	ReplicasMax = 7
 	ClientsMax  = 256
 )
 
-// CheckerUsage describes the flag that chooses the checker.
+// CheckerUsage is the help text of the -checker flag.
 const CheckerUsage = "`name` of the linearizability checker: auto (fast, then frontier where that cannot decide), " +
 	"porcupine, frontier or fast"
 
 // Special values of options.
 const (
 	noNames = "none"
-	// drawnValue leaves the choice to the seed.
+	// drawnValue means that the value is generated from the seed.
 	drawnValue = "drawn"
 )
 
@@ -170,7 +171,8 @@ func (c *Config) setBug(name string) error {
 	return fmt.Errorf("unknown bug %q: -bug=list prints the names", name)
 }
 
-// Passes shrink the store's own options: random knobs, regions, and spare stores.
+// Passes are the shrinking passes for the store's own options: random knobs, regions, and spare
+// stores.
 var Passes = []shrink.Pass[harness.Config]{
 	pass(func(c Config) int { return len(c.drawnGroups()) }, func(c Config, n int) (all []Config) {
 		for groups := range slices.Chunk(c.drawnGroups(), n) {
@@ -183,8 +185,8 @@ var Passes = []shrink.Pass[harness.Config]{
 	pass(func(c Config) int { return c.Stores - c.Replicas - c.Join }, func(c Config, n int) []Config { c.Stores -= n; return []Config{c} }),
 }
 
-// pass converts a shrinking pass over Config. It ignores errors of Decode, since the configuration
-// has been run.
+// pass adapts a shrinking pass over Config to harness.Config. It ignores Decode errors, because the
+// configuration has already been run.
 func pass(parts func(Config) int, smaller func(Config, int) []Config) shrink.Pass[harness.Config] {
 	return shrink.Pass[harness.Config]{
 		Parts: func(h harness.Config) int {

@@ -8,14 +8,16 @@ import (
 	"time"
 )
 
-// A store can give right answers at a cost that no operator would accept. So a run measures costs that healthy behaviour
-// bounds. The bounds are not guessed: `ordeal run -costs=cluster/simtest/costs.txt` makes them from many runs of sound code.
+// A store can return correct results at a cost that no operator would accept, so each run also
+// measures costs that are bounded in a healthy system. The bounds are empirical: `ordeal run
+// -costs=cluster/simtest/costs.txt` derives them from many runs of correct code.
 
-// Cost is something that a run measures.
+// Cost is a resource or latency metric that a run measures.
 type Cost struct {
-	// Name is its key in a summary, Unit what is counted.
+	// Name is the cost's key in a summary, and Unit describes the measurement.
 	Name, Unit string
-	// Margin is how many times the highest value of sound runs, or 1 if that is more, a run may have.
+	// Margin is the factor between the bound and the highest value seen in correct runs. Values
+	// below 1 count as 1.
 	Margin float64
 	check  *check
 }
@@ -59,7 +61,7 @@ var (
 		"PD keeps scheduling what can't be done")
 )
 
-// Costs are all of them.
+// Costs lists all costs.
 var Costs []*Cost
 
 func cost(name, unit string, margin float64, title string) *Cost {
@@ -71,7 +73,7 @@ func cost(name, unit string, margin float64, title string) *Cost {
 //go:embed costs.txt
 var costsText string
 
-// costBounds are those of costs.txt, whose lines begin with a name and a bound.
+// costBounds holds the bounds from costs.txt, each line of which begins with a name and a bound.
 var costBounds = func() map[string]float64 {
 	bounds := map[string]float64{}
 	for line := range strings.Lines(costsText) {
@@ -83,23 +85,25 @@ var costBounds = func() map[string]float64 {
 	return bounds
 }()
 
-// The bounds hold for runs like those that made them, or smaller ones. Larger runs only record their costs.
+// The bounds apply to runs no larger than those that they were derived from. Larger runs only
+// record their costs.
 const (
 	boundedRegions, boundedClients = 4, 8
 	boundedDuration                = 10 * time.Second
 )
 
-// Bounded says whether the costs of such a run are judged.
+// Bounded reports whether the cost bounds apply to a run with this configuration.
 func (c Config) Bounded() bool {
 	return c.Regions <= boundedRegions && c.Clients <= boundedClients && c.Duration <= boundedDuration && c.Join == 0 &&
 		c.Stores <= drawnStoresMax && c.Replicas >= usualReplicas && c.Replicas <= usualStores
 }
 
-// measured records a cost, and fails the run if it is beyond its bound. of says what has cost so much.
+// measured records a cost and fails the run if it exceeds its bound. The of argument names the
+// subject of the measurement.
 func (r *run) measured(c *Cost, value float64, of string) {
 	r.costs[c.Name] = math.Round(value*100) / 100
 	bound, known := costBounds[c.Name]
-	if !known || !r.cfg.Bounded() || r.violated() { // what is broken may cost anything
+	if !known || !r.cfg.Bounded() || r.violated() { // costs are meaningless after a violation
 		return
 	}
 	if r.countChecks(c.check, 1); value > bound {

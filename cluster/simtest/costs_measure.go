@@ -12,20 +12,23 @@ import (
 	"ordeal/world"
 )
 
-// recovery counts what a cluster does from the end of its faults until it is at rest.
+// recovery measures a cluster's activity from the end of the faults until it is quiescent.
 type recovery struct {
-	// wait is how long clients took to end their operations, and the slowest step of the probe. served is when that ended.
+	// wait is the time that clients took to finish their operations, plus the slowest step of the
+	// probe. served is when the probe ended.
 	wait   time.Duration
 	served world.Time
-	// hasData are the peers that have data; snapshots counts those that such a peer applied.
+	// hasData marks the initialized peers, and snapshots counts the snapshots that such peers
+	// applied.
 	hasData   map[peerHere]bool
 	snapshots tally[peerHere]
-	// reversals counts splits and merges by their key; seen are the versions of regions that were counted.
+	// reversals counts splits and merges by boundary key. seen holds the region versions that were
+	// already counted.
 	reversals tally[string]
 	seen      map[[2]uint64]bool
 }
 
-// tally counts things, and knows the first that came to the highest count.
+// tally counts occurrences by key, and tracks the first key to reach the highest count.
 type tally[K comparable] struct {
 	counts map[K]int
 	top    K
@@ -41,7 +44,7 @@ func (t *tally[K]) add(k K) {
 	}
 }
 
-// watchRecovery begins to count. All faults have ended.
+// watchRecovery starts measuring recovery. All faults must have ended.
 func (r *run) watchRecovery() *recovery {
 	c, bus := &recovery{hasData: map[peerHere]bool{}, seen: map[[2]uint64]bool{}}, r.watch.stores
 	for _, p := range r.cluster.Peers(nil) {
@@ -55,7 +58,7 @@ func (r *run) watchRecovery() *recovery {
 		}
 		c.hasData[p] = true
 	})
-	first := func(region, version uint64) bool { // each replica applies it
+	first := func(region, version uint64) bool { // every replica reports the same change
 		seen := c.seen[[2]uint64{region, version}]
 		c.seen[[2]uint64{region, version}] = true
 		return !seen
@@ -79,7 +82,7 @@ func (r *run) watchRecovery() *recovery {
 	return c
 }
 
-// measureRecovery records what it has cost. The cluster is at rest.
+// measureRecovery records the costs of recovery. The cluster must be quiescent.
 func (r *run) measureRecovery(c *recovery) {
 	r.measured(costReversals, float64(c.reversals.most), fmt.Sprintf("key %q", c.reversals.top))
 	r.measured(costSnapshots, float64(c.snapshots.most), fmt.Sprintf("region %d on store %d", c.snapshots.top.region, c.snapshots.top.store))
@@ -88,13 +91,15 @@ func (r *run) measureRecovery(c *recovery) {
 }
 
 const (
-	// measuredWrites of measuredBytes each are large enough to outweigh heartbeats and headers.
+	// The measuredWrites writes of measuredBytes each are large enough to outweigh heartbeats and
+	// headers.
 	measuredWrites, measuredBytes = 7, 32 << 10
-	// diskSlack is what a disk may use without any data: Raft logs, and segments of the WAL that are not flushed.
+	// diskSlack is the space that a disk may use without any data, for Raft logs and unflushed WAL
+	// segments.
 	diskSlack = 512 << 10
 )
 
-// measureDisks records what the disk uses that uses most for its data.
+// measureDisks records the highest space amplification of any disk.
 func (r *run) measureDisks(c *Cost) {
 	most, whose := 0.0, ""
 	for _, d := range r.cluster.Disks() {
@@ -105,7 +110,8 @@ func (r *run) measureDisks(c *Cost) {
 	r.measured(c, most, whose)
 }
 
-// measureWrites records what the disks use, and what writes to a healthy cluster cost.
+// measureWrites records the disk usage, and the write and network amplification of a healthy
+// cluster.
 func (r *run) measureWrites() {
 	regions, disks := r.cluster.Regions(), r.cluster.Disks()
 	if len(regions) == 0 {

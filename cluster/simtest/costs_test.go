@@ -36,7 +36,8 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 
 func TestRegionsOfSeveralMiB(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 9, Duration: 200 * time.Millisecond, Stores: 4, Replicas: 3, Regions: 3,
-		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{drawnValue}}) // seed 9 has all production values
+		// seed 9 has all production values
+		Clients: 2, Nemesis: []string{"split"}, Defaults: []string{drawnValue}})
 	r.bulk = true
 	t.Cleanup(func() { require.NoError(t, r.Close()) })
 	require.NoError(t, r.Prepare())
@@ -55,7 +56,7 @@ func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	require.Less(t, r.w.Now().Sub(r.seen), 2*consequencesWithin)
 }
 
-// TestShortages has as many stores as replicas, so that PD has none to spare.
+// TestShortages runs each shortage with as many stores as replicas, so that PD has no spare store.
 func TestShortages(t *testing.T) {
 	for _, s := range shortages {
 		r := shortRun(t, 3)

@@ -14,10 +14,10 @@ import (
 	"ordeal/world"
 )
 
-// A retry without a pause, or an answer that is answered, changes no result. It shows in the traffic of a cluster that has
-// nothing to do, or that waits for the end of a shortage.
+// A retry without backoff, or a response to a response, changes no result. It is visible only in
+// the traffic of a cluster that is idle or waiting for a shortage to end.
 
-// traffic is a kind of it, with its costs in these two states.
+// traffic is a kind of traffic, with its costs while idle and during a shortage.
 type traffic struct {
 	idle, shortage *Cost
 	toPD, bytes    bool
@@ -36,11 +36,12 @@ func trafficCosts(name, unit, title string, t traffic) traffic {
 	return t
 }
 
-// trafficMeter finds the busiest link of each kind in the quietest of some windows: what is wrong goes on in all of them.
+// trafficMeter finds the busiest link of each kind in the quietest of several time windows. Traffic
+// caused by a bug persists in all windows.
 type trafficMeter struct {
 	r     *run
 	began world.Time
-	// before is what links had carried when the window began.
+	// before holds each link's counters at the start of the window.
 	before []map[[2]world.NodeID]uint64
 	least  []float64
 	where  []string
@@ -55,7 +56,7 @@ func (r *run) meterTraffic() *trafficMeter {
 	return m
 }
 
-// endWindow begins the next one.
+// endWindow ends the current window and starts the next.
 func (m *trafficMeter) endWindow() {
 	r, peers := m.r, map[world.NodeID]float64{}
 	ticks := float64(r.w.Now().Sub(m.began)) / float64(r.knobs.Store.TickInterval)
@@ -89,7 +90,7 @@ func (m *trafficMeter) endWindow() {
 	}
 }
 
-// record records the costs that of chooses, if there was a window.
+// record records the costs that of selects, if at least one window was measured.
 func (m *trafficMeter) record(of func(traffic) *Cost) {
 	for i, t := range traffics {
 		if !math.IsInf(m.least[i], 1) {
@@ -98,11 +99,12 @@ func (m *trafficMeter) record(of func(traffic) *Cost) {
 	}
 }
 
-// smallOps is how many puts and gets are measured.
+// smallOps is the number of puts and gets that are measured.
 const smallOps = 21
 
-// measureSmallOps records what a put and a get take in a healthy cluster, for a client that has used all regions before.
-// Work that waits for the next tick, or a cache that forgets, shows only here.
+// measureSmallOps records the cost of a put and a get in a healthy cluster, for a client with a
+// warm region cache. Only this measurement reveals work that waits for the next tick, or an
+// ineffective cache.
 func (r *run) measureSmallOps() {
 	regions := r.cluster.Regions()
 	var calls, puts, gets []float64
@@ -133,8 +135,8 @@ func (r *run) measureSmallOps() {
 	}
 }
 
-// stallMax returns how long a healthy store may stall before a read. With a reduced bound on unsynced
-// turns, a few small writes reach it, and the store then waits for a sync.
+// stallMax returns how long a healthy store may stall before a read. If the bound on unsynced steps
+// is reduced, a few small writes reach it, and the store then waits for a sync.
 func (k *knobs) stallMax() time.Duration {
 	if k.Store.BarriersMax < store.DefaultConfig().BarriersMax {
 		return k.disk.SyncMax
@@ -142,7 +144,8 @@ func (k *knobs) stallMax() time.Duration {
 	return 0
 }
 
-// measureTimestamps records what PD writes for timestamps that are some milliseconds apart. The cheaper of two rounds counts.
+// measureTimestamps records how often PD commits while serving timestamps a few milliseconds apart.
+// It uses the cheaper of two rounds.
 func (r *run) measureTimestamps() {
 	const timestamps, apart = 20, 5 * time.Millisecond
 	var rounds []uint64
@@ -150,7 +153,7 @@ func (r *run) measureTimestamps() {
 		for cl := r.cluster.Client(p); len(rounds) < 2; {
 			before := r.commits(r.cluster.PDs())
 			for range timestamps {
-				_, _ = cl.Timestamp() // one that fails costs no more
+				_, _ = cl.Timestamp() // a failure adds no cost
 				p.Sleep(apart)
 			}
 			rounds = append(rounds, r.commits(r.cluster.PDs())-before)
@@ -161,7 +164,7 @@ func (r *run) measureTimestamps() {
 	}
 }
 
-// sent returns what the nodes have sent to stores and PD.
+// sent returns the total traffic from the given nodes to stores and PD.
 func (r *run) sent(nodes ...world.NodeID) (packets, bytes uint64) {
 	for _, to := range slices.Concat(r.cluster.Stores(), r.cluster.PDs()) {
 		for _, from := range nodes {
@@ -174,7 +177,8 @@ func (r *run) sent(nodes ...world.NodeID) (packets, bytes uint64) {
 
 func ratio(a, b time.Duration) float64 { return float64(a) / float64(b) }
 
-// median leaves out an operation that met a snapshot or an election.
+// median returns the median of values, which ignores operations delayed by a snapshot or an
+// election.
 func median(values []float64) float64 {
 	slices.Sort(values)
 	return values[len(values)/2]

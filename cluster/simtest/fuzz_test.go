@@ -18,8 +18,9 @@ import (
 	"ordeal/workloads"
 )
 
-// fuzzed is the run that FuzzSchedule makes: short, since the fuzzer gives up on what takes ten seconds, with room
-// for replicas to move, and few clients, so that most of the code that it sees as new is of the faults' making.
+// fuzzed returns the configuration of a FuzzSchedule run. The run is short, because the fuzzer
+// aborts after ten seconds. It has spare stores so that replicas can move, and few clients so that
+// most new coverage comes from the faults.
 func fuzzed(workload byte, seed uint16, faults []byte) Config {
 	all := workloads.Usual()
 	cfg := Config{
@@ -34,12 +35,13 @@ func fuzzed(workload byte, seed uint16, faults []byte) Config {
 	return cfg
 }
 
-// FuzzSchedule: bytes decide when which faults strike which nodes, and each run must be OK. The fuzzer keeps inputs
-// that made stores, PD or clients run new code.
+// FuzzSchedule derives a fault schedule from the input and checks that the run passes. The fuzzer
+// keeps inputs that reach new code in stores, PD or clients.
 //
-// The options name no failpoints, so crash-at and snapshot-crash are not among the faults.
+// The options list no failpoints, so the crash-at and snapshot-crash faults are never generated.
 func FuzzSchedule(f *testing.F) {
-	// A seed for each family (in the short form, for a sample), alone and with a loss of power in it; those in testdata were found.
+	// Add a seed input for each fault family (a sample in short mode), alone and with a power loss.
+	// The inputs in testdata came from fuzzing.
 	for i := 0; i < len(nemesis.Families()); i += testutil.Size(8, 1) {
 		family := byte((i*256 + 128) / len(nemesis.Families()))
 		f.Add(byte(i), uint16(i), []byte{90, 200, family, 7, 1, 3, 2, 9, 60, 120, 70, 40, 5, 1, 2, 3})
@@ -59,8 +61,9 @@ func FuzzSchedule(f *testing.F) {
 	})
 }
 
-// keepFuzzed writes the folder of a failed run, for `ordeal replay` and `ordeal replay -shrink`, and says where. It does
-// nothing while the fuzzer minimizes an input, which makes many such runs.
+// keepFuzzed writes the output directory of a failed run, for `ordeal replay` and `ordeal replay
+// -shrink`, and returns instructions. It writes nothing while fuzzing, because minimizing an input
+// produces many failing runs.
 func keepFuzzed(t *testing.T, cfg Config) string {
 	if f := flag.Lookup("test.fuzz"); f == nil || f.Value.String() != "" {
 		return "run this test once more with the input that the fuzzer has written, and it leaves a folder to replay and shrink"
@@ -72,8 +75,8 @@ func keepFuzzed(t *testing.T, cfg Config) string {
 	return "replay: go run ./cmd/ordeal replay " + filepath.ToSlash(filepath.Join(harness.DefaultOut, t.Name()))
 }
 
-// FuzzSummary: a summary may come from anywhere. Reading it ends in a UsageError, or in a run that flags can ask for
-// and whose summary reads the same again.
+// FuzzSummary checks that reading an arbitrary summary yields either a UsageError, or a valid
+// configuration whose summary survives a round trip.
 func FuzzSummary(f *testing.F) {
 	good := harness.Summary{Workload: "register", Seed: 7, Verdict: checker.OK, Config: fuzzed(0, 7, nil).Encode()}
 	b, err := json.Marshal(&good)

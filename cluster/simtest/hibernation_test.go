@@ -10,8 +10,9 @@ import (
 	"ordeal/world"
 )
 
-// TestHibernatingRegionReachesPD splits a region and lets both parts hibernate while PD is cut off. PD must have the new region
-// soon after it is back, not only with the next report of a hibernating leader, which comes once a minute.
+// TestHibernatingRegionReachesPD splits a region and lets both parts hibernate while PD is cut off.
+// PD must have the new region soon after it is back, not only with the next report of a hibernating
+// leader, which comes once a minute.
 func TestHibernatingRegionReachesPD(t *testing.T) {
 	r := newRun(Config{Workload: "register", Seed: 1, Stores: 3, Replicas: 3, Regions: 2, Clients: 1, Defaults: KnobGroups()})
 	r.tune = func(k *knobs) {
@@ -21,7 +22,7 @@ func TestHibernatingRegionReachesPD(t *testing.T) {
 	require.NoError(t, r.Prepare())
 	require.NoError(t, r.start())
 	pdNode := r.cluster.PDs()[0]
-	r.watch.stores.Proposed.On(func(event.Proposed) { // the split has its ids
+	r.watch.stores.Proposed.On(func(event.Proposed) { // the split has obtained its IDs
 		r.w.RunAfterStep(func() {
 			for _, n := range r.cluster.Stores() {
 				r.cluster.Cut(n, pdNode)

@@ -11,33 +11,35 @@ import (
 	"ordeal/world"
 )
 
-// A cluster at rest that no client uses must cost next to nothing, and still tell PD of its regions.
+// A quiescent cluster without clients must use almost no resources, yet still report its regions to
+// PD.
 
 var checkIdleReports = phaseCheck("an idle region sends no heartbeats to PD",
 	"The leader of each region reports to PD once in its interval, also while it hibernates.")
 
 const (
-	// idleTicksMax is how long a run waits for all peers to hibernate.
+	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
 	idleTicksMax = 1000
-	// Commits are counted in up to idleWindows of idleWindowTicks each. The quietest counts: the others may hold a last
-	// compaction or consistency check.
+	// Commits are counted in up to idleWindows windows of idleWindowTicks each. Only the quietest
+	// window counts, because the others may contain a final compaction or consistency check.
 	idleWindows, idleWindowTicks = 50, 10
-	// idleTrafficWindows is how many windows without an operator are measured.
+	// idleTrafficWindows is the number of operator-free windows that are measured.
 	idleTrafficWindows = 2
 )
 
 var checkHibernation = phaseCheck("idle regions do not hibernate",
 	"An idle region costs no ticks.")
 
-// HibernationSample is how many peers hibernated at a moment of the run, on stores that were up.
+// HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {
-	// When is one of the moments below.
+	// When is RestStart, RestChaos or RestEnd.
 	When   string `json:"when"`
 	Asleep int    `json:"hibernating"`
 	Peers  int    `json:"peers"`
 }
 
-// The moments: before clients and faults begin, when both have ended, and at the end of the run.
+// These are the points at which hibernation is sampled: before the workload and faults start, after
+// both have ended, and at the end of the run.
 const (
 	RestStart = "start"
 	RestChaos = "chaos"
@@ -45,21 +47,21 @@ const (
 )
 
 const (
-	// restMax is how long thousands of unused regions may take to hibernate, in virtual time.
+	// restMax is the virtual time that thousands of idle regions may take to hibernate.
 	restMax = 60 * time.Second
-	// restPct is the share of their peers that must hibernate then, in percent. The rest is for regions that PD is
-	// moving.
+	// restPct is the percentage of peers that must hibernate by then. The remainder allows for
+	// regions that PD is moving.
 	restPct = 90
 )
 
-// noteHibernating records how many peers hibernate.
+// noteHibernating records a HibernationSample.
 func (r *run) noteHibernating(when string) {
 	asleep, peers := r.cluster.CountHibernating()
 	r.rests = append(r.rests, HibernationSample{When: when, Asleep: asleep, Peers: peers})
 }
 
-// awaitMostHibernate waits until most regions hibernate, if there are so many that a run can't afford them awake for
-// long: then hibernation is as much a requirement as answers are.
+// awaitMostHibernate waits until most regions hibernate, if there are too many to keep awake. In
+// such a cluster, hibernation is as essential as correctness.
 func (r *run) awaitMostHibernate(when string) {
 	if r.cfg.Regions > manyRegions {
 		var asleep, peers int
@@ -94,8 +96,9 @@ func (r *run) measureIdle() {
 	r.measureIdleCommits(costIdlePD, r.cluster.PDs())
 }
 
-// measureIdleTraffic goes on while PD has operators: it may move a region long after the load has ended, and a snapshot is no
-// idle traffic. If PD never stops, the windows count all the same.
+// measureIdleTraffic measures idle traffic. It keeps measuring while PD has operators, because PD
+// may move a region long after the load has ended, and a snapshot is not idle traffic. If PD never
+// stops, the windows count anyway.
 func (r *run) measureIdleTraffic() {
 	meter := r.meterTraffic()
 	for i, quiet := 0, 0; i < idleWindows && quiet < idleTrafficWindows; i++ {

@@ -14,43 +14,43 @@ import (
 var checkBalance = phaseCheck("PD does not balance new stores",
 	"Stores become even, with few more moves than necessary.").countedAs(checkPDIdle)
 
-// In some runs empty stores join while clients work and the other stores are full. PD then has much to do, and is
-// judged by how it does it: stores must become even, with few moves and none back and forth.
+// In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
+// balancing: the stores must become balanced with few moves, and no peer may move back and forth.
 
-// Random streams of a run's schedule and of its joining stores.
+// These are the random streams for a run's fault schedule and for its joining stores.
 const (
 	scheduleStream = 0x5c4ed01e
 	joinStream     = 0x10117
 )
 
 const (
-	// joinShare: stores join in the first part of the time under faults, one in so many.
+	// Stores join within the first 1/joinShare of the fault period.
 	joinShare = 4
-	// evenPercent and evenLeast are how far a store's number of peers, and of leaders, may be from the mean at the
-	// end: in percent, and the least number that is always allowed.
+	// At the end, a store's peer and leader counts may differ from the mean by evenPercent percent,
+	// or by evenLeast if that is more.
 	evenPercent, evenLeast = 10, 1
-	// movesPercent bounds the moves for balance, in percent of the necessary ones: peers go one by one to the
-	// emptiest store, so hardly any moves twice.
+	// movesPercent bounds the balancing moves as a percentage of the necessary ones. Peers move one
+	// at a time to the emptiest store, so few move twice.
 	movesPercent = 110
 )
 
-// Balance says how peers were moved in a run in which stores joined.
+// Balance summarizes the peer moves of a run in which stores joined.
 type Balance struct {
-	// Moves counts the peers moved for balance since the first store joined, Allowed is their bound: movesPercent of
-	// Necessary (the peers that the new stores have in the end), plus one for every operator that did not finish
-	// (Unfinished), and one for every change of members or regions made by somebody else (Others), which may have
-	// made stores uneven again.
+	// Moves counts the peers moved for balance since the first store joined. Allowed is its bound:
+	// 110% of Necessary (the number of peers that the new stores end up with), plus one per
+	// operator that did not finish (Unfinished), plus one per membership or range change not made
+	// by the balancer (Others), which may have unbalanced the stores again.
 	Moves      int `json:"moves"`
 	Allowed    int `json:"allowed"`
 	Necessary  int `json:"necessary"`
 	Unfinished int `json:"unfinished"`
 	Others     int `json:"others"`
-	// Peers and Leaders are the numbers of each store at the end.
+	// Peers and Leaders hold the final counts for each store.
 	Peers   []int `json:"peers"`
 	Leaders []int `json:"leaders"`
 }
 
-// joinStores lets stores join, each at a random time.
+// joinStores schedules each new store to join at a random time.
 func (r *run) joinStores() {
 	if r.cfg.Join == 0 {
 		return
@@ -68,7 +68,7 @@ func (r *run) joinStores() {
 	}
 }
 
-// addPDFaults adds faults of PD alone to a light schedule: PD is at work all the time.
+// addPDFaults adds PD-only faults to a light schedule, because PD is busy throughout such a run.
 func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 	own := slices.DeleteFunc(slices.Clone(families), func(f nemesis.Family) bool {
 		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
@@ -77,7 +77,8 @@ func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 	r.Schedule = append(r.Schedule, nemesis.Draw(rng, own, r.cfg.Duration, r.cfg.Stores, opts)...)
 }
 
-// judgePlacement checks how PD has balanced a cluster in which stores joined. The cluster is at rest.
+// judgePlacement checks how PD balanced a cluster in which stores joined. The cluster must be
+// quiescent.
 func (r *run) judgePlacement() {
 	p := r.watch.placement
 	regions, stores := r.cluster.Regions(), r.cluster.Stores()
@@ -97,7 +98,7 @@ func (r *run) judgePlacement() {
 	r.verify(checkBalance, unevenStore(b.Leaders, r.cluster.Decommissioning()), "stores are uneven in leaders")
 }
 
-// countPeers counts the peers and the leaders of each store.
+// countPeers returns the number of peers and of leaders on each store.
 func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 	peers, leaders = make([]int, stores), make([]int, stores)
 	for _, g := range regions {
@@ -111,8 +112,8 @@ func countPeers(regions []nemesis.Region, stores int) (peers, leaders []int) {
 	return peers, leaders
 }
 
-// unevenStore names a store that is too far from the mean of the stores that stay, "" for none. It multiplies by the
-// number of stores instead of dividing, which would round.
+// unevenStore describes a store whose count is too far from the mean of the remaining stores, or
+// returns "". It scales by the number of stores instead of dividing, to avoid rounding.
 func unevenStore(n []int, left []world.NodeID) string {
 	sum, stores := 0, len(n)-len(left)
 	for _, x := range n {

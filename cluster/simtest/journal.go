@@ -8,7 +8,8 @@ import (
 	"ordeal/world/nodelog"
 )
 
-// journalMax is how many lines of the nodes' logs a run keeps for its report, about 200 B each.
+// journalMax is the number of log lines that a run keeps for its report. A line takes about 200
+// bytes.
 const journalMax = 50_000
 
 // openLog opens the log of the run, with a file if the run has a directory, and returns the

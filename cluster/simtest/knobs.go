@@ -34,7 +34,7 @@ type knobs struct {
 	frontFaults  simrpc.Faults
 	// startLoss is the message loss rate while the cluster bootstraps, or 0 for the rate of net.
 	startLoss float64
-	// lateSnapshots makes stores generate snapshots in the middle of turns; see delaySnapshots.
+	// lateSnapshots makes stores generate snapshots in the middle of a step; see delaySnapshots.
 	lateSnapshots bool
 	// zones and racks are the numbers of values of the location labels, or 0 for no such label.
 	zones, racks int
@@ -66,7 +66,7 @@ func productionKnobs(cfg Config) knobs {
 	return k
 }
 
-// drawKnobs returns the knobs of a run: it applies the rows of the table in order, and then the
+// drawKnobs generates the knobs of a run. It applies the rows of the table in order, and then the
 // constraints between them.
 func drawKnobs(cfg Config) knobs {
 	k, production := productionKnobs(cfg), drawProduction(cfg)

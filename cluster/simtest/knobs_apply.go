@@ -52,22 +52,22 @@ func (r *run) appOf(i int) *simrpc.App {
 	return r.app
 }
 
-// peerHere names a peer by its store and region.
+// peerHere identifies a peer by its store and region.
 type peerHere struct {
 	store  world.NodeID
 	region uint64
 }
 
-// delaySnapshots makes stores generate snapshots in the middle of turns, if the knob is set.
+// delaySnapshots makes stores generate snapshots in the middle of a step, if the knob is set.
 //
-// A leader generates a snapshot at the start of a turn when a follower needs one. If that fails, it
-// retries with the next entry, possibly in the middle of a turn in which it has applied entries
+// A leader generates a snapshot at the start of a step when a follower needs one. If that fails, it
+// retries with the next entry, possibly in the middle of a step in which it has applied entries
 // whose writes have not reached the disk. This function forces the retry.
 func (r *run) delaySnapshots() error {
 	if !r.knobs.lateSnapshots {
 		return nil
 	}
-	applied := map[peerHere]world.Time{} // when last: nothing else happens at the time of a turn
+	applied := map[peerHere]world.Time{} // time of the last apply, which identifies the step
 	r.watch.stores.Applied.On(func(e event.Applied) { applied[peerHere{e.Store, e.Region}] = r.w.Now() })
 	tries := map[peerHere]int{}
 	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {

@@ -25,7 +25,8 @@ func TestFrontIsDrawn(t *testing.T) {
 	require.InDelta(t, 100, drawn, 25)
 }
 
-// TestStreamsBreak: without any other fault, writes end unknown because their streams break. The run is fine, and repeats.
+// TestStreamsBreak checks that broken streams alone cause writes with unknown outcomes, and that
+// such a run passes and is deterministic.
 func TestStreamsBreak(t *testing.T) {
 	t.Parallel()
 	for _, workload := range []string{"batch", "txn"} {
@@ -42,7 +43,7 @@ func TestStreamsBreak(t *testing.T) {
 			require.NoError(t, err)
 			require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 			hashes = append(hashes, s.TraceHash)
-			if workload == "batch" { // transactions repeat their commands
+			if workload == "batch" { // transactions retry their commands
 				require.True(t, slices.ContainsFunc(r.History().Ops, func(o checker.Op) bool {
 					return o.Outcome == checker.Unknown && strings.Contains(o.Err, "the stream broke")
 				}))

@@ -9,7 +9,8 @@ import (
 	"ordeal/system/store"
 )
 
-// TestOversleepMax: the limit allows for late duplicates, and for nothing more where there are none.
+// TestOversleepMax checks that the wake-up limit is extended only as far as late duplicates
+// require.
 func TestOversleepMax(t *testing.T) {
 	t.Parallel()
 	k := productionKnobs(Config{})

@@ -12,15 +12,16 @@ func KnobGroups() []string {
 	return []string{"net", "disk", "clocks", "hibernate", "reads", "front", "buffers", "sizes", "pd"}
 }
 
-// productionSets names the sets of knobs that take their production values together. They are drawn
-// in this order, so add new ones at the end.
+// productionSets names the sets of knobs that take their production values together. They are
+// sampled in this order, so add new ones at the end.
 var productionSets = []string{
 	"tick", "log", "drift", "leases", "call-timeout", "op-timeout", "buffers", "traffic", "pd",
 	"snapshots", "sizes", "hibernate", "scheduling",
 }
 
-// Knobs are drawn small so that runs often reach limits. To test the production values as well, each
-// set has them in one run of productionOdds, and all sets in one seed of productionEvery.
+// Generated knob values are small, so that runs often reach limits. To test the production values
+// as well, each set uses them in one run in productionOdds, and all sets do in one seed in
+// productionEvery.
 const productionOdds, productionEvery = 4, 10
 
 // drawProduction returns the sets that have their production values in a run.
@@ -35,8 +36,8 @@ func drawProduction(cfg Config) []string {
 // configurations of regression tests, whose runs must not change when a knob is added.
 func (c Config) drawsDefaults() bool { return slices.Contains(c.Defaults, drawnValue) }
 
-// A knobStream is a part of the knob table whose rows draw, in order, from one random stream. A row
-// that is added at the end of a stream, or in a new one, does not change the other knobs of a seed.
+// A knobStream is a part of the knob table whose rows consume one random stream in order. Adding a
+// row at the end of a stream, or in a new stream, does not change the other knobs of a seed.
 type knobStream struct {
 	id   uint64
 	rows []row
@@ -46,17 +47,18 @@ type knobStream struct {
 type row struct {
 	// group is one of KnobGroups, and set one of productionSets. Either can be empty.
 	name, group, set string
-	// apply draws the knob. It uses the simplest or the production value instead if requested.
+	// apply generates the knob's value. It uses the simplest or the production value instead if
+	// requested.
 	apply func(rng *rand.Rand, simplest, production bool)
 	value func() any
 }
 
 // knob returns a row for the knob in *field, whose current value is its production value. The
-// simplest value defaults to the production value, and is also the fallback of the draw.
+// simplest value defaults to the production value, and is also the generator's fallback.
 func knob[T any](name, group, set string, field *T, d draw[T], simplest ...T) row {
 	production, fallback := *field, append(simplest, *field)[0]
 	apply := func(rng *rand.Rand, useSimplest, useProduction bool) {
-		// Draw even if the value is discarded, so that the following rows are not affected.
+		// Generate a value even if it is discarded, so that the following rows are not affected.
 		*field = d(rng, fallback)
 		if useSimplest {
 			*field = fallback
@@ -67,40 +69,41 @@ func knob[T any](name, group, set string, field *T, d draw[T], simplest ...T) ro
 	return row{name, group, set, apply, func() any { return *field }}
 }
 
-// A draw returns a random value for a knob, or the fallback.
+// A draw is a generator that returns a random value for a knob, or the fallback.
 type draw[T any] func(rng *rand.Rand, fallback T) T
 
 type integer interface{ int | uint64 | time.Duration }
 
-// doubled draws least, doubled between 0 and n-1 times.
+// doubled returns a generator of least << i, for a random i in [0, n).
 func doubled[T integer](least T, n int) draw[T] {
 	return func(rng *rand.Rand, _ T) T { return least << rng.IntN(n) }
 }
 
-// between draws a number from least to most, inclusive.
+// between returns a generator of numbers from least to most, inclusive.
 func between(least, most int) draw[int] {
 	return func(rng *rand.Rand, _ int) int { return least + rng.IntN(most-least+1) }
 }
 
-// multiple draws 1 to n times unit.
+// multiple returns a generator of 1 to n times unit.
 func multiple[T integer](unit T, n int) draw[T] {
 	return func(rng *rand.Rand, _ T) T { return unit * T(1+rng.IntN(n)) }
 }
 
-// oneOf draws one of the values, each with the same probability.
+// oneOf returns a generator that picks one of the values uniformly.
 func oneOf[T any](values ...T) draw[T] {
 	return func(rng *rand.Rand, _ T) T { return values[rng.IntN(len(values))] }
 }
 
-// fixed returns v and consumes no random number.
+// fixed returns a generator that yields v without consuming a random number.
 func fixed[T any](v T) draw[T] { return func(*rand.Rand, T) T { return v } }
 
-// oneIn uses d in one run of n.
+// oneIn returns a generator that uses d with probability 1/n.
 func oneIn[T any](n int, d draw[T]) draw[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(rng.IntN(n) == 0, d)(rng, fallback) }
 }
 
-// when uses d if cond is true, and otherwise consumes no random number.
+// when returns d if cond is true, and otherwise a generator that yields the fallback without
+// consuming a random number.
 func when[T any](cond bool, d draw[T]) draw[T] {
 	if cond {
 		return d
@@ -108,7 +111,7 @@ func when[T any](cond bool, d draw[T]) draw[T] {
 	return func(_ *rand.Rand, fallback T) T { return fallback }
 }
 
-// ifSet uses d if an earlier row has set its knob to a nonzero value.
+// ifSet returns a generator that uses d if an earlier row has set its knob to a nonzero value.
 func ifSet[K comparable, T any](earlier *K, d draw[T]) draw[T] {
 	return func(rng *rand.Rand, fallback T) T { return when(*earlier != *new(K), d)(rng, fallback) }
 }

@@ -24,13 +24,13 @@ const (
 // regionBytes is the typical size of a region for each workload.
 var regionBytes = map[string]int{"register": 100, "scan": 250, "batch": 500, "churn": 20_000}
 
-// coin draws true or false.
+// coin generates true or false with equal probability.
 var coin = oneOf(true, false)
 
 // table returns all knobs. A row gives the name for -explain, the group for -defaults, the
-// production set, the field of k that holds the knob, the draw, and the simplest value if it differs
-// from the production value. Rows are applied in order, so a draw can depend on the final value of
-// an earlier row. Reordering the rows of a stream changes the run of every seed.
+// production set, the field of k that holds the knob, the generator, and the simplest value if it
+// differs from the production value. Rows are applied in order, so a generator can depend on the
+// final value of an earlier row. Reordering the rows of a stream changes the run of every seed.
 func (k *knobs) table(cfg Config) []knobStream {
 	return slices.Concat(k.generalRows(cfg), k.storeRows(cfg), k.pdRows(cfg))
 }
@@ -45,13 +45,14 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 			knob("log-entries", "", "log", &s.LogEntriesMax, doubled[uint64](16, 5)),
 			// Short timeouts cause more requests, and more writes with an unknown outcome.
 			knob("call-timeout", "", "call-timeout", &k.Client.CallTimeout, doubled(60*ms, 5)),
-			// Short turns interleave more, long ones batch more.
+			// Short steps interleave more, and long ones batch more.
 			knob("turn", "", "", &k.turn, doubled(50*time.Microsecond, 4)),
 			knob("split-bytes", "", "sizes", &s.RegionSplitBytes,
 				when(cfg.Workload == "churn", doubled[uint64](16<<10, 3)), 0),
 			// Faults do not scale with the tick, so one fault can span ten elections or none.
 			knob("tick", "", "tick", &s.TickInterval, drawTick),
-			// The checker's time is exponential in the clients per key, so more clients get more keys.
+			// The checker's time is exponential in the clients per key, so more clients get more
+			// keys.
 			knob("traffic.hot-keys", "", "", &t.HotKeys,
 				func(rng *rand.Rand, _ int) int { return max(8+rng.IntN(25), cfg.Clients) }),
 			knob("traffic.think-max", "", "", &t.ThinkMax, oneIn(2, multiple(ms, 10))),
@@ -64,7 +65,7 @@ func (k *knobs) generalRows(cfg Config) []knobStream {
 		}},
 		// With a short timeout, clients often have to report that an operation was not executed.
 		{0x9a71e, []row{knob("reads.op-timeout", "reads", "op-timeout", &k.Client.OpTimeout, drawOpTimeout)}},
-		// Only with very few keys do several operations of one turn use the same key.
+		// Only with very few keys do several operations in one step use the same key.
 		{0xc20fd, []row{knob("traffic.crowd-keys", "", "", &k.crowdKeys,
 			when(small && cfg.Clients <= crowdClientsMax, oneIn(crowdEvery, between(1, crowdKeysMax))))}},
 		{0x2054, []row{knob("traffic.burst", "", "", &k.burst,
@@ -96,8 +97,8 @@ func (k *knobs) storeRows(cfg Config) []knobStream {
 			knob("check-ticks", "", "snapshots", &s.ConsistencyCheckTicks, oneIn(2, doubled(8, 5)), 0),
 			knob("traffic-interval", "", "traffic", &s.TrafficInterval, fixed(time.Second)),
 		}},
-		// The duration of a snapshot of a typical region, which overrides the rate. It can be twice
-		// as long as a leader waits for a lost snapshot.
+		// This knob is the duration of a snapshot of a typical region, and overrides the rate. It
+		// can be twice as long as a leader waits for a lost snapshot.
 		{0x510b5, []row{knob("snapshots.ticks", "", "snapshots", &k.snapshotTicks,
 			when(plain && regionBytes[cfg.Workload] > 0, oneIn(3, between(30, 79))))}},
 		{0x1a7e5, []row{knob("snapshots.late", "", "", &k.lateSnapshots, when(plain, oneIn(3, fixed(true))))}},
@@ -149,8 +150,8 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 	down := func(rng *rand.Rand, _ time.Duration) time.Duration {
 		return multiple(p.StoreDisconnectAfter, 4)(rng, 0)
 	}
-	// An operator has up to 4 steps of up to 2 heartbeats each. With less time, PD would repeat some
-	// moves forever.
+	// An operator has up to 4 steps of up to 2 heartbeats each. With less time, PD would repeat
+	// some moves forever.
 	timeout := func(rng *rand.Rand, _ time.Duration) time.Duration {
 		return max(3*time.Second, time.Duration(8*s.RegionHeartbeatTicks)*k.tickFor(cfg)) << rng.IntN(4)
 	}
@@ -178,12 +179,13 @@ func (k *knobs) pdRows(cfg Config) []knobStream {
 	}
 }
 
-// drawNet returns a bad network in one run of three.
+// drawNet returns an unreliable network in one run in three.
 func drawNet(rng *rand.Rand, _ sim.NetConfig) sim.NetConfig {
 	n := sim.DefaultNet()
 	if rng.IntN(3) == 0 {
 		n.Loss, n.Duplicate, n.Reorder = rng.Float64()*0.05, rng.Float64()*0.05, rng.Float64()*0.2
-		n.Late = 4 * time.Second >> rng.IntN(9) // a duplicate can arrive after an election or a snapshot
+		// a duplicate can arrive after an election or a snapshot
+		n.Late = 4 * time.Second >> rng.IntN(9)
 	}
 	return n
 }
@@ -198,7 +200,7 @@ func drawTick(rng *rand.Rand, _ time.Duration) time.Duration {
 	return time.Duration(float64(tickMin) * math.Pow(float64(tickMax)/float64(tickMin), rng.Float64()))
 }
 
-// drawOpTimeout returns a short timeout in every other run.
+// drawOpTimeout returns a short timeout in half of the runs.
 func drawOpTimeout(rng *rand.Rand, usual time.Duration) time.Duration {
 	return when(rng.IntN(2) == 1, doubled(100*ms, 5))(rng, usual)
 }

@@ -14,10 +14,12 @@ import (
 	"ordeal/workloads"
 )
 
-// memoryMax bounds what a process with 10,000 regions on three stores may ever have resident, in bytes.
+// memoryMax bounds the peak resident size, in bytes, of a process with 10,000 regions on three
+// stores.
 const memoryMax = 4 << 30
 
-// TestThousandRegions: regions beyond the hundreds start, sleep, wake, and go through a run with all faults.
+// TestThousandRegions checks that a thousand regions start, hibernate, wake up and pass a run with
+// all faults.
 func TestThousandRegions(t *testing.T) {
 	t.Parallel()
 	for _, load := range testutil.Size([]string{"churn"}, workloads.Usual()) {
@@ -25,7 +27,8 @@ func TestThousandRegions(t *testing.T) {
 	}
 }
 
-// TestTenThousandRegions does the same with ten times as many, in about a minute.
+// TestTenThousandRegions is like TestThousandRegions with ten times as many regions. It takes about
+// a minute.
 func TestTenThousandRegions(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
@@ -38,7 +41,8 @@ func TestTenThousandRegions(t *testing.T) {
 	}
 }
 
-// runMany makes a run under all faults and looks at whether its regions slept when nobody used them, and woke up.
+// runMany performs a run with all faults and checks that the regions hibernate when idle and wake
+// up again.
 func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	cfg := Config{
 		Workload: load, Seed: 1, Nemesis: nemesisNames(), Duration: d, Stores: 3, Replicas: 3, Regions: regions, Clients: 8,
@@ -60,12 +64,11 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 			require.Greater(t, rest.Asleep*100, rest.Peers*restPct, rest.When)
 		}
 	}
-	// The probe wrote to every region, so each leader must have woken up, and those that sleep at the end fell asleep
-	// again.
+	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
 	require.Greater(t, r.watch.hibernations, r.rests[0].Asleep+regions)
 }
 
-// peakMemory is how much of this process was resident at most, where the system tells.
+// peakMemory returns the peak resident size of this process, if the system reports it.
 func peakMemory(t *testing.T) (bytes uint64, known bool) {
 	status, err := os.ReadFile("/proc/self/status")
 	if err != nil {

@@ -17,7 +17,8 @@ var checkRollback = phaseCheck("a region stays frozen on a store that missed the
 	"A merge that is rolled back is so on every store.")
 
 // Merges are rare among random faults, and later faults often repair a merge that has gone wrong.
-// These phases obstruct merges in a quiet cluster. The invariants check that each merge ends.
+// These phases therefore obstruct merges in an otherwise quiet cluster. The invariants check that
+// each merge finishes.
 
 // mergeDuringSplit merges a region into a neighbor that is being split, three times under one
 // leader, which must roll back each merge that the split overtakes.
@@ -58,9 +59,10 @@ func (r *run) mergeWithSlowDisk() {
 	wait() // the write may fail, because the region is frozen or gone
 }
 
-// mergeWithStoreDown merges two regions while a store that has both and leads neither is down, and
-// power-cycles the source's leader as soon as the source is frozen. The next leader has never heard
-// from that store, but must end the merge: otherwise the region is unavailable until it restarts.
+// mergeWithStoreDown merges two regions while a store that hosts both and leads neither is down,
+// and power-cycles the source's leader as soon as the source is frozen. The next leader has had no
+// contact with that store but must still finish the merge, or the region stays unavailable until
+// the store restarts.
 func (r *run) mergeWithStoreDown() {
 	if source, target, down, ok := r.neighbours(true); ok {
 		restart := r.crash(down)
@@ -115,8 +117,9 @@ func (r *run) merge(source, target nemesis.Region) {
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }
 
-// neighbours returns two adjacent regions on the same stores, and a store that leads neither, 0 for none. With apart
-// there is such a store, and the regions have different leaders.
+// neighbours returns two adjacent regions on the same stores, and one of those stores that leads
+// neither region, or 0. If apart is true, such a store must exist and the regions must have
+// different leaders.
 func (r *run) neighbours(apart bool) (a, b nemesis.Region, other world.NodeID, ok bool) {
 	stores := func(g nemesis.Region) (all []world.NodeID) {
 		for _, p := range g.Peers {

@@ -16,16 +16,16 @@ import (
 	"ordeal/world"
 )
 
-// Clients never ask a region for a key outside its range, and stop using an old epoch as soon as a store refuses it.
-// A store that checks neither would look healthy. So probers also send each region's leader requests that it must
-// refuse.
+// Clients never send a region a key outside its range, and they stop using an old epoch as soon as
+// a store rejects it. A store that validates neither would appear healthy. Probers therefore also
+// send each region's leader requests that it must reject.
 
 const (
 	// misdirectedTimeout is the timeout of such a request.
 	misdirectedTimeout = time.Second
-	// misdirectedMax bounds the regions of one prober.
+	// misdirectedMax bounds the number of regions per prober.
 	misdirectedMax = 16
-	// farFuture is beyond any version or peer id of a run.
+	// farFuture exceeds every version and peer ID of a run.
 	farFuture = 1 << 30
 )
 
@@ -35,7 +35,7 @@ type misdirected struct {
 	call wire.Call
 }
 
-// misdirections returns requests that r's leader must refuse.
+// misdirections returns requests that r's leader must reject.
 func misdirections(r nemesis.Region) (all []misdirected) {
 	now, inside := contextOf(r, 0, 0), successor(r.Start)
 	refuse := func(why string, calls ...wire.Call) {
@@ -67,7 +67,7 @@ func misdirections(r nemesis.Region) (all []misdirected) {
 // successor returns the smallest key after key.
 func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
-// naming returns requests of all kinds for key, together with inside if they take two keys.
+// naming returns a request of each point kind for key. Batch requests also include inside.
 func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	return []wire.Call{
 		&kvrpcpb.RawGetRequest{Context: ctx, Key: key},
@@ -79,8 +79,8 @@ func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	}
 }
 
-// ranging returns requests of all kinds for [start, end). A scan need only begin in the region, so a reverse one
-// begins at the end.
+// ranging returns a request of each range kind for [start, end). A scan only has to begin in the
+// region, so back selects a reverse scan, which begins at end.
 func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	from, to := start, end
 	if back {
@@ -92,7 +92,8 @@ func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	}
 }
 
-// misdirectedOrders returns admin requests that r's leader must refuse. stranger is not a peer of r.
+// misdirectedOrders returns admin requests that r's leader must reject. The stranger must not be a
+// peer of r.
 func misdirectedOrders(r nemesis.Region, stranger *metapb.Peer) (all []misdirected) {
 	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
 	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
@@ -135,7 +136,8 @@ func contextOf(r nemesis.Region, confVer, version int) *kvrpcpb.Context {
 	return ctx
 }
 
-// misdirect sends regions' leaders requests that they must refuse. No answer is no proof that a request was executed.
+// misdirect sends the regions' leaders requests that they must reject. A missing response is not a
+// violation.
 func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer) {
 	for _, r := range regions[:min(len(regions), misdirectedMax)] {
 		for _, m := range misdirections(r) {
@@ -143,7 +145,7 @@ func misdirect(p world.Proc, regions []nemesis.Region, inv *invariants.Observer)
 			if err != nil {
 				continue
 			}
-			// A response of another kind than the call's is no refusal either.
+			// A response of the wrong type does not count as a rejection.
 			regionErr, invalid, _ := wire.Errors(m.call, resp)
 			if wire.Inner(resp) != nil && regionErr == nil && invalid == "" && resp.GetError() == "" {
 				inv.Misdirected(r.Leader, r.ID, m.why)

@@ -22,7 +22,7 @@ var (
 		"A log is compacted, though a store is down.")
 )
 
-// crashWhileHibernating powers off the store twice, each time when all regions hibernate. The
+// crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
 // invariants check that its followers wake up both times.
 func (r *run) crashWhileHibernating() {
 	on := r.busiest()
@@ -43,7 +43,7 @@ func (r *run) awaitHibernation() {
 	})
 }
 
-// stallDisk stalls the store's disk, and checks that other stores take over its regions.
+// stallDisk stalls the busiest store's disk and checks that other stores take over its regions.
 func (r *run) stallDisk() {
 	led := r.busiestLeaderRegions()
 	if len(led) == 0 {
@@ -58,8 +58,8 @@ func (r *run) stallDisk() {
 	r.settle(checkStallEnds, "after the disk of store %d was stalled", on)
 }
 
-// compactWhileDown powers off the store, and checks that a region compacts its log without it. The
-// store must catch up after its restart.
+// compactWhileDown crashes the busiest store and checks that a region compacts its log without it.
+// The store must catch up after it restarts.
 func (r *run) compactWhileDown() {
 	led := r.busiestLeaderRegions()
 	if len(led) == 0 {

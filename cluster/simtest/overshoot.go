@@ -8,12 +8,13 @@ import (
 	"ordeal/pd/schedule"
 )
 
-// planned is what running operators will add to a store.
+// planned is the weight and the number of leaders that running operators will add to a store.
 type planned struct{ weight, leaders int64 }
 
-// overshoots says why an operator for balance would have to be undone, "" if not: when all running operators are
-// done, this one included, the source store must not have less than the target. A scheduler that ignores running
-// operators repeats the same moves until their effect shows.
+// overshoots returns the reason why a balancing operator would have to be undone, or "". Once all
+// running operators finish, including this one, the source store must not have less than the
+// target. A scheduler that ignores running operators repeats the same moves until their effect
+// becomes visible.
 func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator) string {
 	var from, to uint64
 	for _, step := range o.Steps {
@@ -50,7 +51,7 @@ func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator
 		what, to, there)
 }
 
-// addPlanned adds what an operator will change of region r, as far as r does not show it yet.
+// addPlanned adds to will the effects of an operator that region r does not reflect yet.
 func addPlanned(will map[uint64]planned, o *schedule.Operator, r *core.RegionInfo) {
 	add := func(store uint64, weight, leaders int64) {
 		w := will[store]

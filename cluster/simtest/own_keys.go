@@ -16,8 +16,8 @@ import (
 	"ordeal/world"
 )
 
-// The lists of the workload of transactions only grow. So one more client puts, deletes and reads keys of its own, under
-// the faults and while garbage is collected.
+// The transactional workload only appends to lists. An additional client therefore puts, deletes
+// and reads its own keys during the faults and garbage collection.
 
 var checkOldScans = phaseCheck("a scan of a transaction returns the wrong keys",
 	"A scan returns the keys of its range as they were when the transaction began, or an error.").countedAs(checkOwnKeys)
@@ -26,18 +26,20 @@ var checkOwnKeys = phaseCheck("a transaction does not see the last commit of its
 	"A client that is the only one to use a key reads what it has committed last, be it a value or a deletion.")
 
 const (
-	// ownKeys is how many there are, ownPauseMax the longest pause between two operations.
+	// ownKeys is the number of keys, and ownPauseMax the longest pause between operations.
 	ownKeys, ownPauseMax = 8, 50 * time.Millisecond
-	// ownReadsMax is how many are read together at most.
+	// ownReadsMax is the maximum number of keys per read.
 	ownReadsMax = 3
-	// One operation of ownScanEvery is a scan of at most ownScanMax pairs. One of ownRenewOdds of these takes a new snapshot.
+	// One operation in ownScanEvery is a scan of at most ownScanMax pairs. One scan in ownRenewOdds
+	// takes a new snapshot.
 	ownScanEvery, ownScanMax, ownRenewOdds = 3, 16, 4
 )
 
-// ownValueBytes are the sizes of values: long ones are kept in records of their own.
+// ownValueBytes lists the value sizes. Long values are stored in separate records.
 var ownValueBytes = []int{0, 0, 300, 2000}
 
-// ownKey is the i-th in order. They are in pairs, the last of which is behind the keys of the workload.
+// ownKey returns the i-th key in sort order. The keys come in pairs, and the last pair sorts after
+// the workload's keys.
 func ownKey(i int) string { return fmt.Sprintf("k%xf/own/%d", min(i/2*4+3, 15), i) }
 
 func (r *run) useOwnKeys() {
@@ -45,7 +47,8 @@ func (r *run) useOwnKeys() {
 		return
 	}
 	r.Busy(cluster.ProbeNode, "own keys", func(p world.Proc) {
-		// known lacks the keys whose last write failed. A later write that succeeds has waited for its lock.
+		// known omits the keys whose last write failed. A later successful write has waited for
+		// that write's lock.
 		kv, rng, known := r.cluster.KV(p, kvclient.Leader), p.Rand(), map[string]workloads.Value{}
 		var old oldSnapshot
 		for n := 0; !r.Stopped(); n++ {
@@ -72,7 +75,7 @@ func (r *run) useOwnKeys() {
 	})
 }
 
-// readsOwn reads keys in one transaction, and says whether nothing was wrong.
+// readsOwn reads keys in one transaction and reports whether the results match known.
 func (r *run) readsOwn(kv workloads.Transactions, keys []string, known map[string]workloads.Value) bool {
 	seen, err := kv.Transact(context.Background(), keys, nil)
 	for i := 0; err == nil && i < len(keys); i++ {
@@ -86,14 +89,14 @@ func (r *run) readsOwn(kv workloads.Transactions, keys []string, known map[strin
 	return true
 }
 
-// oldSnapshot is a transaction that has begun some time ago, with what was known then.
+// oldSnapshot is a transaction that began earlier, with the values that were known at its start.
 type oldSnapshot struct {
 	txn   *kvclient.Txn
 	known map[string]workloads.Value
 }
 
-// scansOld scans from one own key up to another in an old snapshot, and says whether nothing was wrong. Garbage collection
-// may have ended the transaction, but must not change what it sees.
+// scansOld scans between two own keys in an old snapshot and reports whether the result is correct.
+// Garbage collection may abort the transaction but must not change its results.
 func (r *run) scansOld(p world.Proc, old *oldSnapshot, known map[string]workloads.Value) bool {
 	var err error
 	if old.txn == nil || p.Rand().IntN(ownRenewOdds) == 0 {

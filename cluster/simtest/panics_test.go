@@ -15,8 +15,8 @@ import (
 	"ordeal/world"
 )
 
-// TestPanicOfTheHarnessIsNoVerdict checks that the store is not blamed for a bug in the harness, even
-// if the panic occurs in a function of PD or during a turn of a store.
+// TestPanicOfTheHarnessIsNoVerdict checks that the store is not blamed for a bug in the harness,
+// even if the panic occurs in a function of PD or during a turn of a store.
 func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
 	var down *pd.Member
 	for name, plant := range map[string]func(r *run){

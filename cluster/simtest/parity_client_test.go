@@ -13,22 +13,23 @@ import (
 )
 
 const (
-	// parityPace is the mean time between two operations of all clients together. Faster ones would only make more of
-	// the same: regions split and logs are cut often enough at this pace.
+	// parityPace is the mean time between operations, across all clients. Regions already split and
+	// logs are compacted often enough at this rate.
 	parityPace = 4 * time.Millisecond
-	// What a client does, in percent; the rest is reading a key of anybody, which TinyKV's clients never do.
+	// These are the percentages of puts and scans. The remaining operations read any client's key,
+	// which TinyKV's clients never do.
 	parityPutPct, parityScanPct = 45, 45
-	// parityScanLimit is more than a client writes.
+	// parityScanLimit exceeds the number of keys that a client writes.
 	parityScanLimit = 1 << 20
 )
 
-// parityClient writes keys that nobody else writes, each once, and reads all of its own back.
+// parityClient writes each of its own keys once, and reads all of them back.
 type parityClient struct {
 	id  int
 	rec *checker.Recorder
-	// cl is the client of the round.
+	// cl is the client for the current round.
 	cl *kvclient.Client
-	// written are the values in the order of their keys: what a scan must return, all of it.
+	// written holds the values in key order. A scan must return exactly these.
 	written []string
 }
 
@@ -38,7 +39,7 @@ func newParityClient(id int) *parityClient {
 
 func (c *parityClient) key(n int) string { return fmt.Sprintf("%d %08d", c.id, n) }
 
-// work writes or scans until the round is over.
+// work runs random operations until the round is over.
 func (c *parityClient) work(p world.Proc, r *parityRun) {
 	c.cl = r.c.Client(p)
 	for !r.stop {
@@ -54,14 +55,14 @@ func (c *parityClient) work(p world.Proc, r *parityRun) {
 	}
 }
 
-// readBack reads everything back in peace.
+// readBack verifies all of the client's keys after the faults have ended.
 func (c *parityClient) readBack(p world.Proc, r *parityRun) {
 	c.cl = r.c.Client(p)
 	c.scan(p, r)
 }
 
-// put writes the next key, again and again until it is certain to be written: writing the same once more does no harm,
-// and no other value is ever written to that key. So it is one operation of the history, however often it is sent.
+// put writes the next key, retrying until the write is acknowledged. Retries are idempotent because
+// the key only ever gets this value, so the history records a single operation.
 func (c *parityClient) put(p world.Proc) {
 	key, value := c.key(len(c.written)), fmt.Sprintf("x %d %d y", c.id, len(c.written))
 	op := c.rec.Begin(checker.Op{Kind: checker.Put, Key: key, Value: value}, p.Now())
@@ -76,7 +77,7 @@ func (c *parityClient) put(p world.Proc) {
 	c.written = append(c.written, value)
 }
 
-// scan reads all keys of this client until that succeeds, and compares them with what it has written.
+// scan reads all of this client's keys, retrying on errors, and compares them with its writes.
 func (c *parityClient) scan(p world.Proc, r *parityRun) {
 	start, end := c.key(0), fmt.Sprintf("%d 99999999", c.id)
 	for {
@@ -98,8 +99,8 @@ func (c *parityClient) scan(p world.Proc, r *parityRun) {
 	}
 }
 
-// get reads one of the keys that some client wrote last or is about to write: nobody but the history knows what it must
-// find.
+// get reads a key that some client has just written or is about to write. Only the history checker
+// can verify the result.
 func (c *parityClient) get(p world.Proc, r *parityRun) {
 	const recent = 4
 	other := r.clients[p.Rand().IntN(len(r.clients))]

@@ -22,12 +22,12 @@ type parityRun struct {
 	c       *cluster.Sim
 	watch   *observer
 	clients []*parityClient
-	// stop ends what clients and faults do in a round; busy counts those who have not noticed yet.
+	// stop ends the clients and faults of a round. busy counts the procs that are still running.
 	stop bool
 	busy int
 }
 
-// start sets a proc going that a round waits for.
+// start starts a proc that the round waits for.
 func (r *parityRun) start(node world.NodeID, name string, f func(world.Proc)) {
 	r.busy++
 	r.w.Go(node, name, func(p world.Proc) {
@@ -36,20 +36,20 @@ func (r *parityRun) start(node world.NodeID, name string, f func(world.Proc)) {
 	})
 }
 
-// await lets time pass until nothing is busy any more.
+// await runs the simulation until all procs have finished.
 func (r *parityRun) await(what string) {
 	require.True(r.t, r.w.RunWhile(func() bool { return r.busy > 0 }, r.w.Now().Add(parityPatience)),
 		"%s: %d procs did not end within %v", what, r.busy, parityPatience)
 }
 
-// do runs f to its end.
+// do runs f to completion.
 func (r *parityRun) do(name string, f func(world.Proc)) {
 	r.start(cluster.SetupNode, name, f)
 	r.await(name)
 }
 
-// round is five seconds of load and faults, then peace, perhaps a power loss of all stores, and then nothing may be
-// missing.
+// round runs five seconds of load and faults, heals the cluster, optionally crashes all stores, and
+// checks that no data is missing.
 func (r *parityRun) round() {
 	r.stop = false
 	if r.row.unreliable {
@@ -81,11 +81,12 @@ func (r *parityRun) round() {
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
 }
 
-// partition cuts the stores in two, another way now and then. Clients and PD reach both sides.
+// partition repeatedly splits the stores into two random groups. Clients and PD reach both.
 func (r *parityRun) partition(p world.Proc) {
 	const lastMin, lastSpread = 500 * time.Millisecond, 200 * time.Millisecond
 	for !r.stop {
-		// Bit i puts the i-th store on one side; no bit of the five, or all, would leave the other side empty.
+		// Bit i selects the side of the i-th store. The masks that would leave a side empty are
+		// excluded.
 		mask := 1 + p.Rand().Uint64N(1<<parityStores-2)
 		cut := nemesis.Partition{
 			First: nemesis.Stores(mask), Second: nemesis.Selector{Kind: nemesis.SelectRest},
@@ -105,7 +106,8 @@ func (r *parityRun) pause(p world.Proc, d time.Duration) {
 	}
 }
 
-// changePeers adds a random region's peer to a random store, or removes it there if it is not the last.
+// changePeers repeatedly picks a random region and store, and adds a peer there or removes the
+// existing one unless it is the last.
 func (r *parityRun) changePeers(p world.Proc) {
 	const pauseMax = 200 * time.Millisecond
 	for !r.stop {
@@ -116,7 +118,7 @@ func (r *parityRun) changePeers(p world.Proc) {
 		for _, peer := range region.Peers {
 			holds = holds || peer.Store == store
 		}
-		// A cluster that is cut in two or loses messages may refuse, or not answer.
+		// Requests may fail or time out during partitions and message loss.
 		switch {
 		case !holds:
 			_ = r.c.AddPeer(p, region.ID, store)
@@ -127,7 +129,7 @@ func (r *parityRun) changePeers(p world.Proc) {
 	}
 }
 
-// crashAll takes the power from all stores at once: what none of them had made durable is gone.
+// crashAll crashes all stores at once, which loses their unsynced writes, and restarts them.
 func (r *parityRun) crashAll() {
 	for _, s := range r.c.Stores() {
 		_, err := r.c.Crash(s)
@@ -148,7 +150,7 @@ func (r *parityRun) checkLogs() {
 	}
 }
 
-// judge looks at the cluster after the last round, and at all that the clients saw.
+// judge checks the final state of the cluster and the clients' history.
 func (r *parityRun) judge() {
 	if r.row.split {
 		require.NotEmpty(r.t, r.c.Regions()[0].End, "the first region was never split")
@@ -165,7 +167,7 @@ func (r *parityRun) judge() {
 	require.Equal(r.t, checker.OK, judged.Verdict, "%v", judged.Reasons)
 }
 
-// atRest says whether the members of every region have applied equally much.
+// atRest reports whether all members of each region have the same applied index.
 func (r *parityRun) atRest() bool {
 	type place struct {
 		region uint64

@@ -15,35 +15,34 @@ import (
 	"ordeal/world/sim"
 )
 
-// paritySeeds is how many seeds each row of the table is run with.
+// paritySeeds is the number of seeds per scenario.
 var paritySeeds = flag.Int("parity.seeds", testutil.Size(1, 20), "`how many` seeds each scenario of TestParity is run with")
 
-// parity is a scenario of TinyKV's GenericTest, by the parameters of that function; docs/TESTING.md says what is the
-// same here and what is harder.
+// parity is a scenario of TinyKV's GenericTest, described by that function's parameters.
 type parity struct {
 	name    string
 	clients int
-	// unreliable loses one message in ten, whoever sends it.
+	// unreliable drops one message in ten on every link.
 	unreliable bool
-	// crash takes the power from all stores at once after each round.
+	// crash crashes all stores at once after each round.
 	crash bool
-	// partitions cuts the stores in two, another way every 0.5 s to 0.7 s.
+	// partitions splits the stores into two new groups every 0.5 s to 0.7 s.
 	partitions bool
-	// maxLog is the bound of the log, in entries; 0 leaves the usual one.
+	// maxLog is the log length limit in entries, or 0 for the default.
 	maxLog uint64
 	// confChange adds or removes a random peer of a random region every 0 ms to 200 ms.
 	confChange bool
-	// split makes regions so small that they split all the time.
+	// split sets a region size so small that regions split constantly.
 	split bool
 }
 
-// The clients are one, few and many.
+// A scenario has one client, parityFew or parityMany.
 const parityFew, parityMany = 5, 20
 
-// parityLog is the bound of the log of scenarios that have one.
+// parityLog is the log length limit of the snapshot scenarios.
 const parityLog = 100
 
-// parities are the rows, in the order and by the names of TinyKV.
+// parities returns the scenarios, with TinyKV's names and in its order.
 func parities() []parity {
 	return []parity{
 		{name: "Basic2B", clients: 1},
@@ -84,7 +83,8 @@ func parities() []parity {
 	}
 }
 
-// TestParity runs TinyKV's store tests as simulations: `go test ./cluster/simtest -run=Parity -parity.seeds=50`.
+// TestParity runs TinyKV's store tests as simulations: `go test ./cluster/simtest -run=Parity
+// -parity.seeds=50`.
 func TestParity(t *testing.T) {
 	t.Parallel()
 	for _, row := range parities() {
@@ -97,7 +97,7 @@ func TestParity(t *testing.T) {
 	}
 }
 
-// What all scenarios have in common: five stores that all hold every region, as slow as TinyKV's tests have them.
+// All scenarios use five stores that each hold every region, with the timing of TinyKV's tests.
 const (
 	parityStores   = 5
 	parityTick     = 50 * time.Millisecond
@@ -105,18 +105,18 @@ const (
 	parityRounds   = 3
 	parityRound    = 5 * time.Second
 	parityLoss     = 0.1
-	// paritySplitBytes is what a region of a scenario with splits may hold.
+	// paritySplitBytes is the region size limit in scenarios with splits.
 	paritySplitBytes = 300
-	// parityCall is how long a client waits for an answer that may be lost.
+	// parityCall is the client's timeout for one request.
 	parityCall = 100 * time.Millisecond
-	// parityNoScheduling keeps PD from repairing what conf changes are meant to damage: TinyKV's
-	// tests stand in for it with one that does nothing by itself.
+	// parityNoScheduling keeps PD from undoing the test's membership changes. TinyKV's tests use a
+	// mock PD that schedules nothing by itself.
 	parityNoScheduling = 24 * time.Hour
-	// parityPatience is how long anything may take that must come about once all faults are over.
+	// parityPatience bounds every wait after the faults have ended.
 	parityPatience = 60 * time.Second
 )
 
-// config is the cluster of a scenario.
+// config returns the cluster configuration for a scenario.
 func (row parity) config() cluster.Config {
 	c := cluster.DefaultConfig()
 	c.Stores, c.Replicas, c.Clients = parityStores, parityStores, row.clients
@@ -142,8 +142,10 @@ func runParity(t *testing.T, row parity, seed uint64) {
 	watch := newWatch(w, 1)
 	cfg := row.config()
 	cfg.Store.Events = watch.stores
-	watch.stores.Wrote = event.Topic[event.Wrote]{}                 // a client writes the same again until it is certain to be written
-	watch.stores.SnapshotBuilt = event.Topic[event.SnapshotBuilt]{} // nobody knows what a snapshot must have
+	// clients retry writes, so values repeat
+	watch.stores.Wrote = event.Topic[event.Wrote]{}
+	// without Wrote events, the expected data is unknown
+	watch.stores.SnapshotBuilt = event.Topic[event.SnapshotBuilt]{}
 	watch.stores.SnapshotDataApplied = event.Topic[event.SnapshotDataApplied]{}
 	watch.stores.Recovered = event.Topic[event.Recovered]{}
 	c, err := cluster.NewSim(w, cfg)
@@ -160,13 +162,14 @@ func runParity(t *testing.T, row parity, seed uint64) {
 	t.Logf("%d regions, %d events, %d operations, %v", len(c.Regions()), w.Events(), r.operations(), w.Now())
 }
 
-// bringUp waits until the only region has all its replicas. PD may not do it in every scenario.
+// bringUp adds peers until the only region is fully replicated, because PD does not schedule in
+// every scenario.
 func (r *parityRun) bringUp() {
 	r.do("setup", func(p world.Proc) {
 		for !r.hasAllReplicas() {
 			for _, region := range r.c.Regions() {
 				for _, s := range r.c.Stores() {
-					_ = r.c.AddPeer(p, region.ID, s) // what is missing is seen by the next look
+					_ = r.c.AddPeer(p, region.ID, s) // the next iteration retries on failure
 				}
 			}
 			p.Sleep(parityTick)

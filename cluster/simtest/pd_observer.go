@@ -35,47 +35,50 @@ var (
 		"Only running operators count against the limits.").countedAs(checkPDView)
 )
 
-// What PD guarantees, and how long it may take.
+// Parameters and time limits of the PD checks.
 const (
-	// observeEvery is the time between two observations, observeTimeout the timeout of a call.
+	// observeEvery is the interval between observations, and observeTimeout the timeout of one
+	// request.
 	observeEvery, observeTimeout = 50 * time.Millisecond, 300 * time.Millisecond
-	// observeIDs and observeTimestamps are how many the observer asks for at a time.
+	// observeIDs and observeTimestamps are the batch sizes of the observer's requests.
 	observeIDs, observeTimestamps = 3, 50
-	// overdueMax is by how much an operator may exceed its timeout: PD checks them once a tick.
+	// overdueMax is how far an operator may exceed its timeout, since PD checks timeouts once per
+	// tick.
 	overdueMax = time.Second
-	// idleFor is how long a healed cluster must need no operator to be at rest, idleMax how long it may take until
-	// then, beside the time for snapshots.
+	// idleFor is how long a healed cluster must go without an operator to count as quiescent.
+	// idleMax bounds the wait for that, excluding the time for snapshots.
 	idleFor, idleMax = 3 * time.Second, 180 * time.Second
-	// aheadMax is more than all faults of a run move clocks.
+	// aheadMax exceeds the total clock offset that the faults of a run can cause.
 	aheadMax = 365 * 24 * time.Hour
-	// idleStep is the time between two checks.
+	// idleStep is the polling interval.
 	idleStep = 500 * time.Millisecond
 )
 
-// pdObserver checks PD's guarantees during a run: ids and timestamps only rise, whatever faults strike; a leader's
-// view of a region never goes back and has no two regions with one key; and every operator ends.
+// pdObserver checks PD's guarantees during a run: IDs and timestamps strictly increase under all
+// faults, a leader's view of a region never regresses, regions in that view never overlap, and
+// every operator ends.
 type pdObserver struct {
-	// saw counts what there was to check.
+	// saw counts n evaluations of a check.
 	saw func(c *check, n int)
-	// member returns a running PD member, nil if it is down.
+	// member returns a running PD member, or nil if it is down.
 	member func(world.NodeID) *pd.Member
-	// taken is called with every id that the observer gets.
+	// taken is called with every ID that the observer receives.
 	taken             func(id uint64)
 	id                uint64
 	physical, logical int64
-	// life and term identify the PD leader whose view is known.
+	// life and term identify the PD leader whose view is recorded in known.
 	life  *pd.Member
 	term  uint64
 	known map[uint64]pdRegion
 }
 
-// pdRegion is what PD knew of a region: its epoch, and the Raft term of its leader.
+// pdRegion is PD's view of a region: its epoch and the Raft term of its leader.
 type pdRegion struct {
 	epoch checker.Epoch
 	term  uint64
 }
 
-// observePD starts the observer, which runs until the clients are told to end.
+// observePD starts the observer, which runs until the clients are stopped.
 func (r *run) observePD() {
 	r.Busy(cluster.ProbeNode, "witness", func(p world.Proc) {
 		w := &pdObserver{saw: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
@@ -96,7 +99,8 @@ func (r *run) observePD() {
 			if miscounted := r.cluster.PD().Miscounted(); bad.check == nil && miscounted != "" {
 				bad = checkOperatorCounts.found("PD counts %s", miscounted)
 			}
-			// A member that is down, was stalled, or whose clock has jumped had no time to check.
+			// A member that is down, was stalled or had a clock jump may not have checked its
+			// timeouts yet.
 			if bad.check == nil && r.cluster.PDLeader() != 0 && r.cluster.Healthy() {
 				bad = overdueOperator(r.cluster.PD(), r.knobs.PD.OperatorTimeout)
 			}
@@ -109,8 +113,8 @@ func (r *run) observePD() {
 	})
 }
 
-// numbers requests IDs and timestamps from a member, whether or not it leads. Each call starts after
-// the previous one has ended, so each response must be higher.
+// numbers requests IDs and timestamps from a member, whether or not it is the leader. The requests
+// are sequential, so each response must be higher than the previous one.
 func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
 	life := w.member(member)
 	req := &pdpb.AllocIDRequest{Count: observeIDs}
@@ -129,7 +133,7 @@ func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
 		}
 		w.id = last
 	}
-	// Twice, so that often both are of one millisecond.
+	// Request timestamps twice, so that both often fall in the same millisecond.
 	if bad := w.timestamps(p, member, life); bad.check != nil {
 		return bad
 	}
@@ -155,8 +159,9 @@ func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Memb
 	return finding{}
 }
 
-// reserved is what the log of a member that has just answered reserves: the next leader may hand out all above it
-// again. It is not known if the member has restarted since it was asked.
+// reserved returns the highest ID and timestamp reserved in the log of a member that has just
+// responded. The next leader may allocate anything above them. They are unknown if the member has
+// restarted since the request.
 func (w *pdObserver) reserved(member world.NodeID, life *pd.Member) (id uint64, ms int64, known bool) {
 	if life == nil || w.member(member) != life {
 		return 0, 0, false
@@ -165,7 +170,7 @@ func (w *pdObserver) reserved(member world.NodeID, life *pd.Member) (id uint64, 
 	return id, ms, true
 }
 
-// ask returns an answer, or nil: the member may be down or no leader, and the network may lose a message.
+// ask sends a request to a member and returns the response, or nil if none arrives.
 func (w *pdObserver) ask(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	payload := wire.Marshal(req)
 	reply, err := p.Call(world.Addr{Node: member}, payload, observeTimeout)
@@ -179,7 +184,8 @@ func (w *pdObserver) ask(p world.Proc, member world.NodeID, req *ordealpb.PDRequ
 	return resp
 }
 
-// overdueOperator says which operator has exceeded its timeout, or has one that is too long.
+// overdueOperator returns a finding for an operator that has exceeded its timeout or whose timeout
+// is too long.
 func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	if o, by := m.Overdue(); by > overdueMax {
 		return checkOperatorEnds.found("an operator has exceeded its timeout by %v: %s", by, o)
@@ -192,7 +198,7 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	return finding{}
 }
 
-// look compares PD's view with its earlier one, region by region.
+// look compares PD's view of each region with the previous observation.
 func (w *pdObserver) look(m *pd.Member) finding {
 	w.saw(checkPDView, 1)
 	if m != w.life || m.Term() != w.term {

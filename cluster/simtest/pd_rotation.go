@@ -39,9 +39,9 @@ const (
 	pdFaultTicks = 100
 )
 
-// rotatePDLeader makes each PD member lead once, because followers do not expose their state. Each
-// must schedule, and must have the policy and the store states that earlier leaders were given.
-// Members that have lost their disks are skipped.
+// rotatePDLeader makes each PD member the leader once, because followers do not expose their state.
+// Each leader must schedule, and must have the policy and the store states that were set under
+// earlier leaders. Members that have lost their disks are skipped.
 func (r *run) rotatePDLeader() {
 	policy, staying := r.changePolicy(), r.cancelStoreRemoval()
 	for _, n := range r.cluster.PDs() {
@@ -49,7 +49,7 @@ func (r *run) rotatePDLeader() {
 			continue
 		}
 		if len(r.cluster.PDs()) == 1 {
-			r.powerCycle(n) // it already leads, so force an election
+			r.powerCycle(n) // it is already the leader, so force an election
 		}
 		if problem := r.makePDLeader(n); problem != "" {
 			r.violate(checkPDMembers, "the PD member on node %d %s"+harness.AfterHealing, n, problem)
@@ -75,7 +75,7 @@ func (r *run) makePDLeader(n world.NodeID) string {
 		case late:
 			return "did not become leader within " + pdLeaderMax.String()
 		case !leads:
-			r.do(pdProc, pdLeaderMax, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // it may be refused
+			r.do(pdProc, pdLeaderMax, func(p world.Proc) { _ = r.cluster.TransferPD(p, n) }) // retried if it is refused
 		}
 	}
 	return ""
@@ -90,17 +90,18 @@ func (r *run) checkRetired() {
 	}
 }
 
-// completePD ends changes of PD's members that faults have interrupted, and replaces those that were told to leave.
+// completePD finishes the PD membership changes that faults interrupted, and replaces removed
+// members.
 func (r *run) completePD() {
 	why := "no answer"
 	r.do(pdProc, pdLeaderMax+drainMax, func(p world.Proc) { why = r.cluster.CompletePD(p, pdLeaderMax) })
 	r.verify(checkPDMembers, why, "PD does not get all its members"+harness.AfterHealing)
 }
 
-// restorePDMember powers off a follower until the log is compacted beyond the entries that it
-// misses: a merge, if one is possible, and changes of the policy. The follower then needs a snapshot
-// and loses half of its messages. It is compared with the other members before it leads, because a
-// leader repairs its own state.
+// restorePDMember crashes a PD follower and keeps it down until the log is compacted beyond the
+// entries that it missed: a merge, if one is possible, and policy changes. The follower then needs
+// a snapshot, and loses half of its messages. It is compared with the other members before it
+// becomes leader, because a leader repairs its own state.
 func (r *run) restorePDMember() {
 	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
 	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.Barred) {
@@ -123,7 +124,7 @@ func (r *run) restorePDMember() {
 }
 
 // askIsolatedPDMember partitions the member that clients try first from the other members, until it
-// neither leads nor knows the leader. A new client must then try the next member.
+// neither is the leader nor knows the leader. A new client must then try the next member.
 func (r *run) askIsolatedPDMember() {
 	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.Barred) {
 		heal := r.partition(all[0], all...)
@@ -179,8 +180,8 @@ func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
 	})
 }
 
-// cancelStoreRemoval begins to remove the store that leads most regions, cancels that, and returns the store; 0 if it
-// can't be spared.
+// cancelStoreRemoval starts and then cancels the removal of the store that leads the most regions,
+// and returns that store. It returns 0 if no store can be spared.
 func (r *run) cancelStoreRemoval() world.NodeID {
 	store, staying := r.busiest(), 0
 	for _, s := range r.cluster.PD().Stores() {
@@ -200,7 +201,7 @@ func (r *run) cancelStoreRemoval() world.NodeID {
 	return store
 }
 
-// checkStoreStays checks that a new leader does not remove a store whose removal was cancelled.
+// checkStoreStays checks that a new leader does not remove a store whose removal was canceled.
 func (r *run) checkStoreStays(n, store world.NodeID) {
 	r.countChecks(checkPolicyKept, 1)
 	for _, s := range r.cluster.PD().Stores() {
@@ -211,7 +212,8 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 	}
 }
 
-// askPD repeats f, each time with a new client, until it succeeds. PD must respond within pdLeaderMax.
+// askPD retries f, each time with a new client, until it succeeds. PD must respond within
+// pdLeaderMax.
 func (r *run) askPD(f func(*kvclient.Client) error) {
 	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
 		r.violate(checkPDServes, "PD does not answer"+harness.AfterHealing+": %v", err)
@@ -229,8 +231,8 @@ func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) err
 	})
 }
 
-// awaitRegionReports checks that a new PD leader gets a heartbeat from every region, even from those
-// that hibernate.
+// awaitRegionReports checks that a new PD leader gets a heartbeat from every region, even from
+// those that hibernate.
 func (r *run) awaitRegionReports() {
 	limit := pdLeaderMax + r.knobs.ticks(2*r.knobs.Store.HibernateReportTicks)
 	reported := func() bool {

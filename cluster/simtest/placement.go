@@ -24,41 +24,45 @@ var (
 		"A store's silence counts only from when the member could hear it.")
 )
 
-// placement tracks who moves peers: what PD schedules, and what the memberships that stores apply make of it. It
-// tells moves for balance, which must be few and never go back and forth, from all others.
+// placement tracks peer moves by matching PD's operators with the membership changes that stores
+// apply. It distinguishes balancing moves, which must be few and never reversed, from all other
+// changes.
 type placement struct {
 	now func() world.Time
-	// regions is the newest membership of each region that any store applied.
+	// regions holds the newest membership of each region that any store has applied.
 	regions map[uint64]*membership
-	// comes and goes are the operators that add or remove a peer, by the peer's id.
+	// comes and goes map a peer ID to the operator that adds or removes that peer.
 	comes, goes map[uint64]plan
-	// open are the running operators for balance, of the current PD leader.
+	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
-	// since is when counting began.
+	// since is when counting began, or -1.
 	since world.Time
-	// left is when an operator was begun that moves a region off a store for balance, by region and store.
+	// left holds the start time of each balancing operator that moved a region off a store, by
+	// region and store.
 	left map[[2]uint64]world.Time
-	// moves counts peers moved for balance; unfinished the operators for balance that failed, or whose PD leader did;
-	// others the changes of members and regions made by somebody else, the last at disturbed.
+	// moves counts the peers moved for balance. unfinished counts the balancing operators that
+	// failed or were lost in a PD leader change. others counts all other membership and range
+	// changes, and disturbed is the time of the latest.
 	moves, unfinished, others int
 	disturbed                 world.Time
-	// broken are PD's mistakes, brokenAt is the time of the first.
+	// broken lists the violations by PD, and brokenAt is the time of the first.
 	broken   []finding
 	brokenAt world.Time
-	// leaders counts how often a PD member began to lead.
+	// leaders counts the PD leader changes.
 	leaders int
 	// operators counts the operators that PD has started, and plans counts them by kind.
 	operators int
 	plans     map[schedule.Kind]int
 }
 
-// membership is a region's epoch and where its peers are.
+// membership holds a region's epoch and peers.
 type membership struct {
 	confVer, version uint64
 	peers            []*metapb.Peer
 }
 
-// plan is an operator, nil for none, and when it began: its own times are those of its member's clock.
+// plan is an operator, or nil, with its start in simulated time. The operator's own times come from
+// its member's clock.
 type plan struct {
 	*schedule.Operator
 	at world.Time
@@ -72,16 +76,17 @@ func newPlacement(now func() world.Time) *placement {
 	}
 }
 
-// begin starts counting moves: stores are about to join.
+// begin starts counting moves. It is called before stores join.
 func (p *placement) begin() { p.since = p.now() }
 
-// counts says whether moves are counted.
+// counts reports whether moves are being counted.
 func (p *placement) counts() bool { return p.since >= 0 }
 
-// forBalance says whether an operator, nil for none, only improves balance.
+// forBalance reports whether o is a region balancing operator. It accepts nil.
 func forBalance(o *schedule.Operator) bool { return o != nil && o.Kind == schedule.KindBalanceRegion }
 
-// newsMax is how late PD may learn of a change: heartbeats may be lost, and PD may be down.
+// newsMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may be
+// down.
 const newsMax = 2 * time.Second
 
 func (p *placement) fail(f finding) {
@@ -91,7 +96,8 @@ func (p *placement) fail(f finding) {
 	p.broken = append(p.broken, f)
 }
 
-// booted: a new PD leader has no operators. It has no heartbeats yet either, so it must not count any store as down.
+// booted records a new PD leader, which starts without operators. It has no heartbeats yet either,
+// so it must not consider any store down.
 func (p *placement) booted(s *core.Snapshot) {
 	p.leaders++
 	p.unfinished += len(p.open)
@@ -109,7 +115,8 @@ func (p *placement) storeChanged(s core.StoreInfo) {
 	}
 }
 
-// started records an operator, one of all that are running, and checks it against PD's own view of the cluster.
+// started records a new operator and checks it against PD's own view of the cluster. The all
+// argument lists the running operators, including o.
 func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*schedule.Operator) {
 	p.plans[o.Kind]++
 	p.operators++
@@ -124,7 +131,7 @@ func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*sche
 		}
 	}
 	why := cmp.Or(unsafePlan(o, in.Snapshot), leadsEvictedStore(o, in.Rules.NoLeaders))
-	if why == "" { // so the region is known
+	if why == "" { // implies that the region is known
 		why = underReplicates(o, len(in.Snapshot.Region(o.Region).Region.GetPeers()), in.Replicas)
 	}
 	if why == "" && (forBalance(o) || o.Kind == schedule.KindBalanceLeader) {
@@ -137,7 +144,7 @@ func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*sche
 
 func (p *placement) ended(e schedule.OperatorRecord) {
 	if !p.open[e.Operator] {
-		return // not for balance, or of a deposed leader
+		return // not a balancing operator, or started by a deposed leader
 	}
 	delete(p.open, e.Operator)
 	if e.Outcome != schedule.OutcomeFinished {
@@ -181,12 +188,12 @@ func (p *placement) disturb() {
 	p.disturbed = p.now()
 }
 
-// merged: a region is part of another one, and nobody moves its peers any more.
+// merged forgets a region that was merged into another.
 func (p *placement) merged(source uint64) { delete(p.regions, source) }
 
 func (p *placement) came(region uint64, m *metapb.Peer) {
 	planned := p.comes[m.GetId()]
-	delete(p.comes, m.GetId()) // no peer comes twice
+	delete(p.comes, m.GetId()) // a peer ID is added only once
 	if !forBalance(planned.Operator) {
 		p.disturb()
 		return
@@ -226,8 +233,9 @@ func peerChange(step schedule.Step) (peer, store uint64, delta int) {
 	return 0, 0, 0
 }
 
-// unsafePlan says why an operator is unsafe in PD's own view, "" if it is not: it must not rely on stores that are
-// not up, must not move an unhealthy region for balance, and must leave each region a healthy quorum.
+// unsafePlan returns the reason why an operator is unsafe according to PD's own view, or "". An
+// operator must not rely on stores that are not up, must not move an unhealthy region for balance,
+// and must leave each region with a healthy quorum.
 func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 	r := s.Region(o.Region)
 	if r == nil {
@@ -278,8 +286,9 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 	return ""
 }
 
-// leadsEvictedStore says why an operator must not transfer a leader to a store whose leaders are being evicted, "" if
-// it does not. Where the leader's own peer moves another one has to lead, and there may be no other choice.
+// leadsEvictedStore returns a description if an operator transfers leadership to a store whose
+// leaders are being evicted, or "". Operators that move a peer are exempt: if the leader's own peer
+// moves, there may be no other candidate.
 func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
 	moves := slices.ContainsFunc(o.Steps,
 		func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
@@ -295,8 +304,9 @@ func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
 	return ""
 }
 
-// underReplicates says which step leaves a region with fewer peers than it has and should have, "" for none: a new
-// peer is added before the one that it replaces is removed.
+// underReplicates describes the first step that leaves a region with fewer peers than both its
+// current and its configured count, or returns "". A new peer must be added before the one that it
+// replaces is removed.
 func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	least := min(peers, wanted)
 	for i, step := range o.Steps {
@@ -308,7 +318,7 @@ func underReplicates(o *schedule.Operator, peers, wanted int) string {
 	return ""
 }
 
-// healthy says whether a peer votes, is up and keeps up.
+// healthy reports whether a peer is a voter that is up and not lagging.
 func healthy(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
 	store := s.Store(m.GetStoreId())
 	return region.Votes(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())

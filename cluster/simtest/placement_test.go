@@ -13,7 +13,7 @@ import (
 	"ordeal/world"
 )
 
-// placed is a placement with a clock that the test sets, and a region on stores 1, 2 and 3.
+// placed is a placement with a manual clock and one region on stores 1, 2 and 3.
 type placed struct {
 	*placement
 	at     world.Time
@@ -31,7 +31,7 @@ func newPlaced() *placed {
 	return p
 }
 
-// move has a peer come and another one go, a second apart.
+// move adds one peer and removes another a second later.
 func (p *placed) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
 	p.started(&schedule.Operator{Region: 7, Kind: kind, Start: p.at, Steps: []schedule.Step{
 		schedule.AddPeer{Store: to.GetStoreId(), PeerID: to.GetId()}, schedule.RemovePeer{Store: from.GetStoreId(), PeerID: from.GetId()},
@@ -52,7 +52,8 @@ func (p *placed) move(kind schedule.Kind, from *metapb.Peer, to *metapb.Peer) {
 	next(rest)
 }
 
-// snapshot is PD's view: five stores, of which those in down are, and the region, of which the peers in pending lag.
+// snapshot returns PD's view of five stores and the region. The stores in down are unresponsive,
+// and the peers in pending lag.
 func (p *placed) snapshot(down []uint64, pending []*metapb.Peer) *core.Snapshot {
 	c := core.NewCluster(core.Liveness{DisconnectAfter: time.Second, DownAfter: time.Minute})
 	now := world.Time(time.Hour)
@@ -97,7 +98,8 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	require.Contains(t, p.broken[0].why, "region 7 was moved off store 3")
 }
 
-// A region may come back if something else has changed meanwhile, and moves by others do not count.
+// TestPlacementKnowsCauses checks that a region may move back after an unrelated change, and that
+// only balancing moves are counted.
 func TestPlacementKnowsCauses(t *testing.T) {
 	t.Parallel()
 	p := newPlaced()
@@ -138,8 +140,8 @@ func TestPlacementFindsUnsafeOperators(t *testing.T) {
 	}
 }
 
-// Running operators count as if they were done: a second region must not follow the first one to the store that had
-// less.
+// TestPlacementCountsRunningOperators checks that running operators count as finished, so that a
+// second region does not follow the first to the emptier store.
 func TestPlacementCountsRunningOperators(t *testing.T) {
 	t.Parallel()
 	p := newPlaced()
@@ -165,7 +167,8 @@ func TestUnevenStores(t *testing.T) {
 	require.NotEmpty(t, unevenStore([]int{3, 1, 1, 0, 0, 1}, nil))
 }
 
-// TestPlacementChecksNewLeaders: a new leader must not count stores as down for silence from before it led.
+// TestPlacementChecksNewLeaders checks that a new PD leader must not consider stores down for
+// heartbeats missed before its election.
 func TestPlacementChecksNewLeaders(t *testing.T) {
 	t.Parallel()
 	believes := func(heard world.Time) *core.Snapshot {

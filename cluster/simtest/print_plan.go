@@ -11,14 +11,14 @@ import (
 	"ordeal/nemesis"
 )
 
-// Explain prints what a run would do, without running it: the fault families that its seed draws and how
-// often they strike, all knobs, the phases, and the schedule as text.
+// Explain writes the plan of a run to w without executing it: the fault families that the seed
+// selects and their frequencies, all knobs, the phases, and the fault schedule.
 func Explain(h harness.Config, w io.Writer) error {
 	cfg, err := Decode(h)
 	if err != nil {
 		return err
 	}
-	cfg.Bug = "" // it changes nothing that is printed, and may not be compiled in
+	cfg.Bug = "" // it does not affect the output, and may not be compiled in
 	r := newRun(cfg)
 	r.Knobs = h.Knobs
 	defer r.Close()
@@ -48,7 +48,7 @@ func Explain(h harness.Config, w io.Writer) error {
 	return nil
 }
 
-// explainFaults prints the fault families of the run, and those that are left out.
+// explainFaults prints the fault families that the run includes and omits.
 func (r *run) explainFaults(w io.Writer) {
 	if len(r.Plan.Shares) == 0 {
 		fmt.Fprintln(w, "\nno faults are drawn")
@@ -61,7 +61,7 @@ func (r *run) explainFaults(w io.Writer) {
 		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, time.Duration(float64(r.Plan.Gap)/s.Of).Round(ms))
 	}
 	for _, e := range r.Schedule {
-		in[nemesis.FamilyOf(e.Fault)] = true // some come beside those that have a share
+		in[nemesis.FamilyOf(e.Fault)] = true // the schedule may include families without a share
 	}
 	out := xslices.Filter(r.cfg.Nemesis, func(name string) bool { return !in[name] })
 	if len(out) > 0 {

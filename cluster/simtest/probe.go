@@ -21,13 +21,15 @@ var checkServes = phaseCheck("a region takes no requests after everything was he
 	"Every region serves reads and writes soon after all faults have ended.")
 
 const (
-	// probePause is the pause before an operation is tried again.
+	// probePause is the delay before an operation is retried.
 	probePause = 50 * time.Millisecond
-	// probeShare is the least number of regions of one prober, probersMax bounds the probers.
+	// probeShare is the minimum number of regions per prober, and probersMax the maximum number of
+	// probers.
 	probeShare, probersMax = 256, 64
 )
 
-// probers divides regions among probers that work at the same time; each has one time limit for all of its regions.
+// probers divides regions among concurrent probers. Each prober has one time limit for all of its
+// regions.
 func probers(regions []nemesis.Region) [][]nemesis.Region {
 	n := min(max(len(regions)/probeShare, 1), probersMax)
 	shares := make([][]nemesis.Region, n)
@@ -37,13 +39,14 @@ func probers(regions []nemesis.Region) [][]nemesis.Region {
 	return shares
 }
 
-// probe writes and reads in every region of the healed cluster, which must answer within a time limit.
+// probe writes and reads in every region of the healed cluster, and reports whether all regions
+// responded correctly within the time limit.
 func (r *run) probe() bool {
 	var failed, wrong finding
 	shares := probers(r.cluster.Regions())
 	excused := time.Duration(0)
 	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
-		excused = r.snapshotsTake() // some runs send a few kB a second
+		excused = r.snapshotsTake() // some runs send only a few kB per second
 	}
 	limit := harness.RecoverMax + time.Duration(r.cfg.Regions)*recoverEach + excused
 	deadline := r.w.Now().Add(limit)
@@ -74,7 +77,8 @@ func (r *run) probe() bool {
 	return wrong.check == nil
 }
 
-// quorumNeedsSnapshot says whether some leader can commit nothing before a voter has got a snapshot.
+// quorumNeedsSnapshot reports whether some leader cannot commit until a voter has received a
+// snapshot.
 func quorumNeedsSnapshot(peers []event.Peer) bool {
 	byID := map[uint64]event.Peer{}
 	for _, p := range peers {
@@ -94,7 +98,7 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 	})
 }
 
-// probeStep is one of the operations that a region must take.
+// probeStep is one operation that a region must serve.
 type probeStep struct {
 	what string
 	do   func() error
@@ -120,7 +124,7 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	}
 	for _, step := range steps {
 		began := p.Now()
-		// The steps are idempotent, so they are repeated after an unknown outcome too.
+		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := until(p, deadline, step.do); err != nil {
 			return fmt.Sprintf("region %d does not take %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
 		}
@@ -129,7 +133,7 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 	return ""
 }
 
-// probeRanges are the steps that use the keys of a region from its first one to its end.
+// probeRanges returns the steps that run range operations from a region's first key to its end.
 func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	last := ""
 	return []probeStep{
@@ -145,7 +149,7 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 			return mustBe(err, last >= first, "got %q", kvs)
 		}},
 		{"deletions up to its end", func() error {
-			behind := last + "\x00" // nothing is there
+			behind := last + "\x00" // the range from here on is empty
 			if behind == end {
 				return nil
 			}
@@ -155,12 +159,12 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	}
 }
 
-// wrongAnswer is an error that a retry does not cure.
+// wrongAnswer is an incorrect result, which must not be retried.
 type wrongAnswer struct{ text string }
 
 func (w *wrongAnswer) Error() string { return w.text }
 
-// mustBe returns err, or a wrongAnswer if the answer is not right.
+// mustBe returns err if it is not nil, and otherwise a wrongAnswer unless right is true.
 func mustBe(err error, right bool, format string, args ...any) error {
 	if err != nil || right {
 		return err

@@ -9,8 +9,8 @@ import (
 	"ordeal/cluster"
 )
 
-// TestRunsCountStates: a run says of every state that is declared how often it came to it. This one splits and merges
-// regions, moves replicas, and damages nothing.
+// TestRunsCountStates checks that a run reports how often it reached each declared coverage state.
+// The run splits, merges and moves regions, and corrupts nothing.
 func TestRunsCountStates(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Workload: "churn", Seed: 1, Nemesis: []string{"split"}, Duration: 4 * time.Second,
@@ -24,7 +24,7 @@ func TestRunsCountStates(t *testing.T) {
 	}
 	require.Zero(t, s.Reached["quarantined"])
 	require.True(t, s.Faults[1].TookEffect || s.Faults[0].TookEffect, "%v", s.Faults)
-	// Counts are a run's own, not the process's.
+	// Counts are per run, not per process.
 	again, err := Execute(cfg.Encode())
 	require.NoError(t, err)
 	require.Equal(t, s.Reached, again.Reached)

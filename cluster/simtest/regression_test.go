@@ -11,7 +11,7 @@ import (
 	"ordeal/harness"
 )
 
-// requireOK performs a run that must be OK. The tests below repeat shrunk failures.
+// requireOK performs a run and requires the verdict OK. The tests below replay shrunk failures.
 func requireOK(t *testing.T, cfg simtest.Config) {
 	t.Helper()
 	s, err := simtest.Execute(cfg.Encode())
@@ -24,8 +24,8 @@ func sharedSeed(workload string, seed uint64) uint64 {
 	return seed - simtest.Config{Workload: workload}.Draws()
 }
 
-// TestRegister1AckBeforeSync is the run that `ordeal replay -shrink` made of one with the planted bug
-// ack-before-sync. Without the bug it is fine.
+// TestRegister1AckBeforeSync is the result of `ordeal replay -shrink` on a run with the planted bug
+// ack-before-sync. It passes without the bug.
 func TestRegister1AckBeforeSync(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -39,8 +39,8 @@ func TestRegister1AckBeforeSync(t *testing.T) {
 	})
 }
 
-// TestScan280066 is a shrunk run in which a region stayed frozen for a merge: the target's peer on one store waited
-// for a quarantined peer of the source to be removed.
+// TestScan280066 is a shrunk run in which a region stayed frozen for a merge: the target's peer on
+// one store waited for a quarantined peer of the source to be removed.
 func TestScan280066(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -71,8 +71,9 @@ func TestScan280066(t *testing.T) {
 	})
 }
 
-// TestHealEndsWhilePDIsDown: a block with data of ninety regions is damaged and PD loses power, so that nobody can
-// make stores notice the damage. The heal asked for all regions one after the other, and the nemesis did not end.
+// TestHealEndsWhilePDIsDown corrupts a block that holds data of ninety regions and crashes PD, so
+// that no consistency check can be requested. The heal used to try every region in turn, and the
+// nemesis never finished.
 func TestHealEndsWhilePDIsDown(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -86,8 +87,8 @@ func TestHealEndsWhilePDIsDown(t *testing.T) {
 	})
 }
 
-// TestCrashBehindASplit: the only replica of a region splits it and loses power before it has told anybody. What it
-// splits next must not be taken for regions that leave keys out, or have them twice.
+// TestCrashBehindASplit crashes the only replica of a region after it splits and before it
+// publishes the split. Later splits must not be reported as gaps or overlaps in the key space.
 func TestCrashBehindASplit(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -102,8 +103,9 @@ func TestCrashBehindASplit(t *testing.T) {
 	})
 }
 
-// TestSlowSnapshotsTakeTheirTime: a store may send a kilobyte in each tick, and has to send some hundreds of them to
-// two new replicas. The healed cluster was given as long as one that is in no need of them.
+// TestSlowSnapshotsTakeTheirTime limits a store to one kilobyte per tick while it must send
+// hundreds of kilobytes to two new replicas. The recovery time limit used to ignore the time for
+// snapshots.
 func TestSlowSnapshotsTakeTheirTime(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -125,8 +127,8 @@ func TestSlowSnapshotsTakeTheirTime(t *testing.T) {
 	})
 }
 
-// TestSnapshotThatIsNotNeededAnyMore: a replica gets by its log what a snapshot is bringing it. What had come of the
-// snapshot stayed, and took the place of another one, for ten seconds.
+// TestSnapshotThatIsNotNeededAnyMore lets a replica catch up from the log while it is receiving a
+// snapshot. The partial snapshot used to occupy a receive slot for ten seconds.
 func TestSnapshotThatIsNotNeededAnyMore(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -142,8 +144,9 @@ func TestSnapshotThatIsNotNeededAnyMore(t *testing.T) {
 	})
 }
 
-// TestSilentReplicaBecomesHalfOfAMajority: one of three replicas has been cut off for long when another one is
-// removed. The leader then needs the silent one, and was reported as one that should have stepped down before.
+// TestSilentReplicaBecomesHalfOfAMajority removes one of three replicas while another has long been
+// partitioned. The leader then needs the partitioned replica, and used to be reported for not
+// having stepped down earlier.
 func TestSilentReplicaBecomesHalfOfAMajority(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -165,9 +168,9 @@ func TestSilentReplicaBecomesHalfOfAMajority(t *testing.T) {
 	})
 }
 
-// TestQuarantinedLearnerGetsNoVote: a region has one voter left, and its new learner goes out of service with the
-// snapshot that it has just taken. What it says of that is lost, and that it has the snapshot is not: it was given a
-// vote, and the region could not do without it.
+// TestQuarantinedLearnerGetsNoVote covers a region with one voter whose new learner is quarantined
+// right after applying its snapshot. The acknowledgment of the snapshot arrives, but the quarantine
+// notice is lost. The learner used to be promoted, which cost the region its quorum.
 func TestQuarantinedLearnerGetsNoVote(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -183,8 +186,9 @@ func TestQuarantinedLearnerGetsNoVote(t *testing.T) {
 	})
 }
 
-// TestTransferTargetThatCannotWin: links are cut so that one replica reaches its region's leader, and no majority. PD
-// transferred leadership to it again and again, and each time the region was without a leader.
+// TestTransferTargetThatCannotWin cuts links so that one replica reaches its region's leader but no
+// majority. PD used to transfer leadership to it repeatedly, each time leaving the region without a
+// leader.
 func TestTransferTargetThatCannotWin(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -198,7 +202,8 @@ func TestTransferTargetThatCannotWin(t *testing.T) {
 	})
 }
 
-// TestFailpointRefusesWrites: a leader whose proposals fail at a failpoint was accused of taking no writes.
+// TestFailpointRefusesWrites checks that a leader whose proposals fail at a failpoint is not
+// reported for stalled writes.
 func TestFailpointRefusesWrites(t *testing.T) {
 	t.Parallel()
 	cfg := simtest.Config{Workload: "register", Seed: 1, Duration: 8 * time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 4,
@@ -206,8 +211,8 @@ func TestFailpointRefusesWrites(t *testing.T) {
 	requireOK(t, cfg)
 }
 
-// TestGetsWaitForAStalledStore is a shrunk run in which stores allow two unsynced turns and have
-// slow disks. Their gets wait for syncs, and were reported as too slow.
+// TestGetsWaitForAStalledStore is a shrunk run in which stores allow two unsynced steps and have
+// slow disks. Their gets wait for syncs, and used to be reported as too slow.
 func TestGetsWaitForAStalledStore(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
@@ -216,8 +221,9 @@ func TestGetsWaitForAStalledStore(t *testing.T) {
 	})
 }
 
-// TestPDNamesARemovedPeer: PD's leader fails right after a region has moved, and the region
-// hibernates before the next leader hears of it. The client asked only the store that PD named.
+// TestPDNamesARemovedPeer fails PD's leader right after a region has moved, and the region
+// hibernates before the next leader learns of the move. The client used to try only the store that
+// PD named.
 func TestPDNamesARemovedPeer(t *testing.T) {
 	t.Parallel()
 	cfg, err := simtest.Decode(harness.Config{Workload: "batch", Seed: 50261289, Nemesis: "all", Duration: 10 * time.Second, Clients: 8})

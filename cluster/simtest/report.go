@@ -31,7 +31,7 @@ func (y system) AddToReport(d *report.Data) {
 	}
 }
 
-// leaders says who led which region since when, sorted by region and time.
+// leaders returns the leader history of all regions, sorted by region and time.
 func (r *run) leaders() []report.Leader {
 	all := make([]report.Leader, 0, len(r.watch.leaders))
 	for _, l := range r.watch.leaders {

@@ -21,17 +21,19 @@ var (
 		"A cluster bootstraps even if responses are lost.").countedAs(checkSettles)
 )
 
-// Time limits of a healed cluster, in virtual time.
+// Time limits for a healed cluster, in virtual time.
 const (
-	// recoverEach is added to harness.RecoverMax for each region, since regions are probed one after another.
+	// recoverEach is added to harness.RecoverMax for each region, since regions are probed one
+	// after another.
 	recoverEach = 2 * time.Millisecond
-	// settleMax: until every region has all its replicas again, and they agree.
+	// settleMax bounds the time until every region is fully replicated and its replicas agree.
 	settleMax = 120 * time.Second
-	// answerMax: until stores have answered or dropped all client calls.
+	// answerMax bounds the time until stores have responded to or dropped all client requests.
 	answerMax = 10 * time.Second
-	// drainMax: until clients have ended their last operations.
+	// drainMax bounds the time until clients have finished their last operations.
 	drainMax = 30 * time.Second
-	// consequencesWithin is how long faults go on after a violation, so that the report shows what clients saw of it.
+	// consequencesWithin is how long faults continue after a violation, so that the report shows
+	// its effect on clients.
 	consequencesWithin = time.Second
 	// progressStep is how often a run reports its progress, in virtual time.
 	progressStep = 100 * time.Millisecond
@@ -49,9 +51,10 @@ type run struct {
 	app     *simrpc.App
 	watch   *observer
 	knobs   knobs
-	// tune, if not nil, changes the drawn knobs; benchmarks and tests use it.
+	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs)
-	// shortage, if not nil, and bulk end the run whatever the seed draws; tests use them.
+	// shortage and bulk, if set, force the corresponding phases regardless of the seed. Tests use
+	// them.
 	shortage *shortage
 	bulk     bool
 
@@ -60,22 +63,22 @@ type run struct {
 	recovered *recovery
 	rests     []HibernationSample
 	balance   *Balance
-	// seen is when a violation was first noticed, 0 before.
+	// seen is when the first violation was noticed, or 0.
 	seen world.Time
-	// logOrder is the result of checking the log positions of responses, and logOrderCount the number
-	// of responses checked.
+	// logOrder is the result of checking the log positions of responses, and logOrderCount the
+	// number of responses checked.
 	logOrder      checker.Result
 	logOrderCount checker.CheckCount
-	// checkCounts counts what the phases have looked at.
+	// checkCounts counts the evaluations of each phase check.
 	checkCounts map[*check]uint64
-	// slowestProbe is the longest that a region took for one step of the probe, with all retries.
+	// slowestProbe is the longest time that any region took for one probe step, including retries.
 	slowestProbe time.Duration
 	costs        map[string]float64
-	// tooManyAttempts says that an operation of a client took too many attempts.
+	// tooManyAttempts is true once a violation of checkAttempts has been reported.
 	tooManyAttempts bool
 }
 
-// violated says whether anything known so far makes the run fail.
+// violated reports whether a violation has been found so far.
 func (r *run) violated() bool {
 	return r.Violated() || len(r.watch.placement.broken) > 0
 }
@@ -85,12 +88,14 @@ func (r *run) checkQuiescent() {
 	r.untilViolated(r.compare, func() { r.measureRecovery(r.recovered) }, r.playPhases)
 }
 
-// failedLongAgo says whether the faults can end early. An unhealed run goes on, since shrinking looks for what clients saw.
+// failedLongAgo reports whether the faults can end early because of an earlier violation. An
+// unhealed run continues, because shrinking looks for the effect on clients.
 func (r *run) failedLongAgo() bool {
 	return r.seen != 0 && !r.cfg.Unhealed && r.w.Now().Sub(r.seen) >= consequencesWithin
 }
 
-// untilViolated goes through phases until the run has failed. What fails after that is mostly a consequence, and takes long.
+// untilViolated runs phases in order until a violation is found. Later failures are mostly
+// consequences, and are slow to detect.
 func (r *run) untilViolated(phases ...func()) {
 	for _, phase := range phases {
 		if r.violated() {
@@ -100,7 +105,7 @@ func (r *run) untilViolated(phases ...func()) {
 	}
 }
 
-// compare waits until the cluster is at rest and compares its replicas.
+// compare waits until the cluster is quiescent and compares its replicas.
 func (r *run) compare() {
 	r.Report()
 	limit := settleMax + r.snapshotsTake()
@@ -113,7 +118,7 @@ func (r *run) compare() {
 	}
 	left := limit
 	if !r.awaitRemovedStores() || !r.awaitPDIdle() || !r.awaitSizes() {
-		left = 0 // it has had more time than that
+		left = 0 // the limit has already been exceeded
 	}
 	r.countChecks(checkSettles, len(r.cluster.Regions()))
 	if why := r.cluster.WaitQuiescent(left); why != "" {
@@ -127,10 +132,10 @@ func (r *run) compare() {
 	for _, d := range r.cluster.Damages() {
 		r.watch.inv.CheckRepaired(d.Store, d.What, d.Undetected)
 		if d.Lost {
-			r.watch.forget(d.Store) // its machine may be gone as well, so that it is no store of the cluster any more
+			r.watch.forget(d.Store) // its machine may have been removed from the cluster too
 		}
 	}
-	// All clients have ended: their last calls must be answered or dropped.
+	// All clients have finished, so their last requests must complete or be dropped.
 	owe := func() bool {
 		return slices.ContainsFunc(r.cluster.PDs(), func(n world.NodeID) bool { return r.w.PendingRequests(n) > 0 })
 	}

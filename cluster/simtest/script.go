@@ -12,10 +12,10 @@ import (
 	"ordeal/world"
 )
 
-// This file has the steps that phases are written in. A step that injects a fault returns the
+// This file defines the steps from which phases are built. A step that injects a fault returns the
 // function that heals it.
 //
-// The name of a proc seeds its random numbers, so renaming a proc changes the trace hash.
+// A proc's name seeds its random numbers, so renaming a proc changes the trace hash.
 
 // must fails the run if a step that cannot fail in a healthy cluster has returned an error.
 func (r *run) must(err error, format string, args ...any) bool {
@@ -81,10 +81,11 @@ func (r *run) onState(state string, region uint64, f func(world.Proc, nemesis.Ma
 	return cancel
 }
 
-// advance lets virtual time pass.
+// advance runs the simulation for the duration d.
 func (r *run) advance(d time.Duration) { r.Await(func() bool { return true }, d) }
 
-// poll evaluates done once per step until it is true or limit has passed, and returns its last value.
+// poll evaluates done once per step until it is true or limit has passed, and returns its last
+// value.
 func (r *run) poll(limit, step time.Duration, done func() bool) bool {
 	for end := r.w.Now().Add(limit); !done(); r.advance(step) {
 		if r.w.Now() >= end {

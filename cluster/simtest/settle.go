@@ -17,15 +17,16 @@ var checkStoreRemoval = phaseCheck("the removal of a store does not end",
 var checkSizes = phaseCheck("a region does not get its size",
 	"Large regions are split and small ones merged, until none is left.").countedAs(checkSettles)
 
-// endsShown is how many of PD's last operators a failure lists.
+// endsShown is the number of recent PD operators that a failure message lists.
 const endsShown = 4
 
-// removalMax is how long a healed cluster may take to empty the stores that are being removed, beside the time for
-// snapshots: their replicas have to be made elsewhere first.
+// removalMax is how long a healed cluster may take to move all replicas off the stores that are
+// being removed, excluding the time for snapshots.
 const removalMax = 120 * time.Second
 
-// snapshotsTake is how long one store needs to send all data, once for each replica, at its maximal rate. That is the
-// worst case: one store leads all regions, and all others are new.
+// snapshotsTake returns the time that one store needs to send all data once per replica, at its
+// maximum rate. This is the worst case, in which one store leads all regions and all other stores
+// are new.
 func (r *run) snapshotsTake() time.Duration {
 	bytes := uint64(0)
 	for _, x := range r.cluster.PD().Regions() {
@@ -51,7 +52,7 @@ func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func()
 func (r *run) awaitRemovedStores() bool {
 	longest := removalMax
 	limit := func() time.Duration {
-		longest = max(longest, removalMax+r.snapshotsTake()) // PD learns the sizes of regions meanwhile
+		longest = max(longest, removalMax+r.snapshotsTake()) // PD learns the region sizes over time
 		return longest
 	}
 	return r.awaitResolved(checkStoreRemoval, limit, r.cluster.UnfinishedRemovals)
@@ -69,10 +70,10 @@ func (r *run) awaitSizes() bool {
 	return r.cfg.Regions > manyRegions || r.awaitResolved(checkSizes, func() time.Duration { return settleMax }, pending)
 }
 
-// awaitPDIdle waits until PD's view is right and PD schedules nothing any more, which a healed cluster must come to:
-// schedulers that undo each other's moves never do. Then stores must be as even as one move could make them. PD may
-// pause while it waits for heartbeats, so only the total time is limited. With thousands of regions it would take too
-// long. It says whether all is well.
+// awaitPDIdle waits until PD's view is correct and PD has stopped scheduling, and reports whether
+// that happened in time. Schedulers that undo each other's moves never stop. The stores must then
+// be balanced to within one move. PD may pause while it waits for heartbeats, so only the total
+// time is limited. The check is skipped with thousands of regions, where it would take too long.
 func (r *run) awaitPDIdle() bool {
 	if r.cfg.Regions > manyRegions {
 		return true
@@ -122,5 +123,6 @@ func (r *run) awaitPDIdle() bool {
 	return true
 }
 
-// evenTolerance is by how many percent of the mean stores may differ, beside what one move changes.
+// evenTolerance is the allowed difference between stores, as a percentage of the mean, in addition
+// to the effect of one move.
 const evenTolerance = 10

@@ -7,30 +7,36 @@ import (
 	"ordeal/workloads"
 )
 
-// The shape of clusters whose flags leave it to the seed.
+// These constants define the cluster shape when the flags leave it to the seed.
 const (
 	drawnStoresMin, drawnStoresMax = 3, 9
-	// fiveReplicasOdds: one run of so many with enough stores has five replicas of each region, the others three.
+	// One in fiveReplicasOdds runs with enough stores has five replicas per region. The others have
+	// three.
 	fiveReplicasOdds = 3
-	// usualStores and usualReplicas are the shape of runs for which a drawn one would only get in the way.
+	// usualStores and usualReplicas are the fixed shape of runs that do not benefit from a random
+	// one.
 	usualStores, usualReplicas = 5, 3
 )
 
-// workloadStride is a prime, so that what runs choose by the remainder of their seed differs between workloads too.
+// workloadStride is prime, so that choices based on a remainder of the seed also differ between
+// workloads.
 const workloadStride = 1_000_000_007
 
-// draws is the seed of all that a run draws. Workloads with the same knobs and faults would mostly find the same bugs.
+// draws returns the seed for all random choices of a run. It depends on the workload, because
+// workloads with the same knobs and faults would mostly find the same bugs.
 func (c Config) draws() uint64 {
 	return c.Seed + uint64(max(0, slices.Index(workloads.Names(), c.Workload)))*workloadStride
 }
 
-// drawShape draws the number of stores and of replicas if they are 0. A given one bounds the other.
+// drawShape generates the numbers of stores and replicas if they are 0. If one is given, it bounds
+// the other.
 func (c *Config) drawShape() {
 	if c.Stores != 0 && c.Replicas != 0 {
 		return
 	}
 	rng := c.rand(0x5a9e)
-	// Small clusters come more often: a fault hits more of their regions, they have no store to spare, and they cost less.
+	// Favor small clusters: a fault affects more of their regions, they have no spare store, and
+	// they are cheaper.
 	const choices = drawnStoresMax - drawnStoresMin + 1
 	stores := drawnStoresMin + rng.IntN(choices)
 	if rng.IntN(2) == 0 {

@@ -46,7 +46,8 @@ func TestShapeIsDrawn(t *testing.T) {
 	require.Len(t, replicas, 2)
 }
 
-// TestBuffersAreOftenTiny: every bound is tiny in some runs and usual in others.
+// TestBuffersAreOftenTiny checks that every buffer limit is tiny in some runs and has its default
+// value in others.
 func TestBuffersAreOftenTiny(t *testing.T) {
 	t.Parallel()
 	plain := productionKnobs(Config{})
@@ -74,8 +75,8 @@ func TestBuffersAreOftenTiny(t *testing.T) {
 	require.Equal(t, knobValues(&plain, "buffers"), knobValues(&k, "buffers"))
 }
 
-// TestCrowds: some runs have all clients meet on a few keys, and most do not; none with many clients or many regions
-// does.
+// TestCrowds checks that a minority of runs concentrate all clients on a few keys, and that runs
+// with many clients or regions never do.
 func TestCrowds(t *testing.T) {
 	t.Parallel()
 	few, many := Config{Clients: 8, Regions: 4}, Config{Clients: 8, Regions: 4}
@@ -124,7 +125,8 @@ func TestExplain(t *testing.T) {
 	require.Error(t, Explain(Config{Workload: "nothing"}.Encode(), &bytes.Buffer{}))
 }
 
-// TestWrittenSchedulesNameStates: what nobody declares can't be waited for.
+// TestWrittenSchedulesNameStates checks that a schedule that waits for an undeclared state is
+// rejected.
 func TestWrittenSchedulesNameStates(t *testing.T) {
 	t.Parallel()
 	cfg := Config{Workload: "register", Seed: 1, Nemesis: []string{"when"}, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 1, Clients: 1,
@@ -134,7 +136,8 @@ func TestWrittenSchedulesNameStates(t *testing.T) {
 	require.ErrorContains(t, err, "there is no state frozen, only merging, ")
 }
 
-// TestDefaultsAreDrawn: each knob has its production value in a quarter of the runs or more, and all have in every tenth.
+// TestDefaultsAreDrawn checks that each knob has its production value in at least a quarter of the
+// runs, and that all do in every tenth.
 func TestDefaultsAreDrawn(t *testing.T) {
 	t.Parallel()
 	const seeds = 1000

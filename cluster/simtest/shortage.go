@@ -17,8 +17,9 @@ import (
 	"ordeal/world"
 )
 
-// Faults end within seconds. In production a store is missing, full or slow until an operator comes. So some runs end with
-// such a shortage, which lasts longer than all timeouts of stores and PD, and check what must work meanwhile.
+// Injected faults end within seconds, but in production a store stays missing, full or slow until
+// an operator intervenes. Some runs therefore end with such a shortage, which outlasts all timeouts
+// of stores and PD, and check what must keep working during it.
 
 var (
 	checkShortage = phaseCheck("a region stops serving during a lasting shortage",
@@ -34,14 +35,16 @@ var (
 )
 
 // A shortage lasts shortageTicks, which is two minutes with the default tick. Clients use the
-// cluster shortageRounds times after its start.
+// cluster in shortageRounds rounds after it starts.
 const shortageTicks, shortageRounds = 1200, 6
 
-// shortage is what a cluster lacks. g is a region of the store that leads most.
+// shortage is a long-lasting fault. Its begin function receives a region of the store that leads
+// the most regions.
 type shortage struct {
 	what  string
 	begin func(r *run, g nemesis.Region)
-	// full says that the store refuses writes, silent that it does not answer, fatal that regions may not serve.
+	// full means that the store rejects writes, silent that it does not respond, and fatal that
+	// regions may be unavailable.
 	full, silent, fatal bool
 }
 
@@ -109,7 +112,8 @@ func (r *run) lastingShortage(rng *rand.Rand) {
 	}, r.compare)
 }
 
-// checkUnchanged checks what so long a time must not change. stores and regions are those before the shortage.
+// checkUnchanged checks that a shortage caused no merges and moved no peer to a new store. The
+// stores and regions arguments describe the cluster before the shortage.
 func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
 	if now := len(r.cluster.Regions()); now < regions && r.knobs.Store.RegionMergeBytes == 0 && r.knobs.PD.Rules.MergeBytes == 0 {
 		r.violate(checkNoMerges, "%d regions have become %d", regions, now)
@@ -122,12 +126,13 @@ func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
 	}
 }
 
-// useDuring begins a shortage, and has two clients use some regions, round after round: one writes, one reads. Both know the
-// regions from before. It returns how many calls timed out after the first round.
+// useDuring starts a shortage and runs rounds in which one client writes to some regions and
+// another reads from them. Both clients have warm region caches. It returns the number of requests
+// that timed out after the first round.
 func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Duration) (timeouts int, wrong finding) {
 	r.do("shortage", lasts+(shortageRounds+2)*(harness.RecoverMax+drainMax), func(p world.Proc) {
 		var began world.Time
-		round := -1 // comes before the shortage, and fills the caches of the clients
+		round := -1 // precedes the shortage and warms the clients' caches
 		connect := func() workloads.KV {
 			if r.Load.Transactions {
 				return r.cluster.KV(p, kvclient.Leader)
@@ -148,7 +153,8 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 			for end, i := p.Now().Add(harness.RecoverMax), 0; i < len(regions) && wrong.check == nil; i++ {
 				g, key := regions[i], r.cluster.FirstKey(regions[i])
 				if s.fatal {
-					_ = writer.Put(context.Background(), key, writtenNow(p)) // it is to wait in the store
+					// meant to stay pending in the store
+					_ = writer.Put(context.Background(), key, writtenNow(p))
 					break
 				}
 				if err := r.useRegion(p, writer, reader, s, key, end); err != nil {
@@ -165,13 +171,14 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 	return timeouts, wrong
 }
 
-// useRegion does what a region must serve during a shortage, until that succeeds or end has come.
+// useRegion runs the operations that a region must serve during a shortage, retrying until they
+// succeed or the time is past end.
 func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, key string, end world.Time) error {
 	return until(p, end, func() (err error) {
 		switch {
 		case !s.full:
 			err = writer.Put(context.Background(), key, writtenNow(p))
-		case !r.Load.Transactions: // in a transaction a delete takes room too
+		case !r.Load.Transactions: // a transactional delete also needs space
 			err = writer.Delete(context.Background(), key)
 		}
 		if err == nil {
@@ -181,7 +188,8 @@ func (r *run) useRegion(p world.Proc, writer, reader workloads.KV, s *shortage, 
 	})
 }
 
-// tryToGrow tries each kind of raw write on a key that is absent. The store whose disk is full must answer none with success.
+// tryToGrow tries each kind of raw write on an absent key. The store whose disk is full must reject
+// all of them.
 func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) finding {
 	raw, ok := kv.(*cluster.KV)
 	if !ok {

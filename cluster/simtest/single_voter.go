@@ -23,8 +23,9 @@ var (
 // slowSync delays syncs enough for requests to arrive between an election and the first entry.
 var slowSync = nemesis.DiskFault{Slow: 50 * ms}
 
-// reduceToOneVoter removes the leader of a region and then all voters but one, which loses power
-// while clients read. Random faults rarely meet a single voter, because PD adds replicas so quickly.
+// reduceToOneVoter removes the leader of a region and then all voters but one, and crashes that
+// voter while clients read. Random faults rarely hit a single voter, because PD adds replicas
+// quickly.
 func (r *run) reduceToOneVoter() {
 	regions := r.cluster.Regions()
 	if len(regions) == 0 || slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
@@ -72,9 +73,9 @@ func (r *run) findRegion(id uint64) (nemesis.Region, int) {
 }
 
 // crashRemovingLeader arranges, in half of the runs, that the leader loses power while it removes
-// the second of two voters. If it has not synced the removal, the other voter has the longer log: it
-// must be elected, remove itself and transfer leadership. If the other voter has already left, the
-// leader forgets that the removal was committed, and either of them can be elected.
+// the second of two voters. If it has not synced the removal, the other voter has the longer log:
+// it must be elected, remove itself and transfer leadership. If the other voter has already left,
+// the leader forgets that the removal was committed, and either of them can be elected.
 func (r *run) crashRemovingLeader(id uint64) (stop func()) {
 	const begun, done = "second-voter-to-go", "second-voter-leaves"
 	state := []string{"", begun, "", done}[r.cfg.draws()/2%4]
@@ -115,7 +116,8 @@ func (r *run) removeVoters(id uint64) world.NodeID {
 	return 0
 }
 
-// readWhileAlone power-cycles the store with the only voter of a region, while clients read from it.
+// readWhileAlone power-cycles the store with the only voter of a region, while clients read from
+// it.
 func (r *run) readWhileAlone(g nemesis.Region, on world.NodeID) {
 	r.advance(50 * ms) // the voter persists its configuration
 	heal := r.breakDisks(slowSync, on)

@@ -12,9 +12,9 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// TestStoresComeAndGo: stores leave and join all the time, so that more join than there are ids below those of PD,
-// though there are never many at a time. The run is OK. The short form only replaces every
-// store twice.
+// TestStoresComeAndGo replaces stores continuously, until the store IDs below PD's are exhausted,
+// and checks that the run passes and the number of live stores stays small. In short mode it only
+// replaces every store twice.
 func TestStoresComeAndGo(t *testing.T) {
 	t.Parallel()
 	cfg := Config{

@@ -52,7 +52,8 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 		r.tune(k)
 	}
 	if s.Load.Transactions {
-		k.Store.ClockDrift = 0 // PD's timestamps follow the wall clock, which must be the same for all members
+		// PD's timestamps follow the wall clock, which must be the same for all members
+		k.Store.ClockDrift = 0
 	}
 	*w = sim.Config{Seed: harness.WorldSeed(cfg.draws(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
 		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}

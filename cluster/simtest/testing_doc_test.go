@@ -11,8 +11,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTestingPages: docs/TESTING.md names every scenario of TestParity, and the tests and scripts that it and
-// docs/bugs.md name exist.
+// TestTestingPages checks that docs/TESTING.md names every scenario of TestParity, and that the
+// tests and scripts named there and in docs/bugs.md exist.
 func TestTestingPages(t *testing.T) {
 	t.Parallel()
 	tests, scripts := testsAndScripts(t)
@@ -33,7 +33,8 @@ func TestTestingPages(t *testing.T) {
 	}
 }
 
-// testsAndScripts returns the names of all tests of the module, and the paths of all scripts, one a line.
+// testsAndScripts returns the names of all tests in the module, and the paths of all scripts, one
+// per line.
 func testsAndScripts(t *testing.T) (tests map[string]bool, scripts string) {
 	tests = map[string]bool{}
 	declared := regexp.MustCompile(`(?m)^func (Test[A-Za-z0-9]+)\(`)

@@ -10,25 +10,27 @@ import (
 	"ordeal/world"
 )
 
-// A report gets at most timelineMax key ranges and timelineMax operators, and timelinePerRegion more ranges for each
-// region at the start.
+// A report holds at most timelineMax operators, and at most timelineMax key ranges plus
+// timelinePerRegion for each initial region.
 const (
 	timelineMax       = 5000
 	timelinePerRegion = 4
 )
 
-// timeline records for the report which keys each region held, and what PD scheduled. No verdict depends on it.
+// timeline records the key ranges of regions and PD's operators over time, for the report. No
+// verdict depends on it.
 type timeline struct {
 	now func() world.Time
 
-	// ranges are ordered by their start; last is the index of each region's newest range, ended are merged regions.
+	// ranges is sorted by start time. last holds the index of each region's newest range, and ended
+	// the merged regions.
 	ranges    []report.Range
 	rangesMax int
 	last      map[uint64]int
 	version   map[uint64]uint64
 	ended     map[uint64]bool
 
-	// operators are ordered by their start; open is the index of each running one.
+	// operators is sorted by start time. open holds the index of each running operator.
 	operators []report.Operator
 	open      map[*schedule.Operator]int
 	// dropped counts the operators beyond timelineMax.
@@ -43,8 +45,8 @@ func newTimeline(now func() world.Time, regions int) *timeline {
 	}
 }
 
-// region records the key range of a region that a store has applied. Lagging stores report old ranges; the version
-// tells.
+// region records the key range of a region that a store has applied. It uses the version to ignore
+// old ranges from lagging stores.
 func (f *timeline) region(r *metapb.Region) {
 	id, version := r.GetId(), r.GetRegionEpoch().GetVersion()
 	if version == 0 || f.ended[id] || version <= f.version[id] || len(f.ranges) >= f.rangesMax {
@@ -96,13 +98,13 @@ func (f *timeline) started(o *schedule.Operator) {
 func (f *timeline) stopped(e schedule.OperatorRecord) {
 	i, known := f.open[e.Operator]
 	if !known {
-		return // of an earlier PD leader, or dropped
+		return // started by an earlier PD leader, or dropped
 	}
 	delete(f.open, e.Operator)
 	f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), string(e.Outcome), e.Why
 }
 
-// booted: a new PD leader does not know the operators of the last one.
+// booted ends all running operators, because a new PD leader does not inherit them.
 func (f *timeline) booted() {
 	//tidy:maporder each is ended in the same way
 	for _, i := range f.open {

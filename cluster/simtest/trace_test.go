@@ -13,7 +13,7 @@ import (
 	"ordeal/harness"
 )
 
-// traceOf makes a run that must be OK and returns a line for each of its events.
+// traceOf performs a run that must pass, and returns its summary and trace.
 func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
 	h := cfg.Encode()
 	h.Trace = filepath.Join(t.TempDir(), "trace")
@@ -25,14 +25,15 @@ func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
 	return s, b
 }
 
-// TestTraceIsWhole: the file that two runs are compared by has a line for every event, to the last.
+// TestTraceIsWhole checks that the trace file has one line for every event.
 func TestTraceIsWhole(t *testing.T) {
 	t.Parallel()
 	s, trace := traceOf(t, Config{Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2})
 	require.EqualValues(t, s.Events, bytes.Count(trace, []byte("\n")))
 }
 
-// TestUnhealedIsTheBeginning: a failure that shows before a cluster is healed shows as well if it never is.
+// TestUnhealedIsTheBeginning checks that the trace of an unhealed run is a prefix of the full run's
+// trace, so that a failure before healing occurs in both.
 func TestUnhealedIsTheBeginning(t *testing.T) {
 	t.Parallel()
 	cfg := Config{

@@ -12,20 +12,22 @@ import (
 	"ordeal/world"
 )
 
-// This file has the steps that only runs with transactions take.
+// This file holds the steps that apply only to transactional runs.
 
 var checkTimestampsAdvance = phaseCheck("PD's timestamps stand still",
 	"Timestamps follow the clock, so that locks expire.").countedAs(checkTimestamps)
 
 const (
-	// lockMax is longer than the locks of any client stand.
+	// lockMax exceeds the lock TTL of every client.
 	lockMax = 5 * time.Second
-	// timestampsMax is how long PD's timestamps may stand still: seconds for each change of its leader.
+	// timestampsMax is how long PD's timestamps may stall. Each leader change can add several
+	// seconds.
 	timestampsMax = 120 * time.Second
 )
 
-// awaitLocks lets the locks of dead clients expire. They do so by PD's timestamps: each leader of PD begins above all that
-// the one before may have given, and stays there until the clock has caught up.
+// awaitLocks waits for the locks of crashed clients to expire. Locks expire by PD's timestamps.
+// Each new PD leader starts above all timestamps that its predecessor may have allocated, and stays
+// there until the clock catches up.
 func (r *run) awaitLocks() {
 	passed := time.Duration(0)
 	r.do("locks", timestampsMax, func(p world.Proc) {
@@ -42,13 +44,15 @@ func (r *run) awaitLocks() {
 	}
 }
 
-// garbageKept are times for which old versions are kept, of which a seed has one: transactions that take longer end.
+// garbageKept lists the GC life times, of which the seed selects one. Transactions that run longer
+// are aborted.
 var garbageKept = []time.Duration{300 * time.Millisecond, 2 * time.Second, 10 * time.Second}
 
-// garbagePause is the time between two collections.
+// garbagePause is the interval between garbage collections.
 const garbagePause = 200 * time.Millisecond
 
-// collectGarbage has old versions removed while clients work, as PD's leader does in a real cluster.
+// collectGarbage runs garbage collection during the workload, as PD's leader does in a real
+// cluster.
 func (r *run) collectGarbage() {
 	if !r.cluster.TakesTransactions() {
 		return
@@ -56,16 +60,19 @@ func (r *run) collectGarbage() {
 	keep := garbageKept[r.cfg.draws()%uint64(len(garbageKept))]
 	r.Busy(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		for !r.Stopped() {
-			_ = r.cluster.Client(p).CollectGarbage(keep) // a fault is in the way: the next round begins anew
+			// faults may cause errors; the next round retries
+			_ = r.cluster.Client(p).CollectGarbage(keep)
 			p.Sleep(garbagePause)
 		}
 	})
 }
 
-// keyOverhead is about what the records of a key take beside its value, garbageSlack what those of probes do.
+// keyOverhead approximates the size of a key's records excluding its value, and garbageSlack the
+// size of the probes' records.
 const keyOverhead, garbageSlack = 100, 2000
 
-// measureGarbage collects all old versions, and records how much is left. The first pass only raises the safe point.
+// measureGarbage collects all old versions and records how much data remains. The first pass only
+// advances the safe point.
 func (r *run) measureGarbage() {
 	visible := 0
 	r.do("garbage", harness.RecoverMax, func(p world.Proc) {
@@ -79,8 +86,8 @@ func (r *run) measureGarbage() {
 		if err != nil {
 			return
 		}
-		pairs, _ := t.Scan([]byte("k"), []byte("l"), math.MaxInt32) // without them nothing is measured
-		p.Sleep(garbagePause)                                       // followers apply
+		pairs, _ := t.Scan([]byte("k"), []byte("l"), math.MaxInt32) // on error, nothing is measured
+		p.Sleep(garbagePause)                                       // let followers apply
 		for _, pair := range pairs {
 			visible += keyOverhead + len(pair.GetKey()) + len(pair.GetValue())
 		}

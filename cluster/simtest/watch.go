@@ -18,38 +18,38 @@ import (
 	"ordeal/world/sim"
 )
 
-// A report gets at most leadersMax changes of leadership, and leadersPerRegion more for each region at the start:
-// each is led by one peer first and by another one once leaders are spread.
+// A report holds at most leadersMax leader changes, plus leadersPerRegion for each initial region,
+// which has one leader at first and another after leaders are balanced.
 const (
 	leadersMax       = 5000
 	leadersPerRegion = 2
 )
 
-// observer observes a running cluster: it has the invariants checked, and records what the report shows beside the
-// history.
+// observer observes a running cluster. It checks the invariants and records the data that the
+// report shows in addition to the history.
 type observer struct {
 	w      *sim.World
 	stores *event.Bus
 	pds    *pd.Events
 	inv    *invariants.Observer
-	// members are the invariants of PD's own Raft group.
+	// members checks the invariants of PD's own Raft group.
 	members *invariants.Observer
 
 	leaders []leadership
 	// leadersMax bounds leaders.
 	leadersMax int
-	// waiting counts the client calls that wait in each store.
+	// waiting counts the pending client requests in each store.
 	waiting map[world.NodeID]uint64
-	// placement tracks who moves peers, timeline records what the report shows of it.
+	// placement tracks peer moves, and timeline records them for the report.
 	placement *placement
 	timeline  *timeline
-	// reached counts how often the run came to each declared state.
+	// reached counts how often the run reached each coverage state.
 	reached coverage.Counts
 	// hibernations counts how often a peer began to hibernate.
 	hibernations int
 }
 
-// leadership is one peer becoming leader.
+// leadership records the election of a leader.
 type leadership struct {
 	at     world.Time
 	region uint64
@@ -63,7 +63,8 @@ var storeNamed = regexp.MustCompile(`\bstore (\d+)`)
 func renameForPD(text string) string {
 	text = strings.ReplaceAll(text, fmt.Sprintf("region %d", pd.GroupID), "PD's group")
 	return storeNamed.ReplaceAllStringFunc(text, func(store string) string {
-		id, _ := strconv.Atoi(storeNamed.FindStringSubmatch(store)[1]) // it has digits only
+		// the pattern matches only digits
+		id, _ := strconv.Atoi(storeNamed.FindStringSubmatch(store)[1])
 		return cluster.PDName(world.NodeID(id))
 	})
 }
@@ -81,12 +82,12 @@ func newWatch(w *sim.World, regions int) *observer {
 	return v
 }
 
-// follow has a cluster watched that runs with the observer's events.
+// follow attaches the observer to a cluster that publishes to the observer's event buses.
 func (v *observer) follow(c *cluster.Sim, l invariants.Limits) {
 	v.inv.View, v.members.View, v.inv.Limits = c, c, l
 }
 
-// listen records what the report shows, and what phases of the run ask for.
+// listen subscribes to the events that the report and the phases need.
 func (v *observer) listen() {
 	v.pds.RegionHeartbeat.On(v.stores.RegionReported.Tell)
 	v.stores.Elected.On(func(e event.Elected) {
@@ -135,16 +136,16 @@ func (v *observer) listen() {
 	})
 }
 
-// ended takes note that a region is part of another one.
+// ended records that a region was merged into another.
 func (v *observer) ended(region uint64) {
 	v.timeline.merged(region)
 	v.placement.merged(region)
 }
 
-// forget drops the calls that waited in a lost store.
+// forget drops the pending requests of a lost store.
 func (v *observer) forget(s world.NodeID) { delete(v.waiting, s) }
 
-// anyWaiting says whether a client's call waits in any store.
+// anyWaiting reports whether any store has a pending client request.
 func (v *observer) anyWaiting() bool {
 	//tidy:maporder any one will do
 	for _, n := range v.waiting {
@@ -155,14 +156,15 @@ func (v *observer) anyWaiting() bool {
 	return false
 }
 
-// checkAnswered checks that no call is forgotten, at a time when none should be waiting.
+// checkAnswered checks that no client request is still pending. It is called when all clients have
+// finished.
 func (v *observer) checkAnswered() {
 	for _, s := range slices.Sorted(maps.Keys(v.waiting)) {
 		v.inv.Queue(s, "client calls that are never answered", v.waiting[s], 0)
 	}
 }
 
-// compareReplicas checks the data of a cluster at rest.
+// compareReplicas checks that the replicas of a quiescent cluster hold the same data.
 func (v *observer) compareReplicas(replicas []cluster.Replica) {
 	hashes := make([]invariants.ReplicaHash, 0, len(replicas))
 	for _, r := range replicas {
@@ -174,7 +176,7 @@ func (v *observer) compareReplicas(replicas []cluster.Replica) {
 // comparePDMembers checks that PD members with the same applied index hold the same data.
 func (v *observer) comparePDMembers(c *cluster.Sim) {
 	if len(c.Regions()) > manyRegions {
-		return // a snapshot may leave out some regions
+		return // a snapshot may omit some regions
 	}
 	var hashes []invariants.ReplicaHash
 	for _, n := range c.PDs() {

@@ -6,7 +6,7 @@ import (
 	"ordeal/cluster/invariants"
 )
 
-// watchdog has the whole cluster looked at.
+// watchdog polls the whole cluster for invariant violations.
 func (r *run) watchdog() {
 	many := r.cfg.Regions > manyRegions
 	if !many {
@@ -29,16 +29,18 @@ func (k *knobs) wakeUpMax() time.Duration {
 }
 
 const (
-	// isolatedMax is how many election timeouts, on its own clock, a leader may take to step down. It checks once in an
-	// election timeout, and looks at what it has heard since the last check.
+	// isolatedMax is the number of election timeouts, on its own clock, that an isolated leader may
+	// take to step down. A leader checks once per timeout for messages received since its last
+	// check.
 	isolatedMax = 3
-	// reportsMax is how many times in a row news may get lost, or come from a leader that is no more.
+	// reportsMax is the number of consecutive reports that may be lost or come from a deposed
+	// leader.
 	reportsMax = 3
-	// oversleepSlack covers the delays of messages and turns, which do not depend on the tick.
+	// oversleepSlack covers the delays of messages and steps, which do not depend on the tick.
 	oversleepSlack = 100 * time.Millisecond
 )
 
-// limits say how long a cluster with these knobs may take for what it has to do.
+// limits returns the liveness bounds for a cluster with these knobs.
 func (k *knobs) limits() invariants.Limits {
 	d := k.Store
 	l := invariants.Limits{
@@ -46,12 +48,13 @@ func (k *knobs) limits() invariants.Limits {
 	}
 	report := d.RegionHeartbeatTicks
 	if asleep := d.HibernateTicks; asleep > 0 {
-		// A leader that waits for its followers' consent to hibernate does not count ticks meanwhile.
+		// A leader does not count ticks while it waits for its followers to agree to hibernate.
 		l.Isolated = l.Isolated*uint64(asleep+d.HeartbeatTicks)/uint64(asleep) + uint64(d.HeartbeatTicks)
-		report = max(report, d.HibernateReportTicks) // of a hibernating region there are few
+		report = max(report, d.HibernateReportTicks) // a hibernating region reports rarely
 	}
 	l.PDView = k.elections(invariants.LeaderlessMax) + k.ticks(reportsMax*report)
-	// The peer has to miss its leader, then the store asks PD, which must know, and then the region that it was told of.
+	// The peer must first notice that it has no leader. The store then queries PD, which must be up
+	// to date, and then the region that PD names.
 	l.StalePeer = l.PDView + k.ticks(reportsMax*d.StaleCheckTicks)
 	return l
 }

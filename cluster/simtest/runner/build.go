@@ -20,8 +20,8 @@ import (
 // quietBuild is how long a build may take before it is announced.
 const quietBuild = 3 * time.Second
 
-// SourceTree returns the root of the source tree in which bugs are planted: the one around the
-// current directory, or else the one in which this program was built.
+// SourceTree returns the root of the source tree in which bugs are planted: the tree that contains
+// the current directory, or else the tree in which this program was built.
 func SourceTree() (string, error) {
 	root, err := failpoint.ModuleRoot(".")
 	if _, file, _, _ := runtime.Caller(0); err != nil && filepath.IsAbs(file) {
@@ -53,7 +53,7 @@ func buildWithBugs(ctx context.Context, console *harness.Console) (string, error
 	if err != nil {
 		return "", err
 	}
-	// Of several programs that start at once, one builds and the others find the worker up to date.
+	// If several processes start at once, one builds the worker and the others find it up to date.
 	lock, err := os.Open(cache)
 	if err != nil {
 		return "", err

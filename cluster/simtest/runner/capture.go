@@ -6,13 +6,14 @@ import (
 	"sync"
 )
 
-// A Go program that dies prints the cause first and the stacks after it, so both ends of a worker's output are kept.
+// A crashing Go program prints the cause first and the stacks after it, so both ends of a worker's
+// output are kept.
 const (
 	captureHeadMax = 256 << 10
 	captureTailMax = 64 << 10
 )
 
-// capture keeps the beginning and the end of what is written to it.
+// capture is a writer that keeps the beginning and the end of its input.
 type capture struct {
 	mu      sync.Mutex
 	head    []byte
@@ -26,7 +27,7 @@ func (c *capture) Write(p []byte) (int, error) {
 	n := min(len(p), captureHeadMax-len(c.head))
 	c.head = append(c.head, p[:n]...)
 	c.tail = append(c.tail, p[n:]...)
-	// Twice the size before cutting, so that not every write moves the whole tail.
+	// Let the tail grow to twice its limit, to amortize the copying.
 	if len(c.tail) > 2*captureTailMax {
 		c.cut()
 	}
@@ -56,7 +57,7 @@ func (c *capture) String() string {
 	return fmt.Sprintf("%s\n... %d bytes left out ...\n%s", c.head, c.skipped, c.tail)
 }
 
-// panicLine returns the line in which a Go program says why it dies, "" if there is none.
+// panicLine returns the line of stderr that gives the cause of a Go program's crash, or "".
 func panicLine(stderr string) string {
 	for line := range strings.Lines(stderr) {
 		line = strings.TrimSpace(line)

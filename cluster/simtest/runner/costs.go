@@ -13,8 +13,8 @@ import (
 	"ordeal/harness"
 )
 
-// CostTable returns the text of cluster/simtest/costs.txt: for each cost a bound, made from the runs that ended OK. command is what
-// made the runs.
+// CostTable returns the contents of cluster/simtest/costs.txt: a bound for each cost, derived from
+// the runs with the verdict OK. The command that produced the runs is recorded in the header.
 func CostTable(runs []*harness.Summary, command string) []byte {
 	var b bytes.Buffer
 	fmt.Fprintf(&b, "# Made by: %s\n# A bound is the highest value of sound runs, times the margin of its cost in costs.go.\n", command)
@@ -35,6 +35,6 @@ func CostTable(runs []*harness.Summary, command string) []byte {
 		fmt.Fprintf(w, "%s\t%g\t%g\t%g\t%g\t%s-%d\t%d\t%s\n", c.Name, math.Ceil(max(of(top), 1)*c.Margin*10)/10,
 			of(have[len(have)/2]), of(have[len(have)*99/100]), of(top), top.Workload, top.Seed, len(have), c.Unit)
 	}
-	_ = w.Flush() // it writes to memory
+	_ = w.Flush() // writing to a buffer cannot fail
 	return b.Bytes()
 }

@@ -1,10 +1,11 @@
-// Package runner connects our store to a harness.Driver, and performs its runs in worker processes.
+// Package runner connects Ordeal's store to a harness.Driver and executes its runs in worker
+// processes.
 //
-// A run uses one goroutine and is the same in any process. One worker process per core is faster
-// than goroutines that share a garbage collector, and a run that crashes ends only its own worker.
-// A worker is the running program itself, so its main or TestMain must call Child first. Only
-// planted bugs need another binary, which is built from the source tree. Driver and worker
+// A run uses one goroutine and behaves identically in any process. One worker process per core is
+// faster than goroutines that share a garbage collector, and a run that crashes takes down only its
+// own worker. A worker is the current binary, so its main or TestMain must call [Child] first. Only
+// planted bugs need another binary, which is built from the source tree. The driver and the workers
 // exchange lines of JSON.
 //
-// This package is outside of the simulation, so it may use clocks, goroutines and processes.
+// This package is outside the simulation, so it may use clocks, goroutines and processes.
 package runner

@@ -14,13 +14,13 @@ import (
 	"ordeal/workloads"
 )
 
-// Program is the name under which runs of our store are recorded.
+// Program is the name under which runs of Ordeal's store are recorded.
 const Program = "ordeal run"
 
-// Defaults of the flags for our store.
+// Default flag values for Ordeal's store.
 const defaultSeeds, defaultClients = 5, 8
 
-// NewDriver returns the driver for our store, and adds its flags to fs.
+// NewDriver returns the driver for Ordeal's store and adds its flags to fs.
 func NewDriver(fs *flag.FlagSet) *harness.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
@@ -51,8 +51,8 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 	return d
 }
 
-// checkLists rejects flags that do not apply to a list. It prints the planted bugs, each with the
-// flags that find it soon, if they are requested.
+// checkLists handles -bug=list and -nemesis=list. It rejects flags that do not apply to them, and
+// for -bug=list prints each planted bug with the flags that find it quickly.
 func checkLists(d *harness.Driver, bug string) error {
 	others := func(name string) []string {
 		return slices.DeleteFunc(harness.FlagsExcept(d.FlagSet, name), func(n string) bool { return strings.HasPrefix(n, "test.") })

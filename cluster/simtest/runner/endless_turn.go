@@ -8,11 +8,13 @@ import (
 	"ordeal/world/sim"
 )
 
-// turnSeconds is how long a turn of a simulated node may take on our clock. Most take microseconds.
+// turnSeconds is the wall-clock limit for one step of a simulated node. Most steps take
+// microseconds.
 const turnSeconds = 30
 
-// watchTurns ends this process when a node's turn does not end, as nothing in it can stop a loop. The run is a FAIL then,
-// and the stacks say where the loop is.
+// watchTurns crashes this process if a node's step does not finish, because nothing in the
+// simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
+// loop.
 func watchTurns() {
 	for stuck := (stuckTurn{}); ; time.Sleep(time.Second) {
 		if stuck.see(sim.Turns()) {
@@ -22,13 +24,13 @@ func watchTurns() {
 	}
 }
 
-// stuckTurn looks at the number of turns once a second.
+// stuckTurn detects a stuck step from the step counter, which is sampled once per second.
 type stuckTurn struct {
 	last  uint64
 	times int
 }
 
-// see says whether the same turn has been under way for too long.
+// see records a sample and reports whether the same step has been running for too long.
 func (s *stuckTurn) see(turns uint64) bool {
 	if turns%2 == 0 || turns != s.last {
 		s.last, s.times = turns, 0

@@ -17,7 +17,7 @@ import (
 	"ordeal/nemesis"
 )
 
-// parse returns the store's driver after it has accepted the arguments.
+// parse returns the store's driver, configured with the given arguments.
 func parse(t *testing.T, args ...string) (*harness.Driver, error) {
 	d := NewDriver(flag.NewFlagSet("test", flag.ContinueOnError))
 	if _, err := harness.ParseArgs(d.FlagSet, args); err != nil {
@@ -123,7 +123,8 @@ func TestFlagsOfSearchesAndSchedules(t *testing.T) {
 	}
 }
 
-// Both the flags of Config.Args and a summary's JSON repeat a run.
+// TestConfigurationRoundTrips checks that both the flags from Config.Args and a summary's JSON
+// reproduce a configuration.
 func TestConfigurationRoundTrips(t *testing.T) {
 	t.Parallel()
 	for _, args := range []string{

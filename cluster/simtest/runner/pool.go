@@ -16,19 +16,20 @@ const recycleAfter = 500
 
 // Pool is a harness.Executor with one worker process per processor. It is safe for concurrent use.
 type Pool struct {
-	// path is the workers' program.
+	// path is the path of the worker binary.
 	path string
-	// silence is how long a worker may report nothing, and recycle how many runs it performs.
+	// silence is how long a worker may go without reporting, and recycle is the number of runs
+	// before it is replaced.
 	silence time.Duration
 	recycle int
-	// idle holds the idle workers; nil stands for one that has not been started.
+	// idle holds the idle workers. A nil element is a worker that has not been started.
 	idle chan *process
 }
 
-// NewPool returns a pool whose workers start on demand. With bugs, it first builds a worker that
-// has the planted bugs; the error is a usage error if Go or the source tree is missing.
+// NewPool returns a pool whose workers start on demand. If bugs is true, it first builds a worker
+// with the planted bugs, and returns a usage error if Go or the source tree is missing.
 func NewPool(ctx context.Context, console *harness.Console, bugs bool) (p *Pool, err error) {
-	// On Linux the path still names this program after its file has been replaced.
+	// On Linux, this path refers to the running binary even after its file has been replaced.
 	p = &Pool{path: "/proc/self/exe", silence: silenceMax, recycle: recycleAfter, idle: make(chan *process, harness.Parallel())}
 	for range cap(p.idle) {
 		p.idle <- nil
@@ -41,7 +42,8 @@ func NewPool(ctx context.Context, console *harness.Console, bugs bool) (p *Pool,
 	return p, err
 }
 
-// Close stops the workers. No Run may be in progress or follow.
+// Close stops the workers. It must not be called during a Run, and the pool cannot be used
+// afterward.
 func (p *Pool) Close() error {
 	for range cap(p.idle) {
 		(<-p.idle).stop()
@@ -49,8 +51,9 @@ func (p *Pool) Close() error {
 	return nil
 }
 
-// Run implements harness.Executor. If the worker dies, the verdict is FAIL; if it hangs or the run
-// returns an error, the verdict is UNKNOWN. CrashFile then has the worker's output.
+// Run implements harness.Executor. The verdict is FAIL if the worker crashes, and UNKNOWN if it
+// hangs or the run returns an error. In these cases, the worker's output is written to
+// harness.CrashFile.
 func (p *Pool) Run(ctx context.Context, c harness.Config) (s *harness.Summary, err error) {
 	var w *process
 	select {

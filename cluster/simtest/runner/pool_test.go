@@ -23,7 +23,7 @@ func TestMain(m *testing.M) {
 	m.Run()
 }
 
-// The seed selects what a fake run does.
+// The seed selects the behavior of a fake run.
 const (
 	seedOK = iota + 1
 	seedViolation
@@ -95,7 +95,7 @@ func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, s.Verdict)
 		require.Equal(t, want.reason, s.Reason())
-		// Whatever happened, the directory has a summary that repeats the run.
+		// In every case, the directory has a summary that reproduces the run.
 		recorded, err := harness.ReadSummary(c.Out)
 		require.NoError(t, err)
 		require.Equal(t, want.verdict, recorded.Verdict)
@@ -109,7 +109,8 @@ func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
 func TestRunThatIsStuckIsUnknownAndShowsWhere(t *testing.T) {
 	t.Parallel()
 	d, p := fakeDriver(t)
-	_, err := d.Run(t.Context(), d.ConfigFor("register", seedOK)) // starts the worker, however long that takes
+	// start the worker before the timeout is reduced
+	_, err := d.Run(t.Context(), d.ConfigFor("register", seedOK))
 	require.NoError(t, err)
 	p.silence = 200 * time.Millisecond
 	s, err := d.Run(t.Context(), d.ConfigFor("register", seedHang))

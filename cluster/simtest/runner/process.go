@@ -17,7 +17,8 @@ import (
 )
 
 const (
-	// silenceMax is how long a worker may report no progress before it counts as stuck. To judge a long history takes a while.
+	// silenceMax is how long a worker may report no progress before it counts as stuck. Checking a
+	// long history can take a while.
 	silenceMax = 2 * time.Minute
 	// stopTimeout is how long a worker may take to exit.
 	stopTimeout = 3 * time.Second
@@ -25,21 +26,21 @@ const (
 
 // crashError reports that a job ended without a summary.
 type crashError struct {
-	// verdict is FAIL if the worker died by itself, and UNKNOWN otherwise.
+	// verdict is FAIL if the worker crashed by itself, and UNKNOWN otherwise.
 	verdict checker.Verdict
 	reason  string
-	// stderr is what the worker printed during the job.
+	// stderr is the worker's output during the job.
 	stderr string
 }
 
 func (e *crashError) Error() string { return e.reason }
 
-// process is a worker. One goroutine uses it at a time.
+// process is a worker process. It is not safe for concurrent use.
 type process struct {
 	cmd    *exec.Cmd
 	stdin  io.WriteCloser
 	stderr *capture
-	// reports is closed when the worker closes its output, mostly by dying.
+	// reports is closed when the worker closes its output, usually by exiting.
 	reports chan report
 	stopped bool
 	jobs    int
@@ -79,11 +80,11 @@ func (p *process) read(stdout io.Reader) {
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
 			r = report{ID: -1, Err: fmt.Sprintf("the worker wrote something that is no report: %.100q", lines.Bytes())}
 		}
-		p.reports <- r // stop receives those that run has not
+		p.reports <- r // stop drains the reports that run has not received
 	}
 }
 
-// run gives the worker one job. After an error the worker must be stopped.
+// run executes one job on the worker. After an error, the worker must be stopped.
 func (p *process) run(ctx context.Context, c harness.Config, silence time.Duration) (*harness.Summary, error) {
 	p.jobs++
 	p.stderr.reset()
@@ -120,7 +121,7 @@ func (p *process) run(ctx context.Context, c harness.Config, silence time.Durati
 	}
 }
 
-// crash returns why a worker died.
+// crash waits for a dead worker and returns an error that describes the cause.
 func (p *process) crash(when string) error {
 	p.stdin.Close()
 	err := p.cmd.Wait()
@@ -134,16 +135,18 @@ func (p *process) crash(when string) error {
 	}
 	verdict := checker.FAIL
 	if status, _ := p.cmd.ProcessState.Sys().(syscall.WaitStatus); status.Signaled() && status.Signal() == syscall.SIGKILL {
-		verdict = checker.UNKNOWN // by the user or for lack of memory, which proves nothing about the store
+		// killed by the user or the OOM killer, which says nothing about the store
+		verdict = checker.UNKNOWN
 	}
 	return &crashError{verdict, fmt.Sprintf("the worker process died %s: %s", when, why), stderr}
 }
 
-// dump kills a worker that hangs, so that it prints its stacks.
+// dump kills a hung worker in a way that makes it print its stacks.
 func (p *process) dump(silence time.Duration) error {
-	// Without such a signal stop kills it, and there are no stacks.
+	// If the signal fails, stop kills the worker without stack traces.
 	_ = p.cmd.Process.Signal(syscall.SIGQUIT)
-	// stop closes its input, which ends it at once; it must have printed before.
+	// Wait for the stacks first, because stop closes the worker's input, which makes it exit
+	// immediately.
 	printed := time.After(stopTimeout)
 	for open := true; open; {
 		select {
@@ -156,8 +159,8 @@ func (p *process) dump(silence time.Duration) error {
 	return &crashError{checker.UNKNOWN, fmt.Sprintf("the run made no progress for %v and was killed", silence), p.stderr.String()}
 }
 
-// stop ends the worker, whatever it is doing, and waits for it. It does nothing if p is nil or
-// has been stopped.
+// stop terminates the worker and waits for it to exit. It does nothing if p is nil or already
+// stopped.
 func (p *process) stop() {
 	if p == nil || p.stopped {
 		return
@@ -172,6 +175,6 @@ func (p *process) stop() {
 	defer kill.Stop()
 	for range p.reports {
 	}
-	// How it ended does not matter any more.
+	// The exit status is irrelevant at this point.
 	_ = p.cmd.Wait()
 }

@@ -16,13 +16,14 @@ import (
 )
 
 const (
-	// lineMax bounds a line between driver and worker: a schedule or summary of ten thousand faults fits.
+	// lineMax bounds the length of a line between driver and worker. It fits a schedule or summary
+	// with ten thousand faults.
 	lineMax = 64 << 20
-	// progressEvery is how often a worker reports at most.
+	// progressEvery is the minimum interval between a worker's progress reports.
 	progressEvery = 100 * time.Millisecond
 )
 
-// job is what a worker is asked to run.
+// job is a request for a worker to execute one run.
 type job struct {
 	ID     int            `json:"id"`
 	Config harness.Config `json:"config"`
@@ -31,13 +32,14 @@ type job struct {
 	FailedOnly         bool
 }
 
-// report is a worker's message about a job: progress any number of times, then a summary or an error.
+// report is a worker's message about a job. A job yields any number of progress reports, followed
+// by a summary or an error.
 type report struct {
 	ID       int               `json:"id"`
 	Progress *harness.Progress `json:"progress,omitempty"`
 	Summary  *harness.Summary  `json:"summary,omitempty"`
 	Err      string            `json:"err,omitempty"`
-	// Usage says that the error is a mistake of the person who asked.
+	// Usage is true if Err is a usage error.
 	Usage bool `json:"usage,omitempty"`
 }
 
@@ -64,9 +66,9 @@ func child(execute executeFunc) {
 	os.Exit(harness.ExitUnknown)
 }
 
-// serve is the worker's side: it reads jobs from in, runs them one after another and reports to out. It returns when
-// it can't report any more. When in ends, the driver has exited or died and wants no more results: then serve calls
-// gone, which should end the process.
+// serve is the worker's main loop: it reads jobs from in, runs them sequentially and writes reports
+// to out. It returns on a read or write error. At the end of the input, which means that the driver
+// has exited, serve calls gone, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 	jobs := make(chan job)
 	broken := make(chan error, 1)
@@ -109,7 +111,7 @@ func work(j job, run executeFunc, enc *json.Encoder) report {
 	c.OnProgress = func(p harness.Progress) {
 		if now := time.Now(); now.Sub(last) >= progressEvery {
 			last = now
-			// If the driver has exited, the reader of jobs notices.
+			// If the driver has exited, the job reader detects it.
 			_ = enc.Encode(report{ID: j.ID, Progress: &p})
 		}
 	}

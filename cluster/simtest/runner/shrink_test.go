@@ -30,7 +30,7 @@ func failing() *harness.Summary {
 	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
 }
 
-// world is an executor that only pretends: it returns the kind of failure of a run, "" for none.
+// world is a fake executor. The function returns a run's failure kind, or "" if the run passes.
 type world func(simtest.Config, nemesis.Schedule) string
 
 func (w world) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
@@ -63,7 +63,8 @@ func has(s nemesis.Schedule, text string) bool {
 	return false
 }
 
-// A bug that needs a kill, two clients, a bad disk and 3 s is left with just that.
+// TestShrinkLeavesWhatIsNeeded checks that a failure that needs a kill, two clients, a bad disk and
+// 3 s shrinks to exactly that.
 func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	t.Parallel()
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
@@ -89,7 +90,8 @@ func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	require.Zero(t, c.SecondSeed, "no other second seed was needed")
 }
 
-// A bug that was met late is met soon when what came before is left out; a fault that had begun before still lasts.
+// TestShrinkLeavesOutWhatCameBefore checks that shrinking moves a late failure to the start of the
+// run, and keeps a fault that is active at that point.
 func TestShrinkLeavesOutWhatCameBefore(t *testing.T) {
 	t.Parallel()
 	from := failing()
@@ -109,7 +111,8 @@ func TestShrinkLeavesOutWhatCameBefore(t *testing.T) {
 	require.Less(t, tries, 300)
 }
 
-// A run is the same up to its failure, so it is ended there at once. Faults that did nothing go together.
+// TestShrinkUsesWhatIsKnown checks that shrinking immediately truncates the run at its failure, and
+// removes all ineffective faults in one step.
 func TestShrinkUsesWhatIsKnown(t *testing.T) {
 	t.Parallel()
 	from := failing()
@@ -117,7 +120,7 @@ func TestShrinkUsesWhatIsKnown(t *testing.T) {
 	from.Faults = []harness.Fault{
 		{Fault: "partition isolate(store(1))"}, {Fault: "kill store(2)", TookEffect: true}, {Fault: "split region(0)", Skipped: "no leader"}, {Fault: "kill all", TookEffect: true},
 	}
-	var steps []int // the numbers of the runs that failed
+	var steps []int // the sequence numbers of the failing runs
 	tried := 0
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if tried++; cfg.Duration == 2001*time.Millisecond && has(s, "kill store(2)") && has(s, "kill all") {
@@ -133,8 +136,8 @@ func TestShrinkUsesWhatIsKnown(t *testing.T) {
 	require.Equal(t, 2, strings.Count(got.Schedule, "\n"), got.Schedule)
 }
 
-// What fails while faults strike needs no end: once that is known, no more clusters are healed. What the end of a run
-// shows needs nothing else.
+// TestShrinkHealsOnlyWhereItMust checks that shrinking skips healing if the failure occurs during
+// the faults, and drops all faults if the failure occurs only after healing.
 func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
 	t.Parallel()
 	early := failing()
@@ -170,7 +173,7 @@ func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
 	require.Less(t, tries, 10)
 }
 
-// Another kind of failure is another bug.
+// TestShrinkKeepsTheKind checks that shrinking rejects runs that fail in a different way.
 func TestShrinkKeepsTheKind(t *testing.T) {
 	t.Parallel()
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
@@ -186,7 +189,8 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 	require.Empty(t, got.Nemesis, "or faults would be drawn")
 }
 
-// A cluster that does not recover shows it by whatever is looked at first.
+// TestShrinkWhatDoesNotRecover checks that all failures to recover count as one kind, whichever
+// check detects them first.
 func TestShrinkWhatDoesNotRecover(t *testing.T) {
 	t.Parallel()
 	from := failing()
@@ -209,7 +213,8 @@ func TestShrinkWhatDoesNotRecover(t *testing.T) {
 	require.Equal(t, 1, strings.Count(got.Schedule, "\n"), got.Schedule)
 }
 
-// Where a smaller run fails with another second seed only, it gets that.
+// TestShrinkTriesSecondSeeds checks that shrinking changes the second seed if a smaller run fails
+// only with another one.
 func TestShrinkTriesSecondSeeds(t *testing.T) {
 	t.Parallel()
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
