@@ -15,7 +15,7 @@ import (
 	"ordeal/internal/failpoint"
 )
 
-var rewrite = flag.Bool("rewrite", false, "write the table of planted bugs in docs/bugs.md anew")
+var rewrite = flag.Bool("rewrite", false, "regenerate the table of planted bugs in docs/bugs.md")
 
 // TestEveryBugIsDescribed checks that each planted bug has a description and valid flags, and that
 // its patch applies. The worker's build checks that it compiles.
@@ -38,11 +38,11 @@ func TestEveryBugIsDescribed(t *testing.T) {
 // TestBugsPage checks that the table in docs/bugs.md matches the files of the planted bugs.
 func TestBugsPage(t *testing.T) {
 	t.Parallel()
-	const page, head = "../../docs/bugs.md", "| bug | changes | wrong | workload: faults | known from |\n|-|-|-|-|-|\n"
+	const page, head = "../../docs/bugs.md", "| bug | files | defect | workload: faults | origin |\n|-|-|-|-|-|\n"
 	old, err := os.ReadFile(page)
 	require.NoError(t, err)
 	before, _, ok := strings.Cut(string(old), head)
-	require.True(t, ok, "the page ends with the table, which begins with %s", head)
+	require.True(t, ok, "the page must end with a table that begins with %s", head)
 	bugs := Bugs()
 	slices.SortStableFunc(bugs, func(a, b Bug) int { return strings.Compare(a.Files[0], b.Files[0]) })
 	var table strings.Builder
