@@ -90,7 +90,7 @@ func (a admin) TransferLeader(p world.Proc, id uint64, to world.NodeID) error {
 func (a admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 	r := a.find(p, id)
 	if r == nil {
-		return fmt.Errorf("there is no region %d", id)
+		return fmt.Errorf("region %d not found", id)
 	}
 	cl := a.client(p)
 	peerID, err := cl.AllocID()
@@ -114,7 +114,7 @@ func (a admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange, explicitLeave bool) error {
 	r := a.find(p, id)
 	if r == nil {
-		return fmt.Errorf("there is no region %d", id)
+		return fmt.Errorf("region %d not found", id)
 	}
 	cl := a.client(p)
 	var asked []*pdpb.ChangePeer
@@ -146,7 +146,7 @@ var changeTypes = map[nemesis.PeerChangeKind]pdpb.ConfChangeType{
 func (a admin) LeaveJoint(p world.Proc, id uint64) error {
 	r := a.find(p, id)
 	if r == nil {
-		return fmt.Errorf("there is no region %d", id)
+		return fmt.Errorf("region %d not found", id)
 	}
 	left, err := a.client(p).LeaveJoint(r)
 	if err == nil {
@@ -159,7 +159,7 @@ func (a admin) LeaveJoint(p world.Proc, id uint64) error {
 func (a admin) Merge(p world.Proc, source, target uint64) error {
 	from, to := a.find(p, source), a.find(p, target)
 	if from == nil || to == nil {
-		return fmt.Errorf("there is no region %d or no region %d", source, target)
+		return fmt.Errorf("region %d or region %d not found", source, target)
 	}
 	return a.client(p).Merge(from, to)
 }
@@ -168,7 +168,7 @@ func (a admin) Merge(p world.Proc, source, target uint64) error {
 func (a admin) Check(p world.Proc, id uint64) error {
 	r := a.find(p, id)
 	if r == nil {
-		return fmt.Errorf("there is no region %d", id)
+		return fmt.Errorf("region %d not found", id)
 	}
 	return a.client(p).CheckConsistency(r)
 }
@@ -187,9 +187,9 @@ func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	return err
 }
 
-// The search for split keys scans up to splitScan pairs, splitPiece per request, and sends no
-// further request after splitLook. The time limit is needed because a store may return a single
-// pair per response.
+// The search for split keys scans up to splitScan pairs, splitScanBatch per request, and sends no
+// further request after splitScanTimeout. The time limit is needed because a store may return a
+// single pair per response.
 const (
 	splitScan  = 64
 	splitPiece = 8
@@ -235,7 +235,7 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 // it.
 const emptySplit = "~cut"
 
-// look returns the first pairs of a region, within the limits splitScan and splitLook.
+// look returns the first pairs of a region, within the limits splitScan and splitScanTimeout.
 func (a admin) look(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {

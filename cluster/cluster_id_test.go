@@ -118,7 +118,7 @@ func (c *oneOfTwo) check() (peers []uint64) {
 	c.call(func(cl *kvclient.Client) error {
 		regions, err := cl.Regions()
 		if err != nil || len(regions) != 1 || len(regions[0].GetRegion().GetPeers()) != 2 {
-			return errors.Join(err, errors.New("there are not two replicas"))
+			return errors.Join(err, errors.New("region does not have two replicas"))
 		}
 		peers = nil
 		for _, p := range regions[0].GetRegion().GetPeers() {
@@ -126,7 +126,7 @@ func (c *oneOfTwo) check() (peers []uint64) {
 		}
 		value, _, _, err := cl.Get([]byte("of"))
 		if err == nil && string(value) != c.name {
-			err = errors.New("of is " + string(value) + " in cluster " + c.name)
+			err = errors.New("key \"of\" has value " + string(value) + " in cluster " + c.name)
 		}
 		return err
 	})
@@ -148,7 +148,7 @@ func TestClustersDoNotMix(t *testing.T) {
 		case err := <-by.refused:
 			require.ErrorContains(t, err, "correct that address in the settings, or start this node with the data of that cluster")
 		case <-time.After(mixMax):
-			require.Fail(t, "not refused: "+how)
+			require.Fail(t, "connection not refused: "+how)
 		}
 	}
 	const member, store = cluster.PDNode + 1, world.NodeID(2)

@@ -44,7 +44,7 @@ func TestChangeThatNobodyWaitsFor(t *testing.T) {
 		asked = true
 	})
 	require.True(t, w.RunWhile(func() bool { return !asked }, w.Now().Add(10*time.Second)))
-	require.Equal(t, "its replicas are about to change", c.Unhealthy()[r.ID])
+	require.Equal(t, "membership change pending", c.Unhealthy()[r.ID])
 	c.HealNetwork()
 	require.True(t, w.RunWhile(func() bool { return c.Unhealthy()[r.ID] != "" }, w.Now().Add(20*time.Second)))
 }

@@ -54,7 +54,7 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		}
 		p.Sleep(2 * time.Second)
 		_, err := kvclient.New(p, cfg.pdMembers(), kvclient.Options{}).Split(mvcc.Encode([]byte("k6")))
-		require.NoError(t, err, "the other client does not know of it")
+		require.NoError(t, err, "split through a second client, so that the first has a stale cache")
 		for range 3 { // advance the safe point, collect, find nothing
 			require.NoError(t, all.CollectGarbage(time.Second))
 		}
@@ -62,11 +62,11 @@ func TestOldVersionsAreCollected(t *testing.T) {
 		require.NoError(t, err)
 		require.Len(t, pairs, 9)
 		_, _, err = txn.At(1).Scan(nil, nil, 100)
-		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "such old versions are gone")
+		require.ErrorIs(t, err, kvclient.ErrNotExecuted, "old versions must be gone")
 	})
 	require.True(t, w.RunWhile(func() bool { return !done }, w.Now().Add(300*time.Second)))
 	require.Empty(t, c.WaitQuiescent(10*time.Second))
 	for store, left := range records {
-		require.Len(t, left, 9*2, "a state and a version of each key on store %d", store)
+		require.Len(t, left, 9*2, "want one state and one version per key on store %d", store)
 	}
 }

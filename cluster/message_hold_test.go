@@ -29,8 +29,8 @@ func TestDelivers(t *testing.T) {
 	require.False(t, c.Delivers(2, 1, entries), "dropped")
 	require.True(t, c.Delivers(1, 2, entries))
 	require.True(t, c.Delivers(2, 3, vote))
-	require.True(t, c.Delivers(1, 1, vote), "a store's messages to itself pass no filter")
-	require.True(t, c.Delivers(PDNode, 1, entries), "nor do those of PD")
+	require.True(t, c.Delivers(1, 1, vote), "a store's messages to itself are not filtered")
+	require.True(t, c.Delivers(PDNode, 1, entries), "PD's messages are not filtered")
 	require.True(t, c.Delivers(1, 2, event.Message{Region: 8, Kind: event.MessageVote}))
 
 	c.ReleaseMessages()

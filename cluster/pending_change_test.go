@@ -18,16 +18,16 @@ func TestChangeOnItsWay(t *testing.T) {
 	begun := c.World.Now()
 	c.World.Go(SetupNode, "change", func(p world.Proc) {
 		require.Error(t, c.RemovePeer(p, region.ID, 9))
-		require.Contains(t, c.UnhealthyOn(2), "its replicas are about to change")
+		require.Contains(t, c.UnhealthyOn(2), "membership change pending")
 		for _, s := range []world.NodeID{1, 2, 3} {
 			c.Cut(SetupNode, s)
 		}
 		require.Error(t, c.RemovePeer(p, region.ID, 3))
 	})
 	c.World.Run(begun.Add(adminTimeout / 2))
-	require.Contains(t, c.UnhealthyOn(1), "its replicas are about to change")
+	require.Contains(t, c.UnhealthyOn(1), "membership change pending")
 	c.World.Run(begun.Add(adminTimeout + changeLinger/2))
-	require.Contains(t, c.UnhealthyOn(1), "its replicas are about to change")
+	require.Contains(t, c.UnhealthyOn(1), "membership change pending")
 	require.Len(t, c.Regions()[0].Peers, 3)
 	c.World.Run(begun.Add(adminTimeout + changeLinger))
 	require.Empty(t, c.UnhealthyOn(1))

@@ -87,11 +87,11 @@ func basics(cl *kvclient.Client) error {
 	}
 	swapped, seen, _, _, err := cl.CompareAndSwap(key, []byte("two"), false, []byte("three"))
 	if err != nil || swapped || string(seen) != "one" {
-		return fmt.Errorf("a swap that must fail: %v, saw %q, %v", swapped, seen, err)
+		return fmt.Errorf("compare-and-swap should fail: swapped %v, saw %q, %v", swapped, seen, err)
 	}
 	swapped, _, _, _, err = cl.CompareAndSwap(key, value, false, []byte("two"))
 	if err != nil || !swapped {
-		return fmt.Errorf("a swap that must succeed: %v, %v", swapped, err)
+		return fmt.Errorf("compare-and-swap should succeed: swapped %v, %v", swapped, err)
 	}
 	swapped, _, _, _, err = cl.CompareAndDelete(key, []byte("two"))
 	if err != nil || !swapped {
@@ -128,7 +128,7 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 		return string(kv.GetKey()) == k && string(kv.GetValue()) == "v"+k
 	}
 	if len(witnesses) != 2 || !slices.EqualFunc(keys, pairs, want) {
-		return fmt.Errorf("scan across the border: %v, in %d pieces", pairs, len(witnesses))
+		return fmt.Errorf("scan across the split: got %v in %d parts", pairs, len(witnesses))
 	}
 	return nil
 }
@@ -147,7 +147,7 @@ func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 				}
 			}
 			if len(stores) != 2 {
-				return fmt.Errorf("only %v lead", stores)
+				return fmt.Errorf("leaders only on stores %v", stores)
 			}
 			return nil
 		})
@@ -173,7 +173,7 @@ func readAll(cl *kvclient.Client, acked map[string]string) error {
 	for _, key := range slices.Sorted(maps.Keys(acked)) {
 		got, found, _, err := cl.Get([]byte(key))
 		if err != nil || !found || string(got) != acked[key] {
-			return fmt.Errorf("%s was acknowledged as %s, and is %q now (found: %v, error: %v)", key, acked[key], got, found, err)
+			return fmt.Errorf("%s: wrote %s, read %q (found: %v, error: %v)", key, acked[key], got, found, err)
 		}
 	}
 	return nil
@@ -187,7 +187,7 @@ func poll(p world.Proc, what string, ask func() error) error {
 			return nil
 		}
 		if p.Now() >= end {
-			return fmt.Errorf("%s: not within %v: %w", what, soon, err)
+			return fmt.Errorf("%s: timed out after %v: %w", what, soon, err)
 		}
 	}
 }
@@ -215,7 +215,7 @@ func startWriters(t *testing.T, c *cluster.Real, prefixes ...string) *writers {
 		done := make(chan result, 1)
 		w.results = append(w.results, done)
 		c.World.Go(cluster.FirstClient+world.NodeID(i), "writer "+prefix, func(p world.Proc) {
-			r := result{err: errors.New("the writer was ended from outside")}
+			r := result{err: errors.New("writer was terminated")}
 			defer func() { done <- r }()
 			r.acked, r.err = w.write(c.Client(p), prefix, &w.acked[i])
 		})

@@ -77,7 +77,7 @@ func (p *SingleNode) clusterID() uint64 {
 }
 
 // Look calls f between two steps of the node, passing the store or the PD member and nil for the
-// other. The function must return quickly and must not retain mutable state. Look returns ctx's
+// other. The function must return quickly and must not retain mutable state. It returns ctx's
 // error if no step finishes before ctx is done.
 func (p *SingleNode) Look(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})

@@ -102,7 +102,7 @@ func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 		// iteration checks the outcome.
 		_, err = cl.BatchSplit(some, true)
 		if p.Now() >= end {
-			return fmt.Errorf("cluster: not split at %q after %v, the last error: %v", keys[0], startMax, err)
+			return fmt.Errorf("cluster: split at %q timed out after %v (last error: %v)", keys[0], startMax, err)
 		}
 		if err != nil {
 			p.Sleep(splitPause)

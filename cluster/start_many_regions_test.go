@@ -35,7 +35,7 @@ func TestGenerations(t *testing.T) {
 				}
 			}
 			require.LessOrEqual(t, most-least, 1)
-			require.True(t, slices.EqualFunc(keys, all, bytes.Equal), "%d stores, %d borders", stores, n)
+			require.True(t, slices.EqualFunc(keys, all, bytes.Equal), "%d stores, %d split keys", stores, n)
 		}
 	}
 }
@@ -50,7 +50,7 @@ func TestEven(t *testing.T) {
 	}
 	all := []regionView{led(1, 1, 2), led(1, 1, 3)}
 	require.True(t, even(all, 3))
-	require.False(t, even(append(all, led(1, 1, 2, 3)), 3), "store 1 leads three, the others none")
-	require.False(t, even(append(all, led(0, 1, 2, 3)), 3), "nobody leads one")
+	require.False(t, even(append(all, led(1, 1, 2, 3)), 3), "store 1 has all three leaders")
+	require.False(t, even(append(all, led(0, 1, 2, 3)), 3), "one region has no leader")
 	require.False(t, even([]regionView{led(1, 1), led(2, 1), led(3, 1)}, 3), "store 1 has all replicas")
 }

@@ -38,7 +38,7 @@ func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclien
 }
 
 const (
-	// A client crashes before one in diesEvery calls.
+	// A client crashes before one in crashEvery calls.
 	diesEvery = 200
 	// One in pessimisticEvery write transactions locks its keys before reading them.
 	pessimisticEvery = 3

@@ -69,7 +69,7 @@ func TestTransactions(t *testing.T) {
 		require.NoError(t, late.Commit(puts("1", "a", "z")))
 		got, err := early.Get([]byte("a"))
 		require.NoError(t, err)
-		require.False(t, got[0].Found, "it was committed after the transaction began")
+		require.False(t, got[0].Found, "the key was committed after the transaction began")
 		require.ErrorIs(t, early.Commit(puts("2", "z", "b")), kvclient.ErrNotExecuted)
 		require.Equal(t, []string{"1", "", "1"}, read(t, c, "a", "b", "z"))
 
@@ -80,7 +80,7 @@ func TestTransactions(t *testing.T) {
 
 		pairs, err := begin().Scan([]byte("a"), nil, 10)
 		require.NoError(t, err)
-		require.Len(t, pairs, 2, "they are in two regions")
+		require.Len(t, pairs, 2, "the scan spans two regions")
 		pairs, err = begin().Scan([]byte("a"), []byte("z"), 10)
 		require.NoError(t, err)
 		require.Len(t, pairs, 1)
@@ -132,7 +132,7 @@ func TestClientDies(t *testing.T) {
 					require.ErrorIs(t, err, kvclient.ErrClientDied)
 				}
 			}
-			require.Equal(t, 2, committed, "one has died after it had committed the primary")
+			require.Equal(t, 2, committed, "one client must have crashed after committing the primary")
 		}
 	})
 }

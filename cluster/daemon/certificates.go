@@ -14,11 +14,11 @@ type Certificates struct{ secure.Files }
 
 // Register adds the flags for the TLS files to fs.
 func (c *Certificates) Register(fs *flag.FlagSet) {
-	fs.StringVar(&c.Authority, "authority", "", "`file` with the certificate that signs those of this cluster, and of nobody "+
-		"else. With it, everything is encrypted, and both ends of a connection have to show a certificate")
-	fs.StringVar(&c.Cert, "cert", "", "`file` with the certificate to show, whose organizational unit (OU) is node; "+
-		"for ctl it may be administer")
-	fs.StringVar(&c.Key, "key", "", "`file` with its key. All three are read again when they change")
+	fs.StringVar(&c.Authority, "authority", "", "`file` with the certificate of the CA dedicated to this cluster; enables "+
+		"mutual TLS on all connections")
+	fs.StringVar(&c.Cert, "cert", "", "`file` with the TLS certificate; its organizational unit (OU) must be node, "+
+		"or administer for ctl")
+	fs.StringVar(&c.Key, "key", "", "`file` with the TLS private key; all three files are reloaded when they change")
 }
 
 // Identity loads the TLS files. It returns nil if none is set, and an error if only some are.
@@ -27,7 +27,7 @@ func (c *Certificates) Identity() (*secure.Identity, error) {
 	case c.Files == secure.Files{}:
 		return nil, nil
 	case c.Authority == "" || c.Cert == "" || c.Key == "":
-		return nil, errors.New("authority, cert and key: want all three, or none")
+		return nil, errors.New("TLS: set all of -authority, -cert and -key, or none")
 	}
 	return secure.Open(c.Files)
 }

@@ -10,7 +10,7 @@ import (
 )
 
 // ErrNotProbed is the probe result for a region that was not read.
-var ErrNotProbed = errors.New("not read")
+var ErrNotProbed = errors.New("not probed")
 
 // Diagnose returns the problems of a cluster, most severe first, and PD's view, which is nil if PD
 // has no leader. The view can be several seconds old, so Diagnose also queries each node. If probe
@@ -18,8 +18,8 @@ var ErrNotProbed = errors.New("not read")
 func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func([]RegionView) map[uint64]error) ([]string, *View) {
 	v, err := a.View(ctx, nodes.PD, "")
 	if err != nil {
-		return append(a.unhealthy(ctx, nodes).down, "The placement driver has no leader that answers, so clients find no regions "+
-			"that they do not know. It needs more than half of its members: start those that are down."), nil
+		return append(a.unhealthy(ctx, nodes).down, "PD has no reachable leader, so clients cannot locate uncached regions. "+
+			"PD needs a majority of its members: start the members that are down."), nil
 	}
 	nodes.Stores = nil // stores may have joined, left or moved
 	for _, s := range v.Stores {
@@ -42,7 +42,7 @@ type findings struct {
 }
 
 // unhealthy returns the nodes that fail their health check. It checks them concurrently because
-// each check may take askMax.
+// each check may take requestTimeout.
 func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen findings) {
 	all := slices.Concat(nodes.PD, nodes.Stores)
 	errs := make([]error, len(all))
@@ -60,7 +60,7 @@ func (a *StatusClient) unhealthy(ctx context.Context, nodes Topology) (seen find
 			role, seen.silent = "Store ", append(seen.silent, at.ID)
 		}
 		seen.down = append(seen.down,
-			fmt.Sprintf("%s%d does not answer at %s: %v. Start it, or look at its log.", role, at.ID, at.Clients, errs[i]))
+			fmt.Sprintf("%s%d is unreachable at %s: %v. Start it, or check its log.", role, at.ID, at.Clients, errs[i]))
 	}
 	return seen
 }
@@ -94,27 +94,27 @@ func diagnose(v *View, seen findings) (found []string) {
 			found = append(found, fmt.Sprintf("%s: %s", countRegions(regions), what))
 		}
 	}
-	say(lost, "can't be read or written, as half of the replicas or more are on stores that are down. Start those stores.")
+	say(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores.")
 	if len(stuck) > 0 {
-		say(stuck, fmt.Sprintf("can't be read, although most replicas are on stores that are up. Look at their logs, and whether "+
-			"they reach each other. The first error: %v", seen.unread[stuck[0]]))
+		say(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
+			"the network between them. First error: %v", seen.unread[stuck[0]]))
 	}
-	say(unknown, "not checked, as too many others can't be read.")
+	say(unknown, "not checked because too many other regions are unreadable.")
 	if len(v.Regions) == 0 {
-		found = append(found, "The placement driver knows no region. Start a store, or look at its log.")
+		found = append(found, "PD has no regions. Start a store, or check its log.")
 	}
 	found = append(found, seen.down...)
-	say(few, "in service, with a replica on a store that is down. If that stays away, the replica is made anew elsewhere.")
-	say(missing, fmt.Sprintf("fewer than %d replicas. More are made where there is a store that has none: is there one?", v.Replicas))
-	say(lags, "in service, with a replica that lags far behind. That ends by itself; if not, its store is too slow, "+
-		"or the leader can't reach it.")
+	say(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
+	say(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.", v.Replicas))
+	say(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
+		"or unreachable from the leader.")
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.silent, s.ID) {
-			found = append(found, fmt.Sprintf("Store %d is up, but the placement driver has no recent heartbeat of it. If that "+
-				"stays so, look at its log, and whether it reaches the members.", s.ID))
+			found = append(found, fmt.Sprintf("Store %d is up, but PD has received no recent heartbeat from it. If this "+
+				"persists, check its log and its connection to PD.", s.ID))
 		}
 		if s.LowSpace {
-			found = append(found, fmt.Sprintf("Store %d has little space left, so it gets no new regions: free some, or add a store.",
+			found = append(found, fmt.Sprintf("Store %d is low on space and receives no new regions. Free some space, or add a store.",
 				s.ID))
 		}
 	}

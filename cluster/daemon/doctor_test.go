@@ -19,28 +19,28 @@ func TestDiagnose(t *testing.T) {
 		view View
 		want []string
 	}{
-		{"well", View{
+		{"healthy", View{
 			Stores: []StoreView{store(1, true), store(2, true), store(3, true)}, Regions: []RegionView{region(1, 1, 2, 3)},
 		}, nil},
 		{"one store down", View{
 			Stores:  []StoreView{store(1, true), store(2, true), store(3, false), store(4, true)},
 			Regions: []RegionView{region(1, 1, 2, 3), region(2, 1, 2, 4)},
-		}, []string{"1 region (1): in service, with a replica on a store that is down"}},
+		}, []string{"1 region (1): available, with a replica on a store that is down"}},
 		{"two stores down", View{
 			Stores:  []StoreView{store(1, true), store(2, false), store(3, false), store(4, true)},
 			Regions: []RegionView{region(1, 1, 2, 4), region(2, 1, 2, 3), region(3, 4, 2, 3)},
-		}, []string{"2 regions (2 3): can't be read or written", "1 region (1): in service"}},
+		}, []string{"2 regions (2 3): unavailable", "1 region (1): available"}},
 		{"too few stores", View{
 			Stores: []StoreView{store(1, true)}, Regions: []RegionView{region(1, 1)},
 		}, []string{"1 region (1): fewer than 3 replicas"}},
 		{"no leader", View{
 			Stores: []StoreView{store(1, true), store(2, true), store(3, true)}, Regions: []RegionView{region(1, 1, 2, 3)},
-		}, []string{"1 region (1): can't be read, although"}},
+		}, []string{"1 region (1): unreadable although"}},
 		{"no heartbeats", View{
 			Stores: []StoreView{store(1, true), store(2, false), store(3, false)}, Regions: []RegionView{region(1, 1, 2, 3)},
 		}, []string{"Store 2 is up, but", "Store 3 is up, but"}},
 		{"a full store", View{Stores: []StoreView{{ID: 1, Alive: true, LowSpace: true}}},
-			[]string{"The placement driver knows no region", "Store 1 has little space left"}},
+			[]string{"PD has no regions", "Store 1 is low on space"}},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

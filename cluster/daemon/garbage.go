@@ -29,8 +29,8 @@ const (
 
 // RegisterGC adds the -gc-life-time flag to fs.
 func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
-	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "for how long a cluster for transactions keeps old versions. Transactions "+
-		"that take longer are rolled back. 0 leaves the safe point to clients")
+	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "how long a transactional cluster retains old versions; transactions "+
+		"that run longer are rolled back (0: only clients advance the safe point)")
 }
 
 // collectGarbage periodically removes old versions from a transactional cluster while this member
@@ -54,7 +54,7 @@ func (n *node) collectGarbage(p world.Proc) {
 			err = c.CollectGarbage(n.GCLifeTime)
 		}
 		if err != nil {
-			n.log.Warn("old versions could not all be removed; the next attempt follows", "after", pause, "error", err)
+			n.log.Warn("garbage collection failed; will retry", "after", pause, "error", err)
 			continue
 		}
 		done = points.GetGcSafePoint()

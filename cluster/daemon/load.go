@@ -46,7 +46,7 @@ func Load(fs *flag.FlagSet, path string, env func(string) (string, bool)) error 
 func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	text, err := os.ReadFile(path)
 	if err != nil {
-		return fmt.Errorf("settings: %w", err)
+		return fmt.Errorf("read settings: %w", err)
 	}
 	var values map[string]any
 	if err := toml.Unmarshal(text, &values); err != nil {
@@ -67,7 +67,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 					known = append(known, f.Name)
 				}
 			})
-			errs = append(errs, fmt.Errorf("%s: there is no setting %q; there are %s", path, name, strings.Join(known, ", ")))
+			errs = append(errs, fmt.Errorf("%s: unknown setting %q (valid: %s)", path, name, strings.Join(known, ", ")))
 		case !set[name]:
 			if err := fs.Set(name, words(values[name])); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %s: %w", path, name, err))

@@ -18,7 +18,7 @@ const readyStep = 50 * time.Millisecond
 func (c *LocalCluster) launch(o LocalOptions, p *process) error {
 	log, err := os.OpenFile(p.log, os.O_WRONLY|os.O_CREATE|os.O_APPEND, 0o644)
 	if err != nil {
-		return fmt.Errorf("log of %s: %w", p.name, err)
+		return fmt.Errorf("open log of %s: %w", p.name, err)
 	}
 	defer log.Close() // the child has its own descriptor
 	cmd := exec.Command(o.Program, append(p.args, "-parent")...)
@@ -66,14 +66,14 @@ func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string)
 		select {
 		case <-p.ended:
 		case <-ctx.Done():
-			return fmt.Errorf("%s does not stop: %w", name, ctx.Err())
+			return fmt.Errorf("wait for %s to stop: %w", name, ctx.Err())
 		}
 		if err := c.launch(o, p); err != nil {
 			return err
 		}
 		return p.ready(ctx)
 	}
-	return fmt.Errorf("there is no node %s", name)
+	return fmt.Errorf("unknown node %s", name)
 }
 
 // ready waits until the node reports that it is ready.
@@ -87,7 +87,7 @@ func (p *process) ready(ctx context.Context) error {
 		case <-ctx.Done():
 			return fmt.Errorf("%s is not ready: %w", p.name, err)
 		case <-p.ended:
-			return fmt.Errorf("%s has ended: %s", p.name, p.lastWords())
+			return fmt.Errorf("%s exited: %s", p.name, p.lastWords())
 		case <-time.After(readyStep):
 		}
 	}

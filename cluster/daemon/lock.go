@@ -17,11 +17,11 @@ const lockStep = 20 * time.Millisecond
 // process exits. If another process holds the lock, Lock waits up to patience.
 func Lock(dir string, patience time.Duration) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
-		return nil, fmt.Errorf("folder for data: %w", err)
+		return nil, fmt.Errorf("create data directory: %w", err)
 	}
 	f, err := os.OpenFile(filepath.Join(dir, "lock"), os.O_RDWR|os.O_CREATE, 0o644)
 	if err != nil {
-		return nil, fmt.Errorf("lock the folder for data: %w", err)
+		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
 	for end := time.Now().Add(patience); ; time.Sleep(lockStep) {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
@@ -30,12 +30,12 @@ func Lock(dir string, patience time.Duration) (*os.File, error) {
 		}
 		if !errors.Is(err, syscall.EWOULDBLOCK) && !errors.Is(err, syscall.EINTR) {
 			f.Close()
-			return nil, fmt.Errorf("lock folder %s: %w", dir, err)
+			return nil, fmt.Errorf("lock directory %s: %w", dir, err)
 		}
 		if time.Now().After(end) {
 			holder, _ := os.ReadFile(f.Name())
 			f.Close()
-			return nil, fmt.Errorf("folder %s is in use by process %s: stop that first, or take another folder", dir,
+			return nil, fmt.Errorf("directory %s is in use by process %s: stop that process, or use another directory", dir,
 				strings.TrimSpace(string(holder)))
 		}
 	}

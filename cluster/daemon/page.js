@@ -1,11 +1,11 @@
 'use strict';
-// How many regions the map of replicas and the table show.
+// The maximum number of regions in the replica map and in the region table.
 const cellsMax = 2000, rowsMax = 50;
 let view = null, heat = {samples: []};
 
 const $ = (id) => document.getElementById(id);
 const make = (tag, text = '', more = {}) => Object.assign(document.createElement(tag), {textContent: text}, more);
-const colour = (name) => getComputedStyle(document.body).getPropertyValue('--' + name);
+const color = (name) => getComputedStyle(document.body).getPropertyValue('--' + name);
 const clock = (time) => new Date(time).toTimeString().slice(0, 8);
 const store = (id) => make('span', 's' + id, {className: 'store c' + (id - 1) % 9});
 
@@ -16,12 +16,12 @@ function bytes(n) {
   }
 }
 
-// Keys are bytes: what can't be printed is shown as \xNN.
+// key formats a binary key, escaping unprintable bytes as \xNN.
 const key = (raw, none) => !raw ? none : '"' + raw.replace(/[^ -~]/g, (c) => '\\x' + c.charCodeAt(0).toString(16).padStart(2, '0')) + '"';
 const range = (start, end) => `[${key(start, 'start')}, ${key(end, 'end')})`;
 
-// fill gives a table its rows. It replaces only the cells that have changed, so that an open menu stays open, and a
-// button under the pointer stays the same button. A cell is a text, or a list of nodes.
+// fill sets the rows of a table. It replaces only the cells that have changed, so that open menus
+// and buttons under the pointer are preserved. A cell is a string or a list of nodes.
 function fill(body, rows, wrapped) {
   while (body.rows.length > rows.length) body.deleteRow(-1);
   rows.forEach((cells, i) => {
@@ -35,7 +35,7 @@ function fill(body, rows, wrapped) {
   });
 }
 
-// order starts an operator through PD's HTTP interface, and shows the answer.
+// order starts an operator through PD's HTTP API and shows the response.
 async function order(request) {
   let text, refused = true;
   try {
@@ -43,17 +43,18 @@ async function order(request) {
     refused = !r.ok;
     text = (r.ok ? 'Started: ' : 'Refused: ') + (await r.text()).trim().replace(/^"|"$/g, '');
   } catch (e) {
-    text = 'No answer, but the operator may have started: ' + e.message;
+    text = 'No response, but the operator may have started: ' + e.message;
   }
   Object.assign($('answer'), {textContent: text, hidden: false}).classList.toggle('warn', refused);
 }
 
-// actions are the buttons of a region. Their titles name it, so that fill never keeps those of another region.
+// actions returns the buttons of a region. Their titles include the region ID, so that fill never
+// keeps the buttons of another region.
 function actions(r) {
   const start = (name, more) => order({name, region_id: r.id, ...more});
   const all = r.voters.filter((id) => id !== r.leader).sort((a, b) => a - b).map((id) => make('button', '→ s' + id,
     {title: `transfer the leader of region ${r.id} to store ${id}`, onclick: () => start('transfer-leader', {to_store_id: id})}));
-  all.push(make('button', 'split', {title: `split region ${r.id} in halves`, onclick: () => start('split-region')}));
+  all.push(make('button', 'split', {title: `split region ${r.id} in half`, onclick: () => start('split-region')}));
   const free = view.stores.filter((s) => s.alive && !r.voters.includes(s.id) && !r.learners.includes(s.id));
   if (free.length === 0) return all;
   const menu = make('select', '', {title: `move a replica of region ${r.id}`});
@@ -79,7 +80,7 @@ function drawRegions() {
 }
 
 function drawView() {
-  $('summary').textContent = `${view.regions.length} regions on ${view.stores.length} stores; ${view.leader} leads PD`;
+  $('summary').textContent = `${view.regions.length} regions on ${view.stores.length} stores; PD leader: ${view.leader}`;
   $('map').replaceChildren(...view.stores.map((s) => {
     const row = make('div', '', {className: 'row'});
     row.append(make('b', 'store ' + s.id), ...view.regions.slice(0, cellsMax).map((r) => {
@@ -98,30 +99,31 @@ function drawView() {
   fill($('stores'), view.stores.map((s) => [store(s.id), s.state, s.leaders, s.replicas, bytes(s.size), bytes(s.available), bytes(s.capacity), s.clients]), []);
 }
 
-// drawHeat draws a column for each sample. Each border that a range has had begins a row, so splits show as forks.
+// drawHeat draws one column per sample. Every range boundary that has existed starts a row, so
+// splits appear as forks.
 function drawHeat() {
   const canvas = $('heat'), g = canvas.getContext('2d'), metric = $('metric').value, ratio = devicePixelRatio;
   const left = Math.min(130, canvas.clientWidth / 3), width = canvas.clientWidth - left, height = canvas.clientHeight - 20;
   Object.assign(canvas, {width: canvas.clientWidth * ratio, height: canvas.clientHeight * ratio});
   g.scale(ratio, ratio);
   const columns = heat.samples.map((s) => s.ranges.map((r) => ({start: atob(r.start), load: r[metric]})));
-  const borders = [...new Set(columns.flat().map((r) => r.start))].sort(), rows = new Map(borders.map((b, i) => [b, i]));
+  const boundaries = [...new Set(columns.flat().map((r) => r.start))].sort(), rows = new Map(boundaries.map((b, i) => [b, i]));
   const most = columns.flat().reduce((m, r) => Math.max(m, r.load), 0), rate = (n) => (metric.endsWith('bytes') ? bytes(n) : n + ' keys') + '/s';
   const x = (i) => Math.round(left + i / columns.length * width);
-  const y = (r) => Math.round(r ? rows.get(r.start) / borders.length * height : height);
-  const legend = columns.length ? `The strongest colour is ${rate(most)}. Point at a range to see its load.` : 'PD’s leader takes a sample every 10 s.';
+  const y = (r) => Math.round(r ? rows.get(r.start) / boundaries.length * height : height);
+  const legend = columns.length ? `The strongest color is ${rate(most)}. Hover over a range to see its load.` : 'PD’s leader takes a sample every 10 s.';
   $('spot').textContent = legend;
-  g.fillStyle = colour('track');
+  g.fillStyle = color('track');
   g.fillRect(left, 0, width, height);
-  g.fillStyle = colour('write');
+  g.fillStyle = color('write');
   columns.forEach((ranges, i) => ranges.forEach((r, k) => {
     g.globalAlpha = Math.sqrt(r.load / Math.max(most, 1));
     g.fillRect(x(i), y(r), x(i + 1) - x(i), y(ranges[k + 1]) - y(r));
   }));
-  Object.assign(g, {globalAlpha: 1, fillStyle: colour('soft'), font: '11px ' + colour('mono'), textBaseline: 'top'});
+  Object.assign(g, {globalAlpha: 1, fillStyle: color('soft'), font: '11px ' + color('mono'), textBaseline: 'top'});
   const chars = Math.floor(left / 7) - 1, tail = (s) => s.length > chars ? '…' + s.slice(1 - chars) : s;
-  const every = (n, room) => (_, i) => i % Math.ceil(n / room) === 0;
-  for (const start of borders.filter(every(borders.length, height / 18))) g.fillText(tail(key(start, 'start')), 0, y({start}));
+  const every = (n, slots) => (_, i) => i % Math.ceil(n / slots) === 0;
+  for (const start of boundaries.filter(every(boundaries.length, height / 18))) g.fillText(tail(key(start, 'start')), 0, y({start}));
   for (const i of [...columns.keys()].filter(every(columns.length, width / 90))) {
     if (x(i) + 56 < left + width) g.fillText(clock(heat.samples[i].at), x(i), height + 6);
   }
@@ -132,7 +134,7 @@ function drawHeat() {
   };
 }
 
-// poll gets a page of JSON again and again, with a pause in milliseconds.
+// poll fetches a JSON document repeatedly, waiting pause milliseconds between requests.
 const errors = {};
 async function poll(path, pause, show) {
   try {
@@ -155,5 +157,5 @@ poll('cluster.json', 1000, (v) => { view = v; drawView(); });
 poll('heat.json', 5000, (h) => { heat = h; drawHeat(); });
 poll('doctor.json', 3000, (found) => {
   $('doctor').replaceChildren(...found.map((text) => make('li', text, {className: 'warn'})));
-  if (found.length === 0) $('doctor').append(make('li', 'All is well.'));
+  if (found.length === 0) $('doctor').append(make('li', 'No problems found.'));
 });

@@ -48,7 +48,7 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	ctx := browsertest.Open(t, server.URL)
 	for id, want := range map[string]string{
 		"regions": `7["m\xff<b>", end)s4s1 s3 s43.0 MiB0 B2.0 KiB`, "operators": "1.0 s1balance-leadertransfer s1 to s2<b>finished",
-		"doctor": "2 regions (1 7): in service", "spot": "2.0 KiB/s",
+		"doctor": "2 regions (1 7): available", "spot": "2.0 KiB/s",
 	} {
 		browsertest.Await(t, ctx, fmt.Sprintf("document.getElementById(%q).textContent.includes(%q)", id, want))
 	}
@@ -64,7 +64,7 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	require.NoError(t, chromedp.Do(ctx, chromedp.Click(chromedp.CSS(`[title="transfer the leader of region 7 to store 3"]`))))
 	require.JSONEq(t, `{"name": "transfer-leader", "region_id": 7, "to_store_id": 3}`, <-orders)
 	browsertest.Await(t, ctx, "$('answer').textContent === 'Refused: s3 is not up'")
-	browsertest.Ask[bool](t, ctx, `document.querySelector('[title="split region 1 in halves"]').click() ?? true`)
+	browsertest.Ask[bool](t, ctx, `document.querySelector('[title="split region 1 in half"]').click() ?? true`)
 	require.JSONEq(t, `{"name": "split-region", "region_id": 1}`, <-orders)
 	browsertest.Ask[bool](t, ctx, `Object.assign(document.querySelector('#regions select'), {value: '3,2'}).dispatchEvent(new Event('change'))`)
 	require.JSONEq(t, `{"name": "transfer-peer", "region_id": 7, "from_store_id": 3, "to_store_id": 2}`, <-orders)

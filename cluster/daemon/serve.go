@@ -59,7 +59,7 @@ func (n *node) serve() (stop func(), err error) {
 	}
 	go func() {
 		if err := s.Serve(l); err != nil {
-			n.log.Error("no longer listens for clients", "error", err)
+			n.log.Error("client listener failed", "error", err)
 		}
 	}()
 	if n.Monitor == "" {
@@ -150,7 +150,7 @@ func (n *node) healthy(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
 	if n.part.Look(ctx, func(*store.Store, *pd.Member) {}) != nil {
-		return fmt.Errorf("nothing was done for %v: the disk may stand still, or the machine has too much to do", lookMax)
+		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", lookMax)
 	}
 	return nil
 }
@@ -159,7 +159,7 @@ func (n *node) healthy(ctx context.Context) error {
 // node.
 func (n *node) ready(ctx context.Context) error {
 	if n.stopping.Load() {
-		return errors.New("about to stop")
+		return errors.New("shutting down")
 	}
 	ctx, cancel := context.WithTimeout(ctx, lookMax)
 	defer cancel()
@@ -171,7 +171,7 @@ func (n *node) ready(ctx context.Context) error {
 		}
 		for _, v := range s.Peers() {
 			if !v.Initialised || v.Leads == 0 && !v.Leader {
-				why = fmt.Errorf("region %d has no leader that this store knows of", v.Region.GetId())
+				why = fmt.Errorf("region %d has no known leader", v.Region.GetId())
 				return
 			}
 		}
@@ -197,11 +197,11 @@ func (n *node) pdLeads(ctx context.Context) error {
 	case err := <-got:
 		return err
 	case <-ctx.Done():
-		return errors.New("the placement driver has no leader that answers")
+		return errors.New("PD has no reachable leader")
 	}
 }
 
-var errNotLeader = errors.New("this node does not lead the placement driver")
+var errNotLeader = errors.New("node is not the PD leader")
 
 // view returns the PD leader's view of the cluster. If another node is the leader and others is
 // true, it fetches the view from that node.

@@ -9,6 +9,6 @@ import (
 func TestAddressee(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a message goes to the next peer of the store", checkAddressee, func(v *Observer) { v.MessageReceived.Tell(event.MessageReceived{Store: 1, Region: 7, Peer: 4, To: 3}) }},
+		{"message delivered to the store's next peer", checkAddressee, func(v *Observer) { v.MessageReceived.Tell(event.MessageReceived{Store: 1, Region: 7, Peer: 4, To: 3}) }},
 	})
 }

@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAnswered = property("admin request answered too early",
-	"An order to change a region is answered once it has been carried out.")
+var checkAnswered = property("admin request acknowledged too early",
+	"A request to change a region is acknowledged only after the change has been applied.")
 
 func watchAdminReplies(v *Observer) {
 	// A change that is only proposed could be lost in a leader change.
@@ -19,7 +19,7 @@ func watchAdminReplies(v *Observer) {
 				return // applied, or older than the recorded history
 			}
 		}
-		v.fail(checkAnswered, v.eventNow("an admin request for region %d was answered as done, with the epoch (%s)", id, at),
+		v.fail(checkAnswered, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
 			earlier("no store had applied it yet"))
 	})
 }

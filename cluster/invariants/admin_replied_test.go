@@ -9,12 +9,12 @@ import (
 func TestAdminReplied(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a split is answered that nobody has made", checkAnswered, func(v *Observer) {
+		{"split acknowledged but not applied", checkAnswered, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 1, peers)})
 			v.AdminReplied.Tell(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
 		}},
-		{"a child is answered that nobody has", checkAnswered, func(v *Observer) { v.AdminReplied.Tell(event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)}) }},
-		{"a split is answered that one store has made", nil, func(v *Observer) {
+		{"acknowledged child region does not exist", checkAnswered, func(v *Observer) { v.AdminReplied.Tell(event.AdminReplied{Region: regionAt(8, nil, nil, 1, 2, nil)}) }},
+		{"split acknowledged after one store applied it", nil, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 1, 2, peers)})
 			v.AdminReplied.Tell(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 2, nil)})
 			v.AdminReplied.Tell(event.AdminReplied{Region: regionAt(7, nil, nil, 1, 1, nil)})

@@ -3,7 +3,7 @@ package invariants
 import "ordeal/internal/event"
 
 var checkAppendOnly = property("leader rewrites its log",
-	"A leader neither replaces nor leaves out entries of its log: it only appends.")
+	"A leader only appends to its log: it never overwrites or skips an index.")
 
 func watchAppendOnly(v *Observer) {
 	// An entry with the term in which a peer is leader is that peer's own. A follower may have to
@@ -24,8 +24,8 @@ func watchAppendOnly(v *Observer) {
 		v.countCheck(checkAppendOnly)
 		if l.last != 0 && e.Index != l.last+1 {
 			v.fail(checkAppendOnly,
-				earlier("store %d led region %d in term %d, and its log ended at %d", e.Store, e.Region, e.Term, l.last),
-				v.eventNow("it put the next entry of that term at %d", e.Index))
+				earlier("store %d was leader of region %d in term %d, and its log ended at index %d", e.Store, e.Region, e.Term, l.last),
+				v.eventNow("it appended the next entry of that term at index %d", e.Index))
 		}
 		leaders[who] = leading{e.Term, e.Index}
 	})

@@ -14,15 +14,15 @@ func TestAppendOnly(t *testing.T) {
 		}
 	}
 	try(t, []scenario{
-		{"a leader writes an entry again", checkAppendOnly, func(v *Observer) {
+		{"leader overwrites an entry", checkAppendOnly, func(v *Observer) {
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			appendAt(v, 5, 10, 11, 11)
 		}},
-		{"a leader leaves an index out", checkAppendOnly, func(v *Observer) {
+		{"leader skips an index", checkAppendOnly, func(v *Observer) {
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			appendAt(v, 5, 10, 12)
 		}},
-		{"a leader was deposed, restarted or replaced by a new peer, and follows", nil, func(v *Observer) {
+		{"leader becomes follower after being deposed, restarted or replaced", nil, func(v *Observer) {
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			appendAt(v, 5, 10, 11)
 			appendAt(v, 6, 10)

@@ -13,7 +13,7 @@ import (
 // immediately, because workloads never write the same value twice.
 
 var checkOnce = property("write applied twice",
-	"An operation takes effect once, however often its outcome was in doubt.")
+	"An operation takes effect at most once, even if its outcome was unknown to the client.")
 
 // writesMax is the number of recent writes that are remembered.
 const writesMax = 1 << 16
@@ -62,8 +62,8 @@ func watchAppliedOnce(v *Observer) {
 		v.countCheck(checkOnce)
 		if first := known.put(31*xxhash.Sum64(e.Key)+xxhash.Sum64(e.Value), at); first != at {
 			v.fail(checkOnce,
-				earlier("the entry at %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
-				v.eventNow("the entry at %d of region %d wrote the same value again: a client, or store %d, has repeated a "+
+				earlier("entry %d of region %d wrote %s", first.index, first.region, checker.KeyName(string(e.Key))),
+				v.eventNow("entry %d of region %d wrote the same value again: a client or store %d repeated a "+
 					"write that had taken effect", e.Index, e.Region, e.Store))
 		}
 	})

@@ -5,7 +5,7 @@ import (
 )
 
 var checkCampaigns = property("disruptive elections",
-	"A peer that can't win starts no election: it asks for votes without a new term first.")
+	"A peer that cannot win does not start an election: it runs a pre-vote first.")
 
 // campaignsMax is the number of consecutive elections that a peer may lose while no other peer
 // campaigns and the cluster is healthy. With pre-vote, a peer that cannot win does not campaign.
@@ -23,7 +23,7 @@ func watchCampaigns(v *Observer) {
 		v.countCheck(checkCampaigns)
 		if p.campaigns++; p.campaigns == campaignsMax {
 			v.fail(checkCampaigns,
-				earlier("store %d could not win an election of region %d", e.Store, e.Region),
+				earlier("store %d could not win an election in region %d", e.Store, e.Region),
 				v.eventNow("it kept campaigning, up to term %d; each campaign deposes the leader", e.Term))
 		}
 	})

@@ -15,15 +15,15 @@ func TestCampaigns(t *testing.T) {
 		}
 	}
 	try(t, []scenario{
-		{"a peer starts elections that it can't win", checkCampaigns, func(v *Observer) {
+		{"peer repeatedly loses elections", checkCampaigns, func(v *Observer) {
 			v.View = view{}
 			lose(v, campaignsMax)
 		}},
-		{"votes are lost, or come late from slow disks", nil, func(v *Observer) {
+		{"votes lost or delayed by slow disks", nil, func(v *Observer) {
 			v.View = view{sick: true}
 			lose(v, 2*campaignsMax)
 		}},
-		{"it wins one, or somebody else starts one", nil, func(v *Observer) {
+		{"peer wins or another peer campaigns", nil, func(v *Observer) {
 			for term := uint64(5); term < 5+4*campaignsMax; term++ {
 				switch term % 5 {
 				case 0:

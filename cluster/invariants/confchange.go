@@ -5,10 +5,10 @@ import (
 )
 
 var checkOneChange = property("two membership changes at once",
-	"A region's members change one step at a time: the last change is applied before the next one begins.")
+	"A region has one membership change at a time: each is applied before the next is proposed.")
 
 var checkHandover = property("leader transfer during a membership change",
-	"A leader hands over only once the last membership change is applied, which may remove its successor.")
+	"A leader transfers leadership only after applying the last membership change, which may remove the transferee.")
 
 // entryAt is the position of an entry in a log.
 type entryAt struct{ index, term uint64 }
@@ -26,7 +26,7 @@ func watchConfChanges(v *Observer) {
 		if index, yes := pending(id, e.Term, e.Applied); yes {
 			v.fail(checkOneChange,
 				earlier("the leader of region %d on store %d proposed a membership change at index %d", id, e.Store, index),
-				v.eventNow("it proposed another one at %d, when it had applied the log up to %d only", e.Index, e.Applied))
+				v.eventNow("it proposed another at index %d, with the log applied only up to %d", e.Index, e.Applied))
 		}
 		changes[id] = entryAt{e.Index, e.Term}
 	})
@@ -36,7 +36,7 @@ func watchConfChanges(v *Observer) {
 		if index, yes := pending(e.Region, e.Term, e.Applied); yes {
 			v.fail(checkHandover,
 				earlier("the leader of region %d on store %d proposed a membership change at index %d", e.Region, e.Store, index),
-				v.eventNow("it began a leader transfer to peer %d, when it had applied the log up to %d only", e.Peer, e.Applied))
+				v.eventNow("it started a leader transfer to peer %d, with the log applied only up to %d", e.Peer, e.Applied))
 		}
 	})
 }

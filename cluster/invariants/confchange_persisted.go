@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkChangeKept = property("membership change without the commit index",
-	"Whose disk has a membership change knows from it that the one before was committed, and asks the right voters.")
+var checkChangeKept = property("membership change persisted with a stale commit index",
+	"A peer that persists a membership change also persists that the previous one is committed, so it uses the right voters after a crash.")
 
 // After a crash, a peer uses the membership implied by its persisted commit index. If two changes
 // appear uncommitted, the old and new quorums need not overlap.
@@ -16,8 +16,8 @@ func watchPersistedConfChanges(v *Observer) {
 		v.countCheck(checkChangeKept)
 		if p.changeKept > e.Commit {
 			v.fail(checkChangeKept,
-				earlier("store %d had a membership change of region %d at %d of its log", e.Store, e.Region, p.changeKept),
-				v.eventNow("the next one, at %d, went to its disk with the commit index %d", e.Index, e.Commit))
+				earlier("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.changeKept),
+				v.eventNow("it persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
 		}
 		p.changeKept = e.Index
 	})

@@ -9,11 +9,11 @@ import (
 func TestConfchangePersisted(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"two membership changes may be in doubt after a crash", checkChangeKept, func(v *Observer) {
+		{"two changes appear uncommitted after a crash", checkChangeKept, func(v *Observer) {
 			v.ConfChangePersisted.Tell(event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
 			v.ConfChangePersisted.Tell(event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 11})
 		}},
-		{"a membership change comes with the commit index of the one before, or in its place", nil, func(v *Observer) {
+		{"previous change is committed or overwritten", nil, func(v *Observer) {
 			v.ConfChangePersisted.Tell(event.ConfChangePersisted{Store: 1, Region: 7, Index: 12})
 			v.ConfChangePersisted.Tell(event.ConfChangePersisted{Store: 1, Region: 7, Index: 14, Commit: 12})
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 1})

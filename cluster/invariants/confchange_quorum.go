@@ -8,7 +8,7 @@ import (
 )
 
 var checkQuorum = property("membership change without a quorum",
-	"A membership change leaves a majority of voters that answer.")
+	"A membership change leaves a majority of responsive voters.")
 
 // silenceMax is the number of election timeouts without a message after which a peer counts as
 // unreachable. It is two because the leader may have checked just before the first one elapsed.
@@ -35,8 +35,8 @@ func watchConfChangeQuorum(v *Observer) {
 			}
 			v.countCheck(checkQuorum)
 			if voters-silent <= voters/2 {
-				v.fail(checkQuorum, earlier("%d voters of region %d had been silent for long", silent, r.GetId()),
-					v.eventNow("its leader on store %d proposed a change that leaves %d voters, those included", e.Store, voters))
+				v.fail(checkQuorum, earlier("%d voters of region %d had long been unresponsive", silent, r.GetId()),
+					v.eventNow("its leader on store %d proposed a change that leaves %d voters, including those", e.Store, voters))
 			}
 		}
 	})

@@ -9,11 +9,11 @@ import (
 func TestConfchange(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a leader hands over while a change of members is on its way", checkHandover, func(v *Observer) {
+		{"transfer with a pending change", checkHandover, func(v *Observer) {
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
 			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 11, Peer: 2})
 		}},
-		{"a leader hands over after it, or after that of an earlier leader", nil, func(v *Observer) {
+		{"transfer after the change is applied or in a later term", nil, func(v *Observer) {
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
 			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 12, Peer: 2})
 			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 3, Region: 7, Term: 6, Applied: 11, Peer: 2})
@@ -22,7 +22,7 @@ func TestConfchange(t *testing.T) {
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 9})
 		}},
-		{"one after the other, or by another leader", nil, func(v *Observer) {
+		{"sequential changes or changes by another leader", nil, func(v *Observer) {
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 10})
 			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 2, Before: regionOf(7), Index: 12, Term: 6, Applied: 11})

@@ -11,7 +11,7 @@ import (
 )
 
 var checkMajorityKeeps = property("committed entry not durable on a majority",
-	"An entry is committed only once a majority has it on their disks.")
+	"An entry is committed only after it is durable on a majority.")
 
 // stretch is a run of a peer's log entries that ends at index last, and the engine commit that
 // writes it to disk.
@@ -122,7 +122,7 @@ func (v *Observer) checkMajorityHas(e entryCommitted) {
 		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.truth.log.kept))
 	}
 	v.fail(checkMajorityKeeps,
-		earlier("entry %d of region %d was acknowledged before it was synced; synced are: %s", e.index,
+		earlier("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
 			e.region, strings.Join(kept, ", ")),
-		v.eventNow("it was applied when %d disks had it; a majority is %d", have, need))
+		v.eventNow("it was applied while durable on %d stores; a majority is %d", have, need))
 }

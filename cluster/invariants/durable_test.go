@@ -10,7 +10,7 @@ import (
 func TestDurable(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"an entry is applied that only one of three has for good", checkMajorityKeeps, func(v *Observer) {
+		{"entry durable on one of three stores", checkMajorityKeeps, func(v *Observer) {
 			durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
@@ -19,7 +19,7 @@ func TestDurable(t *testing.T) {
 			}
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"an entry is applied that a store had before it was restarted, and has lost", checkMajorityKeeps, func(v *Observer) {
+		{"entry lost in a restart", checkMajorityKeeps, func(v *Observer) {
 			made, durable := uint64(4), uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
@@ -28,7 +28,7 @@ func TestDurable(t *testing.T) {
 			made, durable = 9, 9
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"entries are applied that a majority has for good, of three, of two who became three, and of one who lost its disk", nil, func(v *Observer) {
+		{"entries durable on a majority, counting a lost disk", nil, func(v *Observer) {
 			made, durable := map[world.NodeID]uint64{1: 4, 2: 4, 3: 4}, map[world.NodeID]uint64{1: 5, 2: 5, 3: 4}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable[s] })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
@@ -41,7 +41,7 @@ func TestDurable(t *testing.T) {
 			v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 11, Term: 5, Hash: 0xb})
 			v.Applied.Tell(event.Applied{Store: 3, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"an entry is applied that a store had which came back with an empty disk", nil, func(v *Observer) {
+		{"entry was on a store that restarted with an empty disk", nil, func(v *Observer) {
 			made, durable := uint64(4), uint64(5)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
@@ -50,7 +50,7 @@ func TestDurable(t *testing.T) {
 			v.Loaded.Tell(event.Loaded{Store: 1})
 			v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"an entry is applied that others had who are destroyed, since their region was merged", nil, func(v *Observer) {
+		{"entry was on peers destroyed by a merge", nil, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 5 })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2))})
 			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
@@ -58,7 +58,7 @@ func TestDurable(t *testing.T) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"a part of the log is replaced that is not durable yet, and what comes in front of it stays", checkMajorityKeeps, func(v *Observer) {
+		{"unsynced suffix is replaced and the prefix is kept", checkMajorityKeeps, func(v *Observer) {
 			durable := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})

@@ -11,8 +11,8 @@ import (
 // usually still belongs to the region. This invariant therefore compares every effect with the
 // epoch that its entry was proposed for.
 
-var checkEntryEpoch = property("entry applied at a wrong epoch",
-	"An entry takes effect only on the region, at the epoch, that it was made for.")
+var checkEntryEpoch = property("entry applied at the wrong epoch",
+	"An entry takes effect only on the region and at the epoch that it was proposed for.")
 
 // madeFor describes a peer's latest entry that carries an epoch: the entry's epoch, and the
 // region's epoch when it was applied.

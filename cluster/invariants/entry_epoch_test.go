@@ -10,24 +10,24 @@ import (
 func TestEntryEpoch(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a write takes effect behind a split", checkEntryEpoch, func(v *Observer) {
+		{"write applied after a split", checkEntryEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 1, 2, peers)})
 			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
 			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: keyB, Value: []byte("1")})
 		}},
-		{"a split takes effect behind a change of members", checkEntryEpoch, func(v *Observer) {
+		{"split applied after a membership change", checkEntryEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 1, peers)})
 			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, keyB, 2, 2, peers)})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: true, State: "half of it"})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: true, State: "left half"})
 		}},
-		{"a change of members takes effect behind another one", checkEntryEpoch, func(v *Observer) {
+		{"membership change applied after another", checkEntryEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 1, peers)})
 			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 1}})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 1, others)})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: true, State: "others"})
 		}},
-		{"a write behind a change of members, one that is refused, a change of members behind a split, and one that names nothing", nil, func(v *Observer) {
+		{"compatible epochs, rejected entry and entry without an epoch", nil, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 2, 2, peers)})
 			v.EntryEpoch.Tell(event.EntryEpoch{Store: 1, Region: 7, Index: 12, Epoch: &metapb.RegionEpoch{ConfVer: 1, Version: 2}})
 			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: keyB, Value: []byte("1")})
@@ -36,7 +36,7 @@ func TestEntryEpoch(t *testing.T) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 2, others)})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 14, Changed: true, State: "others"})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, keyA, nil, 3, 3, others)})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 15, Changed: true, State: "thawed"})
+			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 15, Changed: true, State: "unfrozen"})
 		}},
 	})
 }

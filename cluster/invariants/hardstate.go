@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var checkHardState = property("hard state went back",
-	"A peer's term, vote and commit index survive a crash, and never go back.")
+var checkHardState = property("hard state regressed",
+	"A peer's term, vote and commit index survive a crash and never regress.")
 
 // hardState is the state that Raft must persist.
 type hardState struct {
@@ -29,12 +29,12 @@ func watchHardStates(v *Observer) {
 			e.Commit = p.durable.commit
 		}
 		next := hardState{e.Term, e.Vote, e.Commit}
-		v.forward(e.Store, e.Region, "had on its disk", p.durable, next)
+		v.forward(e.Store, e.Region, "had persisted", p.durable, next)
 		p.durable = next
 	})
 	v.Started.On(func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
-		v.forward(e.Store, id, "had on its disk before it restarted", v.peer(e.Store, id).durable,
+		v.forward(e.Store, id, "restarted after persisting", v.peer(e.Store, id).durable,
 			hardState{e.Term, e.Vote, e.Commit})
 	})
 }
@@ -47,15 +47,15 @@ func (v *Observer) forward(store world.NodeID, region uint64, had string, from, 
 	var what string
 	switch {
 	case to.term < from.term:
-		what = "the term went back"
+		what = "the term regressed"
 	case to.term == from.term && from.vote != 0 && to.vote != from.vote:
 		what = "the vote changed within a term"
 	case to.commit < from.commit:
-		what = "the commit index went back"
+		what = "the commit index regressed"
 	default:
 		return
 	}
 	v.fail(checkHardState,
 		earlier("store %d %s %s, for its peer of region %d", store, had, from, region),
-		v.eventNow("it has %s: %s", to, what))
+		v.eventNow("it now has %s: %s", to, what))
 }

@@ -9,7 +9,7 @@ import (
 func TestHardstate(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"the term goes back in one life", checkHardState, func(v *Observer) {
+		{"term regresses without a restart", checkHardState, func(v *Observer) {
 			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1})
 			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 4, Vote: 1})
 		}},
@@ -29,7 +29,7 @@ func TestHardstate(t *testing.T) {
 			v.HardStateDurable.Tell(event.HardStateDurable{Store: 1, Region: 7, Term: 5, Vote: 2, Commit: 3})
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 2, Term: 5, Vote: 2, Commit: 2})
 		}},
-		{"what was not durable may be lost in a crash", nil, func(v *Observer) {
+		{"unsynced state may be lost in a crash", nil, func(v *Observer) {
 			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Commit: 3})
 			v.HardStateDurable.Tell(event.HardStateDurable{Store: 1, Region: 7, Term: 5, Commit: 3})
 			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 2, Commit: 4})

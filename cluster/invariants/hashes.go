@@ -10,10 +10,10 @@ import (
 )
 
 var checkHashes = property("replicas differ at one applied index",
-	"Replicas that have applied equally much hold the same data.")
+	"Replicas with the same applied index hold the same data.")
 
 var checkMajority = property("consistency check without a majority",
-	"When replicas are compared, a majority says which data are right.")
+	"A consistency check decides which data is correct by a majority of voters.")
 
 // statesMax is the number of recent data hashes that are remembered per region.
 const statesMax = 256
@@ -41,8 +41,8 @@ func watchHashes(v *Observer) {
 	})
 	v.Inconsistent.On(func(e event.Inconsistent) {
 		v.countCheck(checkHashes)
-		v.fail(checkHashes, earlier("all replicas of region %d applied the entry at %d", e.Region, e.Index),
-			v.eventNow("store %d found that a majority has other data (hash %016x) than it has itself (%016x)", e.Store,
+		v.fail(checkHashes, earlier("all replicas of region %d applied entry %d", e.Region, e.Index),
+			v.eventNow("store %d found that the majority's hash %016x differs from its own (%016x)", e.Store,
 				e.Majority, e.Hash))
 	})
 	v.HashAgreed.On(v.checkAgreed)
@@ -67,7 +67,7 @@ func (v *Observer) checkAgreed(e event.HashAgreed) {
 		v.fail(checkMajority,
 			eventAt(hashed.since[i], "only stores %v had computed the hash of region %d at index %d", hashed.value[i],
 				e.Region.GetId(), e.Index),
-			v.eventNow("store %d took their answer for that of a majority of stores %v", e.Store, voters))
+			v.eventNow("store %d treated their responses as a majority of stores %v", e.Store, voters))
 	}
 }
 
@@ -98,7 +98,7 @@ func (v *Observer) CheckHashes(hashes []ReplicaHash) {
 			v.fail(checkHashes,
 				earlier("store %d had %d keys in region %d at applied index %d", a.Store, a.Pairs, a.Region,
 					a.Applied),
-				v.eventNow("store %d has %d keys and another hash at that index", b.Store,
+				v.eventNow("store %d has %d keys and a different hash at that index", b.Store,
 					b.Pairs))
 		}
 	}

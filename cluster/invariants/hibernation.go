@@ -6,7 +6,7 @@ import (
 )
 
 var checkSleep = property("region hibernates with a lagging peer",
-	"A region hibernates only once all of its peers have its whole log.")
+	"A region hibernates only when all of its peers have the whole log.")
 
 // A lagging follower would never catch up while the region hibernates. Entries that a follower has
 // since lost in a crash are ignored, because it restarts awake. Destroyed followers are ignored
@@ -23,8 +23,8 @@ func watchHibernation(v *Observer) {
 		for _, m := range e.Region.GetPeers() {
 			on := world.NodeID(m.GetStoreId())
 			if p := v.peer(on, id); p.tombstone < m.GetId() && p.most < e.Applied {
-				v.fail(checkSleep, earlier("store %d had applied region %d up to %d only", on, id, p.most),
-					v.eventNow("its leader on store %d, which is at %d, let the region hibernate", e.Store, e.Applied))
+				v.fail(checkSleep, earlier("store %d had applied region %d only up to index %d", on, id, p.most),
+					v.eventNow("its leader on store %d, at index %d, let the region hibernate", e.Store, e.Applied))
 				return
 			}
 		}

@@ -12,19 +12,19 @@ import (
 func TestHibernation(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a region sleeps while a peer lags", checkSleep, func(v *Observer) {
+		{"hibernation with a lagging peer", checkSleep, func(v *Observer) {
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
 			v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
 		}},
-		{"a region sleeps, and a crash takes from a peer what it had applied", nil, func(v *Observer) {
+		{"peer loses applied entries in a crash", nil, func(v *Observer) {
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 5})
 			v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
 		}},
-		{"a leader that stood still sleeps, and a member of its day has been destroyed", nil, func(v *Observer) {
+		{"stalled leader hibernates after a peer was destroyed", nil, func(v *Observer) {
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
 			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: 12})
 			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 12})

@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var checkIDs = property("id used twice",
-	"The placement driver gives each id once.")
+var checkIDs = property("ID allocated twice",
+	"PD allocates each ID only once.")
 
 // idsMax is the number of IDs that are remembered. The highest are kept.
 const idsMax = 1 << 17
@@ -23,11 +23,11 @@ type idOwner struct {
 func (o idOwner) String() string {
 	switch {
 	case o.region == 0:
-		return "one that PD allocated and nothing uses"
+		return "allocated but unused"
 	case o.store == 0:
-		return fmt.Sprintf("that of region %d", o.region)
+		return fmt.Sprintf("used by region %d", o.region)
 	}
-	return fmt.Sprintf("that of the peer of region %d on store %d", o.region, o.store)
+	return fmt.Sprintf("used by the peer of region %d on store %d", o.region, o.store)
 }
 
 func watchIDs(v *Observer) {
@@ -46,7 +46,7 @@ func (v *Observer) IDUsed(id, region uint64, store world.NodeID) {
 	v.countCheck(checkIDs)
 	if first, since := v.ids.put(id, is, idsMax, v.clock()); first != is {
 		v.fail(checkIDs,
-			eventAt(since, "the placement driver gave id %d: it is %s", id, first),
-			v.eventNow("it gave the same id again: it is %s", is))
+			eventAt(since, "PD allocated ID %d: it is %s", id, first),
+			v.eventNow("PD allocated the same ID again: it is %s", is))
 	}
 }

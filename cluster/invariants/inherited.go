@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkInherited = property("leader without a committed entry",
-	"A new leader has all committed entries: voters give their votes to no older log than their own.")
+var checkInherited = property("leader is missing a committed entry",
+	"A new leader has all committed entries: a voter never votes for a log that is less up to date than its own.")
 
 func watchInherited(v *Observer) {
 	v.committed.On(func(e entryCommitted) {
@@ -23,8 +23,8 @@ func watchInherited(v *Observer) {
 			return
 		}
 		v.fail(checkInherited,
-			earlier("the entry at %d of region %d, of term %d, was committed", r.newest.index, e.Region, r.newest.term),
-			v.eventNow("store %d was elected in term %d with a log that ends at %d in term %d", e.Store, e.Term, e.LastIndex,
+			earlier("entry %d of region %d, from term %d, was committed", r.newest.index, e.Region, r.newest.term),
+			v.eventNow("store %d was elected in term %d with a log that ends at index %d, term %d", e.Store, e.Term, e.LastIndex,
 				e.LastTerm))
 	})
 }

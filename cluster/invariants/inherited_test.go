@@ -9,12 +9,12 @@ import (
 func TestInherited(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a leader is elected with a longer log of an earlier term", checkInherited, func(v *Observer) {
+		{"leader has a longer log from an earlier term", checkInherited, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
 			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 6})
 			v.LastEntryAtElection.Tell(event.LastEntryAtElection{Store: 2, Region: 7, Term: 6, LastIndex: 15, LastTerm: 4})
 		}},
-		{"leaders are elected with the last entry, with a later one, and too late", nil, func(v *Observer) {
+		{"leaders with up-to-date logs and a superseded election", nil, func(v *Observer) {
 			v.LastEntryAtElection.Tell(event.LastEntryAtElection{Store: 2, Region: 7, Term: 4})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
 			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 6})

@@ -3,7 +3,7 @@ package invariants
 import "ordeal/world"
 
 var checkIsolatedLeader = property("leader without a quorum does not step down",
-	"A leader that does not hear from a majority steps down.")
+	"A leader that loses contact with a majority steps down.")
 
 // An isolated leader can neither commit entries nor confirm reads, yet clients keep contacting it
 // and another leader may already exist. etcd and TiKV call the remedy CheckQuorum. A region
@@ -34,9 +34,9 @@ func watchIsolatedLeaders(v *Observer) {
 			v.countCheck(checkIsolatedLeader)
 			if ticks := p.QuorumSilence - was.first; ticks > v.Limits.Isolated {
 				v.fail(checkIsolatedLeader,
-					earlier("store %d, which led region %d in term %d, heard from a majority for the last time %d ticks ago",
+					earlier("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
 						p.Store, who.region, p.Term, ticks),
-					v.eventNow("it still leads; %d ticks are allowed", v.Limits.Isolated))
+					v.eventNow("it is still leader; the limit is %d ticks", v.Limits.Isolated))
 			}
 		}
 		all = next

@@ -16,9 +16,9 @@ func TestIsolatedLeaders(t *testing.T) {
 		}
 	}
 	try(t, []scenario{
-		{"a leader goes on alone", checkIsolatedLeader, silent(func(s int) uint64 { return uint64(5 * s) })},
-		{"a leader may take a moment to see that it is alone", nil, silent(func(s int) uint64 { return uint64(2 * s) })},
-		{"a region wakes up, and its leader has heard nothing for long", nil, silent(func(s int) uint64 { return 100 })},
-		{"a leader hears from a majority now and then", nil, silent(func(s int) uint64 { return uint64(5 * (s % 3)) })},
+		{"isolated leader does not step down", checkIsolatedLeader, silent(func(s int) uint64 { return uint64(5 * s) })},
+		{"isolation within the limit", nil, silent(func(s int) uint64 { return uint64(2 * s) })},
+		{"long silence after hibernation", nil, silent(func(s int) uint64 { return 100 })},
+		{"intermittent contact with a majority", nil, silent(func(s int) uint64 { return uint64(5 * (s % 3)) })},
 	})
 }

@@ -83,9 +83,9 @@ func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
 	}) {
 		switch {
 		case ended || r.keys.start < next:
-			v.fail(checkKeySpace, changed, v.eventNow("%s and %s have keys in common", before, r))
+			v.fail(checkKeySpace, changed, v.eventNow("%s and %s overlap", before, r))
 		case r.keys.start > next:
-			v.fail(checkKeySpace, changed, v.eventNow("no region has %s", keyRange{next, r.keys.start}))
+			v.fail(checkKeySpace, changed, v.eventNow("no region covers %s", keyRange{next, r.keys.start}))
 		}
 		if r.keys.end == "" {
 			ended, before = true, r
@@ -94,6 +94,6 @@ func (v *Observer) compareKeys(regions map[uint64]regionKeys) {
 		}
 	}
 	if !ended {
-		v.fail(checkKeySpace, changed, v.eventNow("no region has %s", keyRange{next, ""}))
+		v.fail(checkKeySpace, changed, v.eventNow("no region covers %s", keyRange{next, ""}))
 	}
 }

@@ -21,12 +21,12 @@ func TestKeySpace(t *testing.T) {
 	}{
 		{"one region", []*metapb.Region{r(1, "", "", 1)}, ""},
 		{"three regions", []*metapb.Region{r(3, "m", "", 2), r(1, "", "f", 2), r(2, "f", "m", 2)}, ""},
-		{"a store has not heard of the split", []*metapb.Region{r(2, "", "m", 2), r(1, "m", "", 2), r(1, "", "", 1)}, ""},
-		{"gap at the start", []*metapb.Region{r(1, "b", "", 1)}, `no region has ["", b)`},
-		{"gap in the middle", []*metapb.Region{r(1, "", "b", 1), r(2, "c", "", 1)}, "no region has [b, c)"},
-		{"gap at the end", []*metapb.Region{r(1, "", "b", 1)}, "no region has [b, end)"},
-		{"overlap", []*metapb.Region{r(1, "", "c", 1), r(2, "b", "", 1)}, "have keys in common"},
-		{"overlap behind the end", []*metapb.Region{r(1, "", "", 1), r(2, "b", "c", 1)}, "have keys in common"},
+		{"store has not applied the split", []*metapb.Region{r(2, "", "m", 2), r(1, "m", "", 2), r(1, "", "", 1)}, ""},
+		{"gap at the start", []*metapb.Region{r(1, "b", "", 1)}, `no region covers ["", b)`},
+		{"gap in the middle", []*metapb.Region{r(1, "", "b", 1), r(2, "c", "", 1)}, "no region covers [b, c)"},
+		{"gap at the end", []*metapb.Region{r(1, "", "b", 1)}, "no region covers [b, end)"},
+		{"overlap", []*metapb.Region{r(1, "", "c", 1), r(2, "b", "", 1)}, "overlap"},
+		{"overlap with an unbounded region", []*metapb.Region{r(1, "", "", 1), r(2, "b", "c", 1)}, "overlap"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()

@@ -11,8 +11,8 @@ import (
 // acknowledged it since the request arrived, which rules out another leader in the meantime. Every
 // response is checked, whether or not its value is stale.
 
-var checkConfirmed = property("answer of an unconfirmed leader",
-	"A leader answers only after a majority has confirmed, since it was asked, that it still leads.")
+var checkConfirmed = property("response from an unconfirmed leader",
+	"A leader responds only after a majority has confirmed its leadership since the request arrived.")
 
 // followedMax is the number of followed records that are kept per region.
 const followedMax = 64
@@ -51,10 +51,10 @@ func watchLeaderContact(v *Observer) {
 		}
 		if need := r.majority(); follow < need {
 			v.fail(checkConfirmed,
-				eventAt(e.Asked, "store %d got a request as the leader of region %d in term %d", e.Store,
+				eventAt(e.Asked, "store %d received a request as leader of region %d in term %d", e.Store,
 					e.Region, e.Term),
-				v.eventNow("it answered when only %d of the voters had confirmed its leadership since; %d "+
-					"are a majority", follow, need))
+				v.eventNow("it responded when only %d voters had confirmed its leadership since then; %d "+
+					"are needed", follow, need))
 		}
 	})
 }

@@ -9,7 +9,7 @@ import (
 )
 
 var checkLeaderless = property("region without a leader",
-	"A region gets a leader soon, whenever a majority of its voters could elect one.")
+	"A region elects a leader promptly whenever a majority of its voters is able to.")
 
 // LeaderlessMax is the number of election timeouts that a region may remain without a leader. A
 // peer waits up to two timeouts before it campaigns, and may need several campaigns.
@@ -38,8 +38,8 @@ func watchLeaderless(v *Observer) {
 			v.countCheck(checkLeaderless)
 			if lasts := min(since.see(c, g.region), up); lasts > LeaderlessMax*v.Limits.Election {
 				v.fail(checkLeaderless,
-					eventAt(v.before(lasts), "region %d lost its leader, though a majority could elect another one", g.region),
-					v.eventNow("it still has none after %v; store %d could be elected", lasts, candidate))
+					eventAt(v.before(lasts), "region %d lost its leader, although a majority could elect another", g.region),
+					v.eventNow("it still has no leader after %v; store %d could be elected", lasts, candidate))
 			}
 		}
 	})

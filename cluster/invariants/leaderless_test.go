@@ -11,16 +11,16 @@ func TestLeaderless(t *testing.T) {
 	t.Parallel()
 	free := []uint64{1, 2, 3}
 	try(t, []scenario{
-		{"a region waits for a leader for too long", checkLeaderless, func(v *Observer) {
+		{"no leader for too long", checkLeaderless, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free} })
 		}},
-		{"no majority would elect one", nil, func(v *Observer) {
+		{"no majority available", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free[:1]} })
 		}},
-		{"it finds one now and then", nil, func(v *Observer) {
+		{"intermittent leader", nil, func(v *Observer) {
 			lookOn(v, func(s int) view { return view{peers: threeOf(7, world.NodeID(s%2)), free: free} })
 		}},
-		{"its vote requests are held", nil, func(v *Observer) {
+		{"vote requests are held", nil, func(v *Observer) {
 			held := []event.Message{{Region: 7, Kind: event.MessageVote}}
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
 		}},
@@ -31,7 +31,7 @@ func TestLeaderless(t *testing.T) {
 			held := []event.Message{{Region: 8, Kind: event.MessageVote}, {Region: 7, Kind: event.MessageSnapshot}}
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, blocked: held} })
 		}},
-		{"machines suffer from faults", nil, func(v *Observer) {
+		{"faults are active", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: threeOf(7, 0), free: free, sick: true} })
 		}},
 	})

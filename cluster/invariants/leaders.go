@@ -5,7 +5,7 @@ import (
 )
 
 var checkLeader = property("two leaders in one term",
-	"A region has at most one leader in a term: each voter votes once a term, and does not forget it.")
+	"A region has at most one leader per term: each voter votes once per term and persists its vote.")
 
 // termsMax is the number of recent terms whose leaders are remembered per region.
 const termsMax = 256
@@ -16,7 +16,7 @@ func watchLeaders(v *Observer) {
 		if first, since := v.region(e.Region).leaders.put(e.Term, e.Store, termsMax, v.clock()); first != e.Store {
 			v.fail(checkLeader,
 				eventAt(since, "store %d was elected leader of region %d in term %d", first, e.Region, e.Term),
-				v.eventNow("store %d was elected leader of region %d in term %d as well", e.Store, e.Region, e.Term))
+				v.eventNow("store %d was also elected leader of region %d in term %d", e.Store, e.Region, e.Term))
 		}
 	})
 }

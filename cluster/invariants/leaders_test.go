@@ -13,7 +13,7 @@ func TestLeaders(t *testing.T) {
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 5})
 		}},
-		{"leaders of other terms and regions", nil, func(v *Observer) {
+		{"leaders of different terms and regions", nil, func(v *Observer) {
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 6})

@@ -8,10 +8,10 @@ import (
 )
 
 var checkLease = property("lease read by a former leader",
-	"A lease ends before another leader can be elected, and with its region.")
+	"A lease expires before another leader can be elected, and when its region is merged.")
 
 var checkPromise = property("lease without a majority's promise",
-	"While a leader answers reads by its lease, a majority has promised to elect nobody else.")
+	"While a leader serves lease reads, a majority has promised not to elect another leader.")
 
 func watchLeases(v *Observer) {
 	transferred := map[uint64]uint64{} // the latest term with a leader transfer, by region
@@ -23,7 +23,7 @@ func watchLeases(v *Observer) {
 		v.countCheck(checkPromise)
 		v.countCheck(checkLease)
 		answered := func() checker.Event {
-			return v.eventNow("store %d answered reads of region %d by its lease of term %d", e.Store, id, e.Term)
+			return v.eventNow("store %d served reads of region %d under its lease of term %d", e.Store, id, e.Term)
 		}
 		// The lease is unsafe if a majority would vote for another peer now, even if none has
 		// campaigned.

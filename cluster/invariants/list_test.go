@@ -144,13 +144,13 @@ func TestProperties(t *testing.T) {
 	for _, one := range all {
 		list = append(list, one.checks...)
 	}
-	require.Len(t, list, checks, "an invariant is missing in the list")
+	require.Len(t, list, checks, "an invariant is missing from the list")
 	for _, p := range list {
 		require.NotEmpty(t, p.Title)
 		require.False(t, seen[p.Title], p.Title)
 		seen[p.Title] = true
 		require.NotEmpty(t, p.Text, p.Title)
-		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "a sentence: %q", p.Text)
+		require.True(t, unicode.IsUpper([]rune(p.Text)[0]) && p.Text[len(p.Text)-1] == '.', "not a sentence: %q", p.Text)
 	}
 }
 

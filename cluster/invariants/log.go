@@ -11,11 +11,11 @@ import (
 var checkCommitted = property("committed entry changed",
 	"A committed entry never changes.")
 
-var checkLogMatch = property("two entries with one index and term",
-	"An index and a term name one entry, in whatever log it is.")
+var checkLogMatch = property("different entries with the same index and term",
+	"An index and a term identify the same entry in every log.")
 
 var checkOrder = property("entries applied out of order",
-	"A replica applies each entry of its log once and in order, and no snapshot takes it back.")
+	"A replica applies each log entry once and in order, and a snapshot never moves it backward.")
 
 const (
 	// logKeep is the number of entries that are remembered below the lowest applied index of a
@@ -115,13 +115,13 @@ func (v *Observer) appended(e event.Appended) {
 	put := entry{e.Term, e.Hash}
 	v.countCheck(checkLogMatch)
 	if other, differs := s.meet(put); differs {
-		v.fail(checkLogMatch, earlier("the log of region %d had %s at %d", e.Region, other, e.Index),
-			v.eventNow("store %d put %s there, another entry of the same term", e.Store, put))
+		v.fail(checkLogMatch, earlier("the log of region %d had %s at index %d", e.Region, other, e.Index),
+			v.eventNow("store %d appended %s there, a different entry of the same term", e.Store, put))
 	}
 	if e.Index <= p.commit && s.known && s.committed != put {
 		v.fail(checkCommitted,
-			eventAt(s.at, "store %d knew %s at %d of region %d as committed", s.by, s.committed, e.Index, e.Region),
-			v.eventNow("store %d replaced it by %s", e.Store, put))
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, e.Region),
+			v.eventNow("store %d replaced it with %s", e.Store, put))
 	}
 	r.prune()
 }
@@ -151,13 +151,13 @@ func (v *Observer) applied(e event.Applied) {
 	if p.gone {
 		v.fail(checkOrder,
 			earlier("store %d destroyed its peer of region %d", e.Store, e.Region),
-			v.eventNow("that peer applied the entry at %d", e.Index))
+			v.eventNow("that peer applied entry %d", e.Index))
 	}
 	v.countCheck(checkOrder)
 	if p.inOrder && e.Index != p.applied+1 {
 		v.fail(checkOrder,
-			earlier("store %d had applied region %d up to %d", e.Store, e.Region, p.applied),
-			v.eventNow("it applied the entry at %d next", e.Index))
+			earlier("store %d had applied region %d up to index %d", e.Store, e.Region, p.applied),
+			v.eventNow("it applied entry %d next", e.Index))
 	}
 	v.agree(e)
 }
@@ -177,7 +177,7 @@ func (v *Observer) agree(e event.Applied) {
 	v.countCheck(checkCommitted)
 	if s.committed != one {
 		v.fail(checkCommitted,
-			eventAt(s.at, "store %d had %s committed at %d of region %d", s.by, s.committed, e.Index, e.Region),
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, e.Region),
 			v.eventNow("store %d applied %s there", e.Store, one))
 	}
 }
@@ -189,15 +189,15 @@ func (v *Observer) snapshotApplied(e event.SnapshotApplied) {
 	r, p := v.region(region), v.peer(e.Store, region)
 	if p.inOrder && e.Index < p.applied {
 		v.fail(checkOrder,
-			earlier("store %d had applied region %d up to %d", e.Store, region, p.applied),
-			v.eventNow("it replaced its data by a snapshot as of %d, which is older", e.Index))
+			earlier("store %d had applied region %d up to index %d", e.Store, region, p.applied),
+			v.eventNow("it replaced its data with an older snapshot at index %d", e.Index))
 	}
 	if e.Index < r.log.first || e.Index-r.log.first >= uint64(len(r.log.slots)) {
 		return
 	}
 	if s := &r.log.slots[e.Index-r.log.first]; s.known && s.committed.term != e.Term {
 		v.fail(checkCommitted,
-			eventAt(s.at, "store %d had %s committed at %d of region %d", s.by, s.committed, e.Index, region),
+			eventAt(s.at, "store %d had committed %s at index %d of region %d", s.by, s.committed, e.Index, region),
 			v.eventNow("store %d applied a snapshot that ends there in term %d", e.Store, e.Term))
 	}
 }

@@ -9,16 +9,16 @@ import (
 func TestLog(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"two entries of one index and term", checkLogMatch, func(v *Observer) {
+		{"different entries at one index and term", checkLogMatch, func(v *Observer) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xb})
 		}},
-		{"two entries of one index and a second term", checkLogMatch, func(v *Observer) {
+		{"different entries at one index in a second term", checkLogMatch, func(v *Observer) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 6, Hash: 0xb})
 			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 6, Hash: 0xc})
 		}},
-		{"an entry that was not committed is replaced", nil, func(v *Observer) {
+		{"uncommitted entry is replaced", nil, func(v *Observer) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 6, Hash: 0xb})
 			v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 10, Term: 6, Hash: 0xb})
@@ -38,11 +38,11 @@ func TestLog(t *testing.T) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xb})
 		}},
-		{"a snapshot ends in another term than what was committed", checkCommitted, func(v *Observer) {
+		{"snapshot term differs from the committed entry", checkCommitted, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 10, Term: 4})
 		}},
-		{"an index is left out", checkOrder, func(v *Observer) {
+		{"an index is skipped", checkOrder, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 0xb})
 		}},
@@ -50,16 +50,16 @@ func TestLog(t *testing.T) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 		}},
-		{"a snapshot goes back", checkOrder, func(v *Observer) {
+		{"snapshot is older than the applied index", checkOrder, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7), Index: 9, Term: 5})
 		}},
-		{"a destroyed peer applies", checkOrder, func(v *Observer) {
+		{"destroyed peer applies an entry", checkOrder, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 11, Term: 5, Hash: 0xb})
 		}},
-		{"in order, over a snapshot, a restart and a new peer", nil, func(v *Observer) {
+		{"in order across a snapshot, a restart and a new peer", nil, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 11, Term: 5, Hash: 0xb})
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
@@ -70,7 +70,7 @@ func TestLog(t *testing.T) {
 			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 101})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 11, Term: 5, Hash: 0xb})
 		}},
-		{"after a restart another entry is applied again", checkCommitted, func(v *Observer) {
+		{"different entry is applied after a restart", checkCommitted, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 9, Term: 5, Vote: 1, Commit: 9})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 10, Term: 6, Hash: 0xb})

@@ -9,7 +9,7 @@ import (
 )
 
 var checkLogOrder = property("stale read (by log order)",
-	"An answer is no older, by its place in the region's log, than what had been reached before it was asked for.")
+	"A response reflects at least the log index that its region had reached before the request was sent.")
 
 // logOrder detects stale responses by their log positions. Each response carries the index of its
 // region's log at which it was served. That index must be at least the index of every response that
@@ -65,7 +65,7 @@ func (w *logOrder) check(o *checker.Op) {
 		w.looked++
 	}
 	if early != nil && behind(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s answered %s's %s (region %d, term %d, index %d)", server(early), early.Who(),
+		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", server(early), early.Who(),
 			early.Call(),
 			early.Region, early.Term, early.ApplyIndex)
 		w.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.Who(), early.Kind,
@@ -80,9 +80,9 @@ func (w *logOrder) check(o *checker.Op) {
 			eventAt(r.at, "store %d had applied region %d up to index %d", r.store, o.Region, r.index), *o)
 	}
 	if m := w.truth.endOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
-		w.add(o, m.joined(o.Region), fmt.Sprintf("it had become a part of region %d", m.into),
-			fmt.Sprintf("%s's %s was answered as of index %d of region %d, which had been frozen at %d to "+
-				"become part of region %d",
+		w.add(o, m.joined(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
+			fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
+				"a merge into region %d",
 				o.Who(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
 	}
 }
@@ -94,8 +94,8 @@ func behind(o *checker.Op, index uint64) bool {
 
 // fail records that o was served from a state older than index, which had already been reached.
 func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first checker.Event, shown ...checker.Op) {
-	w.add(o, first, fmt.Sprintf("index %d had been reached there", index),
-		fmt.Sprintf("%s's %s was answered as of index %d of region %d, although index %d had been reached "+
+	w.add(o, first, fmt.Sprintf("index %d had been reached", index),
+		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 			"there %s it was invoked at %s",
 			o.Who(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
@@ -105,11 +105,11 @@ func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first check
 func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if w.total++; len(w.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
-		found.Headline = fmt.Sprintf("Stale read: %s answered from index %d of region %d, after %s", server(o),
+		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", server(o),
 			o.ApplyIndex, o.Region, ended)
 		found.Of(checkLogOrder.Property)
 		found.Anomaly = "stale read"
-		found.SetEvents(first, eventAt(o.Return, "%s answered %s's %s, which had been asked at %s (region %d, term %d, "+
+		found.SetEvents(first, eventAt(o.Return, "%s served %s's %s, which was invoked at %s (region %d, term %d, "+
 			"index %d)", server(o),
 			o.Who(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))
 		w.found = append(w.found, found)
@@ -131,7 +131,7 @@ func (w *logOrder) result() checker.Result {
 		r.Lower(checker.FAIL, "%s", w.found[0].Title())
 	}
 	if w.total > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale answers in all", w.total))
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%d stale responses in total", w.total))
 	}
 	return r
 }

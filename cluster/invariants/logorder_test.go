@@ -24,18 +24,18 @@ func TestServedAtOrder(t *testing.T) {
 		ops  []checker.Op
 		bad  int
 	}{
-		{"a read after a write, at its place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 7)}, 0},
-		{"a read at an older place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 1},
-		{"of another key, too", []checker.Op{{Kind: checker.Put, Key: "l", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 7}, op(checker.Get, 3, 4, 1, 6)}, 1},
-		{"a write at the place of a read", []checker.Op{op(checker.Get, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 7)}, 1},
-		{"a write behind", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 8)}, 0},
+		{"read at the index of an earlier write", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 7)}, 0},
+		{"read at an older index", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 1},
+		{"read at an older index than a write of another key", []checker.Op{{Kind: checker.Put, Key: "l", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 1, ApplyIndex: 7}, op(checker.Get, 3, 4, 1, 6)}, 1},
+		{"write at the index of an earlier read", []checker.Op{op(checker.Get, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 7)}, 1},
+		{"write at a later index", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.CAS, 3, 4, 1, 8)}, 0},
 		{"another region", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 2, 6)}, 0},
-		{"no place", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 0, 0)}, 0},
-		{"both at one time", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 0},
-		{"two writes of one entry", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Put, 2, 3, 1, 7)}, 0},
-		{"no answer", []checker.Op{op(checker.Put, 1, 2, 1, 7), failed}, 0},
-		{"a long one does not hide a short one", []checker.Op{op(checker.Get, 1, 9, 1, 5), op(checker.Put, 2, 3, 1, 7), op(checker.Get, 4, 5, 1, 5), op(checker.Get, 6, 7, 1, 5)}, 2},
-		{"the highest of those before counts", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)}, 1},
+		{"no position", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 3, 4, 0, 0)}, 0},
+		{"concurrent operations", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Get, 3, 4, 1, 6)}, 0},
+		{"two writes in one entry", []checker.Op{op(checker.Put, 1, 3, 1, 7), op(checker.Put, 2, 3, 1, 7)}, 0},
+		{"failed operation", []checker.Op{op(checker.Put, 1, 2, 1, 7), failed}, 0},
+		{"long operation does not hide short ones", []checker.Op{op(checker.Get, 1, 9, 1, 5), op(checker.Put, 2, 3, 1, 7), op(checker.Get, 4, 5, 1, 5), op(checker.Get, 6, 7, 1, 5)}, 2},
+		{"highest earlier index counts", []checker.Op{op(checker.Put, 1, 2, 1, 7), op(checker.Get, 2, 4, 1, 6), op(checker.Get, 5, 6, 1, 6)}, 1},
 	} {
 		r, _ := CheckLogOrder(&checker.History{Ops: c.ops}, nil)
 		require.Len(t, r.Violations, c.bad, c.what)
@@ -60,7 +60,7 @@ func TestServedAtTruth(t *testing.T) {
 		truth.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
 	}
 	require.Zero(t, truth.reachedBefore(8, now))
-	require.Zero(t, truth.reachedBefore(7, world.Time(1200*time.Microsecond)), "not before that time")
+	require.Zero(t, truth.reachedBefore(7, world.Time(1200*time.Microsecond)), "only strictly earlier times count")
 	for _, c := range []struct {
 		kind  checker.OpKind
 		at    time.Duration
@@ -92,7 +92,7 @@ func TestServedAtOfMerged(t *testing.T) {
 		r, _ := CheckLogOrder(&checker.History{Ops: []checker.Op{o}}, truth)
 		require.Equal(t, c.bad, r.Verdict == checker.FAIL, "%+v", c)
 		if c.bad {
-			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at 20 to become part of region 8")
+			require.Contains(t, r.Violations[0].Message, "of region 7, which had been frozen at index 20 for a merge into region 8")
 		}
 	}
 }

@@ -35,7 +35,7 @@ func watchLongLogs(v *Observer) {
 			}
 			next[one] = was
 			if c.at.Sub(was.since) > CompactMax*v.Limits.Election && n > was.entries {
-				v.Queue(p.Store, "Raft log entries that are not compacted", n, was.entries)
+				v.Queue(p.Store, "uncompacted Raft log entries", n, was.entries)
 			}
 		}
 		all = next

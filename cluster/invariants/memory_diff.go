@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkMemoryMatchesDisk = property("memory differs from the disk",
-	"A node's state in memory is what it would load from its disk after a restart.")
+var checkMemoryMatchesDisk = property("memory differs from disk",
+	"A node's state in memory matches the state that it would load from disk after a restart.")
 
 func watchMemory(v *Observer) {
 	v.MemoryCompared.On(func(e event.MemoryCompared) {

@@ -9,9 +9,9 @@ import (
 func TestMemoryDiff(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a memory differs from its disk", checkMemoryMatchesDisk, func(v *Observer) {
-			v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 7, Diff: "its members are others"})
+		{"memory differs from disk state", checkMemoryMatchesDisk, func(v *Observer) {
+			v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 7, Diff: "members differ"})
 		}},
-		{"a memory is what its disk has", nil, func(v *Observer) { v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 0, Diff: ""}) }},
+		{"memory matches disk", nil, func(v *Observer) { v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 0, Diff: ""}) }},
 	})
 }

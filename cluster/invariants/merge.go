@@ -7,10 +7,10 @@ import (
 )
 
 var checkMerge = property("region merged twice",
-	"A merge is committed or taken back, never both, and a region becomes part of one other only.")
+	"A merge is either committed or rolled back, and a region is merged into at most one other region.")
 
-var checkFrozen = property("merged region not applied up to its freeze",
-	"A store takes a region over only once it has applied all of that region's log.")
+var checkFrozen = property("merge source not fully applied",
+	"A store commits a merge only after it has applied the source region's whole log.")
 
 // mergeModel records the merge events that stores reported for one source region. A merge is
 // identified by the index of the entry that froze the region.
@@ -26,7 +26,7 @@ type mergeModel struct {
 
 // joined returns the event that describes the region's merge.
 func (m *mergeModel) joined(region uint64) checker.Event {
-	return eventAt(m.at, "store %d made region %d, frozen at %d, a part of region %d", m.by, region, m.commit, m.into)
+	return eventAt(m.at, "store %d merged region %d, frozen at index %d, into region %d", m.by, region, m.commit, m.into)
 }
 
 // rollbacksMax is the number of recent merge rollbacks that are remembered per region.
@@ -38,7 +38,7 @@ func watchMerges(v *Observer) {
 		v.countCheck(checkMerge)
 		if m := &v.region(e.Region.GetId()).merge; m.into != 0 && e.Commit > m.commit {
 			v.fail(checkMerge, m.joined(e.Region.GetId()),
-				v.eventNow("store %d froze it again at %d, to merge it once more", e.Store, e.Commit))
+				v.eventNow("store %d froze it again at index %d for another merge", e.Store, e.Commit))
 		}
 	})
 	v.MergeRolledBack.On(func(e event.MergeRolledBack) {
@@ -46,7 +46,7 @@ func watchMerges(v *Observer) {
 		v.countCheck(checkMerge)
 		if m.into != 0 && e.Commit >= m.commit {
 			v.fail(checkMerge, m.joined(e.Region.GetId()),
-				v.eventNow("store %d rolled the merge back, and serves the region again", e.Store))
+				v.eventNow("store %d rolled back the merge and serves the region again", e.Store))
 		}
 		m.thawed.put(e.Commit, e.Store, rollbacksMax, v.clock())
 	})
@@ -60,7 +60,7 @@ func (v *Observer) mergeCommitted(e event.MergeCommitted) {
 	v.countCheck(checkMerge)
 	v.countCheck(checkFrozen)
 	made := func() checker.Event {
-		return v.eventNow("store %d made region %d, frozen at %d, a part of region %d", e.Store, source, e.Commit, into)
+		return v.eventNow("store %d merged region %d, frozen at index %d, into region %d", e.Store, source, e.Commit, into)
 	}
 	if i, found := m.thawed.find(e.Commit); found {
 		v.fail(checkMerge,
@@ -72,7 +72,7 @@ func (v *Observer) mergeCommitted(e event.MergeCommitted) {
 		v.fail(checkMerge, m.joined(source), made())
 	}
 	if p := v.peer(e.Store, source); p.inOrder && p.applied < e.Commit {
-		v.fail(checkFrozen, earlier("store %d had applied region %d up to %d only", e.Store, source, p.applied), made())
+		v.fail(checkFrozen, earlier("store %d had applied region %d only up to index %d", e.Store, source, p.applied), made())
 	}
 	if m.into == 0 {
 		m.into, m.commit, m.by, m.at = into, e.Commit, e.Store, v.clock()

@@ -2,8 +2,8 @@ package invariants
 
 import "ordeal/internal/event"
 
-var checkMergeEnds = property("merge does not end",
-	"A region that is frozen for a merge is merged or thawed soon.")
+var checkMergeEnds = property("merge is stuck",
+	"A region that is frozen for a merge is promptly merged or unfrozen.")
 
 // MergeMax is the number of election timeouts that a merge may take. The target's leader may be
 // transferring leadership or searching for the source's leader, and a target that cannot commit the
@@ -34,8 +34,8 @@ func watchMergeEnds(v *Observer) {
 			lasts := since.see(c, merge{g.region, source.Region.GetRegionEpoch().GetVersion(), source.Into})
 			if lasts > MergeMax*v.Limits.Election {
 				v.fail(checkMergeEnds,
-					eventAt(v.before(lasts), "region %d was frozen to become part of region %d", g.region, source.Into),
-					v.eventNow("it is still frozen, though both regions have a leader and a quorum; store %d leads it", source.Store))
+					eventAt(v.before(lasts), "region %d was frozen for a merge into region %d", g.region, source.Into),
+					v.eventNow("it is still frozen, although both regions have a leader and a quorum; its leader is on store %d", source.Store))
 			}
 		}
 	})

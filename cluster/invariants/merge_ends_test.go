@@ -19,7 +19,7 @@ func TestMergeEnds(t *testing.T) {
 		{"a region stays frozen", checkMergeEnds, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: frozen(8)} })
 		}},
-		{"a region may be frozen for a moment", nil, func(v *Observer) {
+		{"region is frozen briefly", nil, func(v *Observer) {
 			lookOn(v, func(s int) view {
 				if s%4 == 3 { // seconds; MergeMax allows three
 					return view{peers: append(threeOf(7, 1), threeOf(8, 2)...)}
@@ -27,10 +27,10 @@ func TestMergeEnds(t *testing.T) {
 				return view{peers: frozen(8)}
 			})
 		}},
-		{"the other region does not work", nil, func(v *Observer) {
+		{"target region is unavailable", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: frozen(9)} })
 		}},
-		{"machines suffer from faults", nil, func(v *Observer) {
+		{"faults are active", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: frozen(8), sick: true} })
 		}},
 	})

@@ -7,8 +7,8 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-var checkMergeHistory = property("merge forgotten",
-	"A region remembers which others became part of it, so that stores that were away can be told.")
+var checkMergeHistory = property("merge missing from the merge history",
+	"A region records which regions were merged into it, so that stores that were offline can learn of the merges.")
 
 // mergesMax is the number of recent merges that are checked against the regions' merge histories.
 const mergesMax = 64
@@ -45,8 +45,8 @@ func watchMergeHistory(v *Observer) {
 			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.meets(s.keys) &&
 				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
 				v.fail(checkMergeHistory,
-					earlier("region %d became part of region %d in version %d, with the keys %s", s.source, s.into, s.version, s.keys),
-					v.eventNow("store %d has region %d in version %d, which descends from that, and does not know of the merge",
+					earlier("region %d was merged into region %d at version %d, with range %s", s.source, s.into, s.version, s.keys),
+					v.eventNow("store %d has the descendant region %d at version %d, which has no record of the merge",
 						e.Store, e.Region.GetId(), version))
 				return
 			}

@@ -11,11 +11,11 @@ import (
 func TestMergeHistory(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a child that forgets a merge", checkMergeHistory, func(v *Observer) {
+		{"child region forgets a merge", checkMergeHistory, func(v *Observer) {
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionAt(8, nil, nil, 1, 5, nil), Source: regionOf(7)})
 			v.MergeHistory.Tell(event.MergeHistory{Store: 1, Region: regionAt(9, keyB, nil, 1, 6, nil), Merged: &ordealpb.Merged{}})
 		}},
-		{"who knows of a merge, has none of its keys, or had them before", nil, func(v *Observer) {
+		{"region knows the merge, is disjoint or is older", nil, func(v *Observer) {
 			v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{
 				regionAt(12, nil, keyA, 1, 4, nil), regionAt(8, keyA, keyB, 1, 4, nil), regionAt(13, keyB, nil, 1, 4, nil),
 			}})

@@ -6,8 +6,8 @@ import (
 	"ordeal/world"
 )
 
-var checkMergeLog = property("merge relies on entries that a crash can take",
-	"A merge leaves out only those log entries that all stores have on their disks.")
+var checkMergeLog = property("merge relies on entries that are not durable",
+	"A merge omits only those log entries that are durable on all of the source's stores.")
 
 // firstIndex is the initial log index of a new region. No entries exist up to that index.
 const firstIndex = 5
@@ -42,8 +42,8 @@ func (v *Observer) checkMergeLog(leader world.NodeID, source *metapb.Region, ind
 			continue
 		}
 		v.fail(checkMergeLog,
-			earlier("store %d had the log of region %d on its disk up to %d", s, source.GetId(), p.log.kept),
-			v.eventNow("store %d went on with the merge of that region, for which all have to have it up to %d", leader, index))
+			earlier("store %d had persisted the log of region %d up to index %d", s, source.GetId(), p.log.kept),
+			v.eventNow("store %d proceeded with a merge of that region that requires all stores to have index %d", leader, index))
 		return
 	}
 }

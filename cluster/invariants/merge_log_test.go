@@ -20,14 +20,14 @@ func TestMergeLog(t *testing.T) {
 		}})
 	}
 	try(t, []scenario{
-		{"a merge counts on entries that its leader's disk lacks", checkMergeLog, func(v *Observer) {
+		{"entries not durable on the leader", checkMergeLog, func(v *Observer) {
 			durable := map[world.NodeID]uint64{1: 4, 2: 5}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			v.Appended.Tell(event.Appended{Store: 2, Region: 7, Index: 10, Term: 5, Hash: 0xa})
 			prepare(v, 1, 2)
 		}},
-		{"a merge counts on entries that all have who still have their disks, one of them by a snapshot", nil, func(v *Observer) {
+		{"entries durable on all remaining disks, one through a snapshot", nil, func(v *Observer) {
 			made, durable := map[world.NodeID]uint64{1: 4, 2: 5, 3: 4}, uint64(5)
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return made[s], durable })
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 10, Term: 5, Hash: 0xa})

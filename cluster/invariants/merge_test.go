@@ -15,22 +15,22 @@ func TestMerge(t *testing.T) {
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 10})
 			v.MergePrepared.Tell(event.MergePrepared{Store: 2, Region: regionOf(7), Commit: 12})
 		}},
-		{"a merged region is thawed", checkMerge, func(v *Observer) {
+		{"merged region is rolled back", checkMerge, func(v *Observer) {
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 10})
 			v.MergeRolledBack.Tell(event.MergeRolledBack{Store: 2, Region: regionOf(7), Commit: 10})
 		}},
-		{"a region that was thawed is merged", checkMerge, func(v *Observer) {
+		{"rolled-back merge is committed", checkMerge, func(v *Observer) {
 			v.MergeRolledBack.Tell(event.MergeRolledBack{Store: 2, Region: regionOf(7), Commit: 10})
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 10})
 		}},
-		{"a region is merged into two", checkMerge, func(v *Observer) {
+		{"region is merged into two targets", checkMerge, func(v *Observer) {
 			v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{
 				regionAt(8, nil, keyA, 1, 2, nil), regionAt(9, keyA, nil, 1, 2, nil),
 			}})
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 10})
 			v.MergeCommitted.Tell(event.MergeCommitted{Store: 2, Region: regionOf(9), Source: regionOf(7), Commit: 10})
 		}},
-		{"a merge, seen late by one store", nil, func(v *Observer) {
+		{"one store applies a merge late", nil, func(v *Observer) {
 			for _, store := range []world.NodeID{1, 2} {
 				v.Applied.Tell(event.Applied{Store: store, Region: 7, Index: 9, Term: 5, Hash: 0xa})
 				v.MergePrepared.Tell(event.MergePrepared{Store: store, Region: regionOf(7), Commit: 9})

@@ -5,12 +5,12 @@ import (
 )
 
 var checkRefusal = property("misdirected request executed",
-	"A store refuses what is not for its region, or for another epoch of it.")
+	"A store rejects a request for the wrong region or epoch.")
 
 // Misdirected records that a region's leader executed a request that it should have rejected. The
 // what argument describes the mismatch.
 func (v *Observer) Misdirected(store world.NodeID, region uint64, what string) {
 	v.fail(checkRefusal,
-		earlier("store %d got a request for region %d %s", store, region, what),
-		v.eventNow("it executed the request instead of refusing it"))
+		earlier("store %d received a request for region %d %s", store, region, what),
+		v.eventNow("it executed the request instead of rejecting it"))
 }

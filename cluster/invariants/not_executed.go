@@ -9,8 +9,8 @@ import (
 // It rarely does even with a bug, so this invariant instead checks whether the store could have
 // been certain.
 
-var checkDenied = property("write may take effect though reported as failed",
-	"A store reports a write as not executed only if it can't take effect any more.")
+var checkDenied = property("write reported as not executed may still commit",
+	"A store reports a write as not executed only if the write can no longer take effect.")
 
 func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.notExecuted) }
 
@@ -25,7 +25,7 @@ func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 	}
 	v.countCheck(checkDenied)
 	denied := func() checker.Event {
-		return v.eventNow("store %d told a client that its write has no effect: the entry of region %d at %d, of term %d",
+		return v.eventNow("store %d reported a write as not executed: region %d, index %d, term %d",
 			e.Store, e.Region, e.Index, e.Term)
 	}
 	l := &v.region(e.Region).log
@@ -37,7 +37,7 @@ func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
 			v.fail(checkDenied,
 				denied(),
-				earlier("the log is known up to %d, of term %d, and may still get that entry", p.applied, last.term))
+				earlier("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
 		}
 	}
 }

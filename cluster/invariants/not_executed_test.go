@@ -9,16 +9,16 @@ import (
 func TestNotExecuted(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a write is denied that may yet be committed", checkDenied, func(v *Observer) {
+		{"rejected write may still commit", checkDenied, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
 			v.WriteNotExecuted.Tell(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
 		}},
-		{"a write is denied that a snapshot brought", checkDenied, func(v *Observer) {
+		{"rejected write is part of a snapshot", checkDenied, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 14, Term: 3, Hash: 1})
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7), Index: 20, Term: 4})
 			v.WriteNotExecuted.Tell(event.WriteNotExecuted{Store: 1, Region: 7, Index: 14, Term: 3})
 		}},
-		{"writes are denied when their turn comes, when another entry is in their place, and when one of a later term is in front of them", nil, func(v *Observer) {
+		{"writes rejected on apply, when replaced, and after a later term", nil, func(v *Observer) {
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 3, Hash: 1})
 			v.WriteNotExecuted.Tell(event.WriteNotExecuted{Store: 1, Region: 7, Index: 12, Term: 3})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 13, Term: 4, Hash: 1})

@@ -61,8 +61,8 @@ type Observer struct {
 	mergeTargets map[uint64]uint64
 	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
-	// look publishes each full poll, and anyLook every poll, even in runs with many regions. sight
-	// is the latest poll.
+	// look publishes each full poll, and anyPolled every poll, even in runs with many regions.
+	// lastPoll is the latest poll.
 	look, anyLook event.Topic[*sight]
 	sight         sight
 	// pairs holds the hash of every existing key-value pair, by key.
@@ -108,7 +108,7 @@ func (v *Observer) Result() checker.Result {
 		r.Lower(checker.FAIL, "%s", v.violations[0].Title())
 	}
 	if v.count > 1 {
-		r.Reasons = append(r.Reasons, fmt.Sprintf("%d violations of the store's invariants in all", v.count))
+		r.Reasons = append(r.Reasons, fmt.Sprintf("%d invariant violations in total", v.count))
 	}
 	return r
 }

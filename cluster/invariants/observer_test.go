@@ -33,15 +33,15 @@ func TestInvariantsForget(t *testing.T) {
 
 	v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: entries - logKeep, Term: 5, Commit: entries - logKeep})
 	v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
-	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "an entry this near is still compared")
-	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had (term 5")
+	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "a recent entry is still compared")
+	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had committed (term 5")
 
 	w := New(nil, &event.Bus{})
 	w.Applied.Tell(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
 	for i := uint64(1); i <= entries; i++ {
 		w.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 	}
-	require.LessOrEqual(t, len(w.regions[7].log.slots), logMax+2*logKeep, "a lost peer does not keep everything")
+	require.LessOrEqual(t, len(w.regions[7].log.slots), logMax+2*logKeep, "a lost peer must not prevent pruning")
 	for i := range uint64(100) {
 		w.Elected.Tell(event.Elected{Store: 1, Region: 8, Term: i})
 		w.Elected.Tell(event.Elected{Store: 2, Region: 8, Term: i})
@@ -74,9 +74,9 @@ func TestInvariantsForgetRegions(t *testing.T) {
 	require.Empty(t, v.Violations())
 
 	v.Appended.Tell(event.Appended{Store: 3, Region: regions, Index: 1, Term: 5, Hash: 666})
-	require.Equal(t, checkLogMatch.Title, v.Violations()[0].Check, "one that has ended just now")
+	require.Equal(t, checkLogMatch.Title, v.Violations()[0].Check, "recently ended region")
 	v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 1, Peer: 10})
-	require.Equal(t, checkTombstone.Title, v.Violations()[1].Check, "one that has long ended")
+	require.Equal(t, checkTombstone.Title, v.Violations()[1].Check, "region that ended long ago")
 
 	// A store that restarts without a peer has lost it in a crash, and no longer keeps that region
 	// alive.
@@ -86,7 +86,7 @@ func TestInvariantsForgetRegions(t *testing.T) {
 	require.Equal(t, uint64(regions+1), v.ended[len(v.ended)-1])
 	v.Loaded.Tell(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
 	require.Len(t, v.ended, endedMax)
-	require.NotContains(t, v.ended[:len(v.ended)-1], uint64(regions+1), "it ends once")
+	require.NotContains(t, v.ended[:len(v.ended)-1], uint64(regions+1), "a region ends only once")
 	require.Len(t, v.Violations(), 2)
 
 	// An ended region that reappears on another store is kept.

@@ -11,8 +11,8 @@ import (
 // response to a new request, so request IDs must be unique across restarts. The IDs are checked
 // directly because such a delayed response is rare.
 
-var checkAsked = property("request id reused after a restart",
-	"A store takes an answer only for that to its own question, whatever it asked before it was restarted.")
+var checkAsked = property("request ID reused after a restart",
+	"A store never mistakes the response to a request from before its restart for the response to a new one.")
 
 // livesMax is the number of recent incarnations that are remembered per store.
 const livesMax = 64
@@ -31,8 +31,8 @@ func watchPDRequests(v *Observer) {
 		}
 		if slices.ContainsFunc(lives, func(q questions) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkAsked,
-				earlier("store %d sent PD a request with id %d, and restarted", e.Store, e.ID),
-				v.eventNow("it used the same id for a new request, so it would accept a late response to the old one"))
+				earlier("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
+				v.eventNow("it used the same ID for a new request, so it would accept a late response to the old one"))
 		}
 		all[e.Store] = append(lives[max(0, len(lives)+1-livesMax):], questions{e.ID, e.ID})
 	})

@@ -54,8 +54,8 @@ type peerState struct {
 	inOrder bool
 	// most is the highest index ever applied, across restarts.
 	most uint64
-	// epoch is the region's newest epoch. born is its epoch when the peer was created, to which a
-	// crash can revert.
+	// epoch is the region's newest epoch. initialEpoch is its epoch when the peer was created, to
+	// which a crash can revert.
 	epoch, born checker.Epoch
 	// tombstone is the highest peer ID destroyed on the store, and durableTombstone the highest
 	// whose destruction is durable.

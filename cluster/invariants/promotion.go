@@ -7,8 +7,8 @@ import (
 	"ordeal/world"
 )
 
-var checkPromoted = property("a learner that lags gets a vote",
-	"A learner becomes a voter only once it has nearly all of the log.")
+var checkPromoted = property("lagging learner promoted",
+	"A learner is promoted to voter only when it has nearly the whole log.")
 
 // Promoting a lagging learner could make the region's quorum depend on a voter that has no data
 // yet.
@@ -24,8 +24,8 @@ func watchPromotions(v *Observer) {
 			id, on := e.Before.GetId(), world.NodeID(m.GetStoreId())
 			if end := v.peer(on, id).log.end(); end < e.Applied && e.Applied-end > e.PromoteLagMax {
 				v.fail(checkPromoted,
-					earlier("the learner of region %d on store %d had the log up to %d", id, on, end),
-					v.eventNow("store %d, which had applied it up to %d, proposed to make it a voter", e.Store, e.Applied))
+					earlier("the learner of region %d on store %d had the log up to index %d", id, on, end),
+					v.eventNow("store %d, at applied index %d, proposed to promote it", e.Store, e.Applied))
 			}
 		}
 	})

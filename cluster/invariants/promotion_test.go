@@ -17,17 +17,17 @@ func TestPromotions(t *testing.T) {
 	}
 	disks := func(world.NodeID) (made, durable uint64) { return 4, 4 }
 	try(t, []scenario{
-		{"a learner without data gets a vote", checkPromoted, func(v *Observer) {
+		{"learner without data is promoted", checkPromoted, func(v *Observer) {
 			v.WatchDisks(disks)
 			promote(v, 100)
 		}},
-		{"a learner gets a vote that lags a little, or was ahead", nil, func(v *Observer) {
+		{"promoted learner lags slightly or is ahead", nil, func(v *Observer) {
 			v.WatchDisks(disks)
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
 			promote(v, 100)
 			promote(v, 20)
 		}},
-		{"a learner gets a vote whose store went down with its first snapshot, before it could say so", nil, func(v *Observer) {
+		{"promoted learner crashed before reporting its first snapshot", nil, func(v *Observer) {
 			v.WatchDisks(disks)
 			v.Recovered.Tell(event.Recovered{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
 			promote(v, 100)

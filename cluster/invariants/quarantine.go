@@ -7,13 +7,13 @@ import (
 )
 
 var checkIntact = property("replica quarantined on a healthy disk",
-	"Only replicas with damaged data are taken out of service.")
+	"Only replicas with corrupt data are quarantined.")
 
-var checkRepaired = property("disk damage not repaired",
-	"A store notices damage to its disk, and replaces what it has lost.")
+var checkRepaired = property("disk corruption not repaired",
+	"A store detects disk corruption and replaces the lost data.")
 
 var checkQuarantine = property("quarantined replica in service",
-	"A replica that was taken out of service stays out, restarts included.")
+	"A quarantined replica stays out of service, even across restarts.")
 
 // quarantineRecord identifies a quarantined peer and the engine commit that recorded the
 // quarantine.
@@ -26,7 +26,7 @@ func watchQuarantines(v *Observer) {
 		id := e.Region.GetId()
 		v.countCheck(checkIntact)
 		if v.View != nil && !v.View.MayReadCorruption(e.Store, e.Region) {
-			v.fail(checkIntact, earlier("no fault had damaged the data of store %d in region %d", e.Store, id),
+			v.fail(checkIntact, earlier("no fault had corrupted the data of store %d in region %d", e.Store, id),
 				v.eventNow("it quarantined its peer %d: %s", e.Peer, e.Why))
 		}
 		if v.commits != nil {
@@ -45,7 +45,7 @@ func watchQuarantines(v *Observer) {
 		if made, _ := v.commits(e.Store); p.quarantined.commit <= made {
 			v.fail(checkQuarantine,
 				earlier("store %d quarantined peer %d of region %d", e.Store, self, id),
-				v.eventNow("it restarted, and serves with that peer again"))
+				v.eventNow("it restarted and put that peer back in service"))
 		}
 		p.quarantined = quarantineRecord{}
 	})
@@ -58,7 +58,7 @@ func (v *Observer) CheckRepaired(store world.NodeID, what string, unreadable []u
 	v.countCheck(checkRepaired)
 	if len(unreadable) > 0 {
 		v.fail(checkRepaired,
-			earlier("data on the disk of store %d were damaged: %s", store, what),
-			v.eventNow("it still serves regions %d, whose data it can't read", unreadable))
+			earlier("the disk of store %d was corrupted: %s", store, what),
+			v.eventNow("it still serves regions %d, whose data it cannot read", unreadable))
 	}
 }

@@ -5,15 +5,15 @@ import (
 	"ordeal/world"
 )
 
-var checkQueues = property("queue beyond its bound",
-	"Whatever waits in a store has a bound.").follows()
+var checkQueues = property("queue exceeds its bound",
+	"Every queue in a store is bounded.").follows()
 
 func watchQueues(v *Observer) {
 	v.Load.On(func(e event.Load) {
-		v.Queue(e.Store, "client calls", e.Requests, e.RequestsMax)
-		v.Queue(e.Store, "bytes of client calls", e.Bytes, e.BytesMax)
+		v.Queue(e.Store, "client requests", e.Requests, e.RequestsMax)
+		v.Queue(e.Store, "bytes of client requests", e.Bytes, e.BytesMax)
 		v.Queue(e.Store, "barriers", e.Barriers, e.BarriersMax)
-		v.Queue(e.Store, "calls to PD", e.PDCalls, e.PDCallsMax)
+		v.Queue(e.Store, "requests to PD", e.PDCalls, e.PDCallsMax)
 		v.Queue(e.Store, "early vote requests", e.Votes, e.VotesMax)
 	})
 }
@@ -24,6 +24,6 @@ func (v *Observer) Queue(store world.NodeID, what string, n, bound uint64) {
 	if n > bound {
 		v.fail(checkQueues,
 			earlier("a queue of store %d grew: %s", store, what),
-			v.eventNow("it holds %d, and its bound is %d", n, bound))
+			v.eventNow("its length is %d, and its bound is %d", n, bound))
 	}
 }

@@ -11,14 +11,14 @@ import (
 // client notices a read index that is too low only if the key was just written, whereas this
 // invariant checks every read.
 
-var checkReadIndex = property("read index behind the log",
-	"A read waits for all that any store had applied of its region's log before it was asked for.")
+var checkReadIndex = property("stale read index",
+	"A read waits for every entry of its region that any store had applied before the read was requested.")
 
-var checkOwnTerm = property("read before an entry of the leader's term",
-	"A new leader lets reads be answered only once an entry of its own term is committed.")
+var checkOwnTerm = property("read served before the leader committed in its term",
+	"A new leader serves reads only after it has committed an entry of its own term.")
 
-// askedMax is the number of askedAt records kept per peer. A record is added only when the minimum
-// index rises. Older reads cannot be checked.
+// askedMax is the number of readBound records kept per peer. A record is added only when the
+// minimum index rises. Older reads cannot be checked.
 const askedMax = 64
 
 // askedAt records the index that had been applied when a peer received the reads starting at token.
@@ -48,8 +48,8 @@ func watchReads(v *Observer) {
 		v.countCheck(checkReadIndex)
 		if was := p.asked[i-1]; e.Index < was.index {
 			v.fail(checkReadIndex,
-				eventAt(was.at, "store %d had applied region %d up to %d", was.store, e.Region, was.index),
-				v.eventNow("store %d answers a read that was asked for later as soon as it has applied %d", e.Store, e.Index))
+				eventAt(was.at, "store %d had applied region %d up to index %d", was.store, e.Region, was.index),
+				v.eventNow("store %d serves a later read as soon as it has applied index %d", e.Store, e.Index))
 		}
 	})
 	// A leader's commit index is current only after it has committed an entry of its own term.
@@ -61,9 +61,9 @@ func watchReads(v *Observer) {
 		v.countCheck(checkOwnTerm)
 		if s := &l.slots[e.Index-l.first]; !s.has(e.Term) {
 			v.fail(checkOwnTerm,
-				earlier("store %d came to lead region %d in term %d, and its first entry was not committed yet", e.Store,
+				earlier("store %d became leader of region %d in term %d, and its first entry was not yet committed", e.Store,
 					e.Region, e.Term),
-				v.eventNow("it let reads be answered as of index %d, which is of an earlier term", e.Index))
+				v.eventNow("it allowed reads at index %d, which belongs to an earlier term", e.Index))
 		}
 	})
 }

@@ -12,13 +12,13 @@ import (
 func TestReads(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a leader lets reads be answered before its own first entry is committed", checkOwnTerm, func(v *Observer) {
+		{"reads served before the leader's first entry commits", checkOwnTerm, func(v *Observer) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
 			v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
 			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 12})
 		}},
-		{"a leader lets reads be answered after that", nil, func(v *Observer) {
+		{"reads served after the leader's first entry commits", nil, func(v *Observer) {
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 12, Term: 5, Hash: 1})
 			v.Appended.Tell(event.Appended{Store: 1, Region: 7, Index: 13, Term: 6, Hash: 2})
 			v.ReadIndexServed.Tell(event.ReadIndexServed{Store: 1, Region: 7, Term: 6, Index: 13})
@@ -51,7 +51,7 @@ func TestReadIndex(t *testing.T) {
 
 	v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: 12})
 	v.ReadConfirmed.Tell(event.ReadConfirmed{Store: 2, Region: 7, Token: 5, Index: 12})
-	require.Equal(t, 1, v.Count(), "tokens begin anew with each life")
+	require.Equal(t, 1, v.Count(), "tokens reset at a restart")
 	for i := range uint64(10 * askedMax) {
 		v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 14 + i, Term: 5, Hash: i})
 		v.ReadReceived.Tell(event.ReadReceived{Store: 2, Region: 7, Token: 10 + i})

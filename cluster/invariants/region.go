@@ -12,13 +12,13 @@ import (
 	"ordeal/world"
 )
 
-var checkEpoch = property("region epoch went back",
-	"The epoch of a region never goes back.")
+var checkEpoch = property("region epoch regressed",
+	"The epoch of a region never regresses.")
 
-var checkRange = property("two ranges of one region version",
+var checkRange = property("different ranges at the same region version",
 	"All replicas of a region agree on its range at each version, and a new range has a new version.")
 
-var checkMembers = property("two memberships of one conf_ver",
+var checkMembers = property("different memberships at the same conf_ver",
 	"All replicas of a region agree on its members at each conf_ver.")
 
 // versionsMax is the number of recent ranges and memberships that are remembered per region.
@@ -76,13 +76,13 @@ func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	r, p := v.region(id), v.peer(store, id)
 	v.countCheck(checkEpoch)
 	if next.Before(p.epoch) {
-		v.fail(checkEpoch, earlier("store %d had region %d at (%s)", store, id, p.epoch),
-			v.eventNow("it has the region at (%s)", next))
+		v.fail(checkEpoch, earlier("store %d had region %d at epoch (%s)", store, id, p.epoch),
+			v.eventNow("it now has the region at epoch (%s)", next))
 	}
 	v.countCheck(checkRange)
 	if has, since := r.ranges.put(next.Version, keys, versionsMax, v.clock()); has != keys {
-		v.fail(checkRange, eventAt(since, "region %d had the keys %s in version %d", id, has, next.Version),
-			v.eventNow("store %d has it with the keys %s in the same version", store, keys))
+		v.fail(checkRange, eventAt(since, "region %d had range %s at version %d", id, has, next.Version),
+			v.eventNow("store %d has range %s at the same version", store, keys))
 	}
 	var members []RegionPeer
 	for _, m := range now.GetPeers() {
@@ -91,7 +91,7 @@ func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
 	v.countCheck(checkMembers)
 	if has, since := r.members.put(next.ConfVer, members, versionsMax, v.clock()); !slices.Equal(has, members) {
-		v.fail(checkMembers, eventAt(since, "region %d had the peers %v in conf_ver %d", id, has, next.ConfVer),
-			v.eventNow("store %d has it with the peers %v in the same conf_ver", store, members))
+		v.fail(checkMembers, eventAt(since, "region %d had peers %v at conf_ver %d", id, has, next.ConfVer),
+			v.eventNow("store %d has peers %v at the same conf_ver", store, members))
 	}
 }

@@ -14,11 +14,11 @@ import (
 // reported by the first store to apply each entry. The data that a store finds at startup must
 // match its applied index.
 
-var checkFound = property("data after a restart differ from the applied index",
-	"What a store finds on its disk is what its applied index says, before it replays anything.")
+var checkFound = property("recovered data differs from the applied index",
+	"The data on a store's disk matches its applied index before the store replays any entry.")
 
 var checkSnapshot = property("snapshot differs from its applied index",
-	"A snapshot has exactly what its region held at the entry up to which it goes.")
+	"A snapshot contains exactly the data that its region held at the snapshot's index.")
 
 // holding is a region's data as of the latest entry that any store has applied.
 type holding struct {
@@ -65,11 +65,11 @@ func watchRegionData(v *Observer) {
 	})
 	v.SnapshotBuilt.On(func(e event.SnapshotBuilt) {
 		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
-			"store %d made a snapshot of region %d as of the entry at %d")
+			"store %d built a snapshot of region %d at index %d")
 	})
 	v.SnapshotDataApplied.On(func(e event.SnapshotDataApplied) {
 		v.compareData(checkSnapshot, e.Store, e.Region.GetId(), e.Index, e.Pairs,
-			"store %d applied a snapshot of region %d as of the entry at %d")
+			"store %d applied a snapshot of region %d at index %d")
 	})
 }
 
@@ -84,7 +84,7 @@ func (v *Observer) compareData(c *check, store world.NodeID, region, index uint6
 	v.countCheck(c)
 	if uint64(sum) != want {
 		v.fail(c, earlier(did, store, region, index),
-			v.eventNow("the data differ from the result of the log up to that index: their hash is %016x, not %016x",
+			v.eventNow("the data differs from the result of the log up to that index: its hash is %016x, want %016x",
 				uint64(sum), want))
 	}
 }

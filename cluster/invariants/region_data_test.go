@@ -69,8 +69,8 @@ func TestSnapshotOfAnotherTime(t *testing.T) {
 	}
 	require.Zero(t, made(7, "a", "1", "b", "1"))
 	require.Zero(t, made(6, "a", "1"))
-	require.Equal(t, 2, made(7, "a", "1"), "it lacks what the last entry has written")
-	require.Equal(t, 2, made(6, "a", "1", "b", "1"), "it has what came later")
+	require.Equal(t, 2, made(7, "a", "1"), "snapshot lacks the last entry's write")
+	require.Equal(t, 2, made(6, "a", "1", "b", "1"), "snapshot includes a later write")
 	requireTold(t, s.v.Violations()[0])
 }
 
@@ -91,10 +91,10 @@ func TestFoundAfterACrash(t *testing.T) {
 	require.True(t, s.finds(7, 7, "a", "1", "b", "1"))
 	require.True(t, s.finds(7, 8, "a", "2", "b", "1"))
 	require.True(t, s.finds(7, 9, "b", "1"))
-	require.False(t, s.finds(7, 7, "a", "2", "b", "1"), "the next entry is there too")
-	require.False(t, s.finds(7, 8, "a", "1", "b", "2"), "the values are those of each other")
-	require.False(t, s.finds(7, 9), "all is gone")
-	require.True(t, s.finds(8, 9, "a", "1"), "nobody knows of that region")
+	require.False(t, s.finds(7, 7, "a", "2", "b", "1"), "data includes the next entry")
+	require.False(t, s.finds(7, 8, "a", "1", "b", "2"), "values are swapped")
+	require.False(t, s.finds(7, 9), "all data is missing")
+	require.True(t, s.finds(8, 9, "a", "1"), "unknown region")
 	requireTold(t, s.v.Violations()[0])
 }
 

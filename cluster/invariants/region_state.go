@@ -6,7 +6,7 @@ import (
 )
 
 var checkState = property("region states differ at one applied index",
-	"Replicas that have applied equally much agree on what their region is: range, members and merges.")
+	"Replicas with the same applied index agree on their region's range, members and merge state.")
 
 // regionState is a region's state and the first store that reported it.
 type regionState struct {
@@ -28,7 +28,7 @@ func (v *Observer) compareState(e event.RegionState) {
 		v.countCheck(checkState)
 		if first, since := known.put(e.Index, has, statesMax, v.clock()); first.state != e.State {
 			v.fail(checkState,
-				eventAt(since, "store %d applied the entry at %d of region %d and has %s", first.store, e.Index,
+				eventAt(since, "store %d applied entry %d of region %d and has %s", first.store, e.Index,
 					e.Region, first.state),
 				v.eventNow("store %d applied the same entry and has %s", e.Store, e.State))
 		}
@@ -41,8 +41,8 @@ func (v *Observer) compareState(e event.RegionState) {
 	v.countCheck(checkState)
 	if last := known.value[i]; last.state != e.State {
 		v.fail(checkState,
-			eventAt(known.since[i], "store %d applied the entry at %d of region %d and had %s", last.store,
+			eventAt(known.since[i], "store %d applied entry %d of region %d and had %s", last.store,
 				known.at[i], e.Region, last.state),
-			v.eventNow("store %d, which got it from its disk or in a snapshot as of %d, has %s", e.Store, e.Index, e.State))
+			v.eventNow("store %d loaded the region from disk or a snapshot at index %d and has %s", e.Store, e.Index, e.State))
 	}
 }

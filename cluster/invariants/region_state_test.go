@@ -9,21 +9,21 @@ import (
 func TestRegionState(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"one entry, two regions", checkState, func(v *Observer) {
+		{"one entry yields different states", checkState, func(v *Observer) {
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 10, Changed: true, State: "thawed"})
+			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 10, Changed: true, State: "unfrozen"})
 		}},
-		{"a snapshot that forgets a merge", checkState, func(v *Observer) {
+		{"snapshot omits the merge state", checkState, func(v *Observer) {
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: false, State: "frozen"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 12, Changed: false, State: "thawed"})
+			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 12, Changed: false, State: "unfrozen"})
 		}},
-		{"a disk that has an older region than its applied index", checkState, func(v *Observer) {
+		{"state on disk is older than the applied index", checkState, func(v *Observer) {
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
 		}},
-		{"regions as their entries made them", nil, func(v *Observer) {
+		{"states match their entries", nil, func(v *Observer) {
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
 			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})

@@ -9,22 +9,22 @@ import (
 func TestRegion(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"conf_ver goes back", checkEpoch, func(v *Observer) {
+		{"conf_ver regresses", checkEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, others)})
 		}},
-		{"version goes back", checkEpoch, func(v *Observer) {
+		{"version regresses", checkEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 2, peers)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 1, peers)})
 		}},
-		{"a crash takes a snapshot, and the next one is older", nil, func(v *Observer) {
+		{"snapshot lost in a crash, then an older one", nil, func(v *Observer) {
 			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 1})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 2, peers)})
 			v.Loaded.Tell(event.Loaded{Store: 1})
 			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 1})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, peers)})
 		}},
-		{"a newer peer has an older region, though a crash came between", checkEpoch, func(v *Observer) {
+		{"newer peer has an older epoch after a crash", checkEpoch, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 2, peers)})
 			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 1})
 			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 4})
@@ -32,15 +32,15 @@ func TestRegion(t *testing.T) {
 			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 4})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 2, others)})
 		}},
-		{"two ranges of one version", checkRange, func(v *Observer) {
+		{"different ranges at one version", checkRange, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 2, peers)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, keyA, 1, 2, peers)})
 		}},
-		{"two sets of peers of one conf_ver", checkMembers, func(v *Observer) {
+		{"different peers at one conf_ver", checkMembers, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 2, peers)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 1, 2, others)})
 		}},
-		{"epochs rise, and go back over a restart", nil, func(v *Observer) {
+		{"epoch regresses across a restart", nil, func(v *Observer) {
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 0, 0, nil)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, keyB, 1, 2, voting(3, 2, 1))})

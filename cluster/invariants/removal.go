@@ -4,16 +4,16 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkRemoved = property("peer destroyed by a stale view",
-	"A peer is destroyed only for a view of its region that is as new as its own.")
+var checkRemoved = property("peer destroyed based on a stale epoch",
+	"A peer is destroyed only based on a region epoch that is at least as new as its own.")
 
 func watchRemovals(v *Observer) {
 	v.PeerRemoved.On(func(e event.PeerRemoved) {
 		v.countCheck(checkRemoved)
 		if p := v.peer(e.Store, e.Region); e.ConfVer < p.epoch.ConfVer {
 			v.fail(checkRemoved,
-				earlier("store %d had its peer of region %d at (%s)", e.Store, e.Region, p.epoch),
-				earlier("it heard that the region had no such peer in conf_ver %d, which is older", e.ConfVer),
+				earlier("store %d had its peer of region %d at epoch (%s)", e.Store, e.Region, p.epoch),
+				earlier("it learned that the peer was not a member at the older conf_ver %d", e.ConfVer),
 				v.eventNow("it destroyed the peer"))
 		}
 	})

@@ -13,7 +13,7 @@ import (
 // without a crash.
 
 var checkReportedEarly = property("region reported before it was durable",
-	"What a store tells others of its regions is on its disk before.")
+	"A store persists a region's state before reporting it to other nodes.")
 
 // onDisk is a region epoch and the engine commit that writes it to disk.
 type onDisk struct {
@@ -40,8 +40,8 @@ func watchReportedEarly(v *Observer) {
 		v.countCheck(checkReportedEarly)
 		if v.commits != nil && p != nil && !v.keeps(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
 			v.fail(checkReportedEarly,
-				earlier("region %d reached the epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
-				v.eventNow("PD got a heartbeat with that epoch, which a crash can still undo"))
+				earlier("region %d reached epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
+				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
 	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecond(e.Store, e.Region, e.Peer) })
@@ -71,8 +71,8 @@ func (v *Observer) checkSecond(store world.NodeID, region, peerID uint64) {
 		}
 	}
 	v.fail(checkReportedEarly,
-		earlier("one of the two voters of region %d was removed, and the other had not synced that", region),
-		v.eventNow("store %d destroyed the other voter, whose vote may still be needed after a crash", store))
+		earlier("one of the two voters of region %d was removed, and the other had not synced the removal", region),
+		v.eventNow("store %d destroyed the removed voter, whose vote may still be needed after a crash", store))
 }
 
 // secondVoter reports whether a change removed the peer and thereby reduced two voters to one.

@@ -11,12 +11,12 @@ import (
 func TestReportedEarly(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a region is told of before it is durable", checkReportedEarly, func(v *Observer) {
+		{"region reported before it is durable", checkReportedEarly, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
 			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
 		}},
-		{"a region is told of when it is durable, is known since a restart, or another store's", nil, func(v *Observer) {
+		{"region reported when durable, after a restart or by another store", nil, func(v *Observer) {
 			durable := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
@@ -29,21 +29,21 @@ func TestReportedEarly(t *testing.T) {
 			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7), Applied: 10, Term: 5, Vote: 1, Commit: 10})
 			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 2, voting(1))})
 		}},
-		{"a region is told of by a store whose machine was taken away meanwhile", nil, func(v *Observer) {
+		{"region reported by a store that has since been destroyed", nil, func(v *Observer) {
 			made := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, made })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, peers)})
 			made = 0
 			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1))})
 		}},
-		{"the second of two goes before the first knows for good", checkReportedEarly, func(v *Observer) {
+		{"second voter destroyed before the removal is durable", checkReportedEarly, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, voting(1, 2))})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, voting(1, 2))})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 1, voting(1))})
 			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 		}},
-		{"the second of two goes when the first knows for good, and one of three at once", nil, func(v *Observer) {
+		{"second voter destroyed after the removal is durable", nil, func(v *Observer) {
 			durable := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
@@ -53,7 +53,7 @@ func TestReportedEarly(t *testing.T) {
 			durable++
 			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: 7, Peer: 2})
 		}},
-		{"the second of two goes, which had no vote", nil, func(v *Observer) {
+		{"second peer was a learner", nil, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 1), {Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner}})})
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 3, 1, voting(1))})

@@ -6,13 +6,13 @@ import (
 )
 
 var checkReporter = property("region reported by a non-member",
-	"The placement driver hears of a region from one of its peers: who was removed from it keeps silent.")
+	"Only a current member of a region reports it to PD.")
 
 func watchReporters(v *Observer) {
 	v.RegionReported.On(func(e event.RegionReported) {
 		v.countCheck(checkReporter)
 		if region.FindPeer(e.Region, uint64(e.Store)) == nil {
-			v.fail(checkReporter, earlier("store %d was removed from region %d, and led it", e.Store, e.Region.GetId()),
+			v.fail(checkReporter, earlier("store %d was leader of region %d and was removed from it", e.Store, e.Region.GetId()),
 				v.eventNow("it sent PD a heartbeat for that region"))
 		}
 	})

@@ -9,7 +9,7 @@ import (
 func TestReporter(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a region is reported by who was removed from it", checkReporter, func(v *Observer) { v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
+		{"region reported by a removed peer", checkReporter, func(v *Observer) { v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
 		{"a region is reported by a member", nil, func(v *Observer) {
 			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionOf(7, voting(1)...)})
 		}},

@@ -6,7 +6,7 @@ import (
 )
 
 var checkBorn = property("split in a joint configuration",
-	"A region does not split while its members change.")
+	"A region does not split during a membership change.")
 
 func watchSplits(v *Observer) {
 	// Nothing would ever make a new region leave a joint configuration that it did not enter
@@ -16,7 +16,7 @@ func watchSplits(v *Observer) {
 			v.countCheck(checkBorn)
 			if region.Joint(r) {
 				v.fail(checkBorn, earlier("a region on store %d entered a joint configuration", e.Store),
-					v.eventNow("it split before it left that, so region %d began in a joint configuration", r.GetId()))
+					v.eventNow("it split before leaving it, so region %d started in a joint configuration", r.GetId()))
 			}
 		}
 	})

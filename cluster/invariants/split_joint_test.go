@@ -10,7 +10,7 @@ import (
 func TestSplitJoint(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a region that is joint from the start", checkBorn, func(v *Observer) {
+		{"region starts in a joint configuration", checkBorn, func(v *Observer) {
 			v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, &metapb.Peer{Id: 1, Role: metapb.PeerRole_IncomingVoter})}})
 		}},
 		{"a region with one set of voters", nil, func(v *Observer) { v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, peers...)}}) }},

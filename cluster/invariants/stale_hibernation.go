@@ -5,8 +5,8 @@ import (
 	"ordeal/world"
 )
 
-var checkStaleHibernation = property("peer hibernates though its leader is gone",
-	"A hibernating peer wakes up when the store of its leader is gone.")
+var checkStaleHibernation = property("peer hibernates although its leader is down",
+	"A hibernating peer wakes up when its leader's store is down.")
 
 func watchStaleHibernation(v *Observer) {
 	var peers []event.Peer // reused
@@ -28,7 +28,7 @@ func watchStaleHibernation(v *Observer) {
 				v.countCheck(checkStaleHibernation)
 				if lasts := min(since, c.Machine(p.Store).Hearing); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
-						eventAt(v.before(lasts), "store %d went down, which leads region %d or has a peer of it", gone, p.Region.GetId()),
+						eventAt(v.before(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
 						v.eventNow("the peer on store %d still hibernates and starts no election", p.Store))
 				}
 			}

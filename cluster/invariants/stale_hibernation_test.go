@@ -23,8 +23,8 @@ func TestStaleHibernation(t *testing.T) {
 		}
 	}
 	try(t, []scenario{
-		{"a peer sleeps on", checkStaleHibernation, look(1, time.Hour)},
-		{"a peer has just begun to hear again", nil, look(1, time.Second)},
+		{"peer keeps hibernating", checkStaleHibernation, look(1, time.Hour)},
+		{"peer has only just become reachable", nil, look(1, time.Second)},
 		{"another store is down", nil, look(4, time.Hour)},
 	})
 }

@@ -10,7 +10,7 @@ import (
 )
 
 var checkStaleView = property("store missed a merge or removal",
-	"Who has missed a merge, or that a peer was removed, hears of it soon: stores, and the placement driver.")
+	"Stores and PD promptly learn of merges and peer removals that they missed.")
 
 // A store with a stale view takes part in elections that no peer can win, and PD with a stale view
 // sends clients to a region that no longer exists.
@@ -49,7 +49,7 @@ func watchStaleViews(v *Observer) {
 				what = fmt.Sprintf("the peer of region %d on %s was removed", s.region, node)
 			}
 			v.fail(checkStaleView, eventAt(v.before(lasts), "%s", what),
-				v.eventNow("%s still has the stale region, though it can reach the region's leader", node))
+				v.eventNow("%s still has the stale region, although it can reach the region's leader", node))
 		}
 		for _, id := range known {
 			if into := v.lastMergeTarget(id); into != id && leaders[into].Leader {

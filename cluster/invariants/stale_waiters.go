@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkWaits = property("write waits for a log that was replaced",
-	"Whoever waits for an entry of a log that a snapshot replaces is told that the outcome is unknown.")
+var checkWaits = property("write still pending after a snapshot",
+	"When a snapshot replaces a log, writes that wait for its entries complete with an unknown outcome.")
 
 // The snapshot may include the entries that clients wait for, but the store cannot know, and later
 // log entries reveal nothing about them. PD members are exempt: they fail all waiters at the end of
@@ -19,8 +19,8 @@ func watchStaleWaiters(v *Observer) {
 		v.countCheck(checkWaits)
 		id := e.Region.GetId()
 		if writes := v.View.Waiting(e.Store, id); writes > 0 {
-			v.fail(checkWaits, earlier("store %d led region %d and took writes", e.Store, id),
-				v.eventNow("a snapshot replaced its log, and %d of them wait for their entries still", writes))
+			v.fail(checkWaits, earlier("store %d accepted writes as leader of region %d", e.Store, id),
+				v.eventNow("a snapshot replaced its log, and %d writes still wait for their entries", writes))
 		}
 	})
 }

@@ -15,7 +15,7 @@ func TestStaleWaiters(t *testing.T) {
 			v.View = view{waiting: 2}
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},
-		{"no write waits for them", nil, func(v *Observer) {
+		{"no pending writes", nil, func(v *Observer) {
 			v.View = view{}
 			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},

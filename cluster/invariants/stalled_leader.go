@@ -10,7 +10,7 @@ import (
 )
 
 var checkStuck = property("leader with a stalled disk does not step down",
-	"A leader whose disk stands still lets another one lead.")
+	"A leader whose disk is stalled steps down.")
 
 // StalledLeaderMax is the number of election timeouts that a leader with a stalled disk may remain
 // leader: four to wait for the disk, plus the time to elect another peer.
@@ -51,7 +51,7 @@ func watchStalledLeaders(v *Observer) {
 			if lasts > StalledLeaderMax*v.Limits.Election {
 				v.fail(checkStuck,
 					eventAt(v.before(lasts), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
-					v.eventNow("it still leads, and can write nothing; store %d could be elected", g.peers[i].Store))
+					v.eventNow("it is still leader and cannot write; store %d could be elected", g.peers[i].Store))
 			}
 		}
 	})

@@ -23,13 +23,13 @@ func TestStalledLeaders(t *testing.T) {
 		return all
 	}
 	try(t, []scenario{
-		{"who can write nothing leads on", checkStuck, func(v *Observer) {
+		{"stalled leader does not step down", checkStuck, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: behind(9), machines: stalled} })
 		}},
-		{"it has nothing to write", nil, func(v *Observer) {
+		{"nothing to write", nil, func(v *Observer) {
 			lookOn(v, func(int) view { return view{peers: behind(0), machines: stalled} })
 		}},
-		{"its disk is well now and then", nil, func(v *Observer) {
+		{"intermittent stall", nil, func(v *Observer) {
 			lookOn(v, func(s int) view {
 				if s%2 == 0 {
 					return view{peers: behind(9)}

@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-var checkUnserved = property("region takes no writes",
-	"Whenever a majority of a region's voters can reach each other, it soon takes writes.")
+var checkUnserved = property("region makes no progress on writes",
+	"A region promptly accepts writes whenever a majority of its voters can reach each other.")
 
 const (
 	// stalledWritesMax is the number of election timeouts for which a region may fail to commit
@@ -72,9 +72,9 @@ func watchStalledWrites(v *Observer) {
 func whyStalled(leader event.Peer, refusal string) string {
 	now := "it has no leader"
 	if leader.Leader {
-		now = fmt.Sprintf("store %d leads it", leader.Store)
+		now = fmt.Sprintf("its leader is on store %d", leader.Store)
 	}
-	return now + "; " + cmp.Or(refusal, "writes wait there")
+	return now + "; " + cmp.Or(refusal, "writes are pending there")
 }
 
 // writable reports whether a region should be able to commit writes, and returns its leader, if

@@ -35,9 +35,9 @@ func TestStalledWrites(t *testing.T) {
 		}
 	}
 	try(t, []scenario{
-		{"a leader that refuses writes", checkUnserved, look(busy, false, waiting(1, 0))},
-		{"a leader that lets them wait", checkUnserved, look(nil, false, waiting(1, 1))},
-		{"a region that has no leader, whose stores have just started", checkUnserved, look(busy, false, func(s int) view {
+		{"leader rejects writes", checkUnserved, look(busy, false, waiting(1, 0))},
+		{"leader leaves writes pending", checkUnserved, look(nil, false, waiting(1, 1))},
+		{"no leader after a recent start", checkUnserved, look(busy, false, func(s int) view {
 			now, up := waiting(0, 0)(s), event.Machine{Up: time.Second, Healthy: true}
 			now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
 			return now
@@ -48,10 +48,10 @@ func TestStalledWrites(t *testing.T) {
 			now.peers[0].Last, now.peers[0].Truncated = 20, 10
 			return now
 		})},
-		{"some are carried out", nil, look(busy, true, waiting(1, 1))},
-		{"nobody asks", nil, look(nil, false, waiting(1, 0))},
-		{"clients ask the wrong region", nil, look(elsewhere, false, waiting(1, 0))},
-		{"now and then messages get lost", nil, look(busy, false, func(s int) view {
+		{"some writes succeed", nil, look(busy, true, waiting(1, 1))},
+		{"no writes requested", nil, look(nil, false, waiting(1, 0))},
+		{"writes sent to the wrong region", nil, look(elsewhere, false, waiting(1, 0))},
+		{"intermittent message loss", nil, look(busy, false, func(s int) view {
 			now := waiting(1, 1)(s)
 			now.sick = s%2 == 1
 			return now

@@ -4,8 +4,8 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkTombstone = property("destroyed peer came back",
-	"A peer that was destroyed does not come back, whatever late messages say.")
+var checkTombstone = property("destroyed peer recreated",
+	"A destroyed peer is never recreated, even by delayed messages.")
 
 func watchTombstones(v *Observer) {
 	// Creating a peer implies that all peers with lower IDs are destroyed. The store publishes no
@@ -18,7 +18,7 @@ func watchTombstones(v *Observer) {
 		v.countCheck(checkTombstone)
 		if e.Peer <= dead {
 			v.fail(checkTombstone, earlier("store %d destroyed peer %d of region %d", e.Store, dead, e.Region),
-				v.eventNow("it created peer %d of that region, whose id is not higher", e.Peer))
+				v.eventNow("it created peer %d of that region, whose ID is not higher", e.Peer))
 		}
 	})
 }

@@ -14,11 +14,11 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-var checkOneEnd = property("transaction that ended twice",
-	"A transaction ends in one way at all of its keys: committed at one timestamp, or rolled back.")
+var checkOneEnd = property("transaction with two outcomes",
+	"A transaction has the same outcome on all of its keys: committed at one timestamp, or rolled back.")
 
-var checkPassedLock = property("commit below a read that has passed its lock",
-	"A transaction commits above the timestamp of each read that has passed its lock.")
+var checkPassedLock = property("commit below a read that bypassed its lock",
+	"A transaction commits above the timestamp of every read that bypassed its lock.")
 
 // endsMax is the number of recent transactions that are remembered.
 const endsMax = 1 << 12
@@ -84,9 +84,9 @@ func watchTransactions(v *Observer) {
 			what = "rolled it back"
 		}
 		if e.prewritten != 0 {
-			what += fmt.Sprintf(", but the entry at %d prewrote its primary key again", e.prewritten)
+			what += fmt.Sprintf(", but entry %d prewrote its primary key again", e.prewritten)
 		}
-		return fmt.Sprintf("the entry at %d of region %d, %s, %s", e.index, e.region, e.by, what)
+		return fmt.Sprintf("entry %d of region %d, %s, %s", e.index, e.region, e.by, what)
 	}
 	v.TxnApplied.On(func(e event.TxnApplied) {
 		start, commit, ended := endOf(e.Call, e.Answer)
@@ -108,8 +108,8 @@ func watchTransactions(v *Observer) {
 			v.countCheck(checkPassedLock)
 			if reader := passed.value[i]; commit <= reader {
 				v.fail(checkPassedLock,
-					eventAt(passed.since[i], "a read at timestamp %d met a lock of transaction %d, and was told that it would be committed later", reader, start),
-					v.eventNow("the entry at %d of region %d committed it at %d", e.Index, e.Region, commit))
+					eventAt(passed.since[i], "a read at timestamp %d bypassed a lock of transaction %d, which promised to commit later", reader, start),
+					v.eventNow("entry %d of region %d committed it at timestamp %d", e.Index, e.Region, commit))
 			}
 		}
 		v.countCheck(checkOneEnd)

@@ -22,13 +22,13 @@ func TestTransactions(t *testing.T) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 8, Call: commit(10), Answer: &kvrpcpb.CommitResponse{}})
 		}},
-		{"a transaction is committed before a read that was told to pass it", checkPassedLock, func(v *Observer) {
+		{"commit precedes a read that bypassed the lock", checkPassedLock, func(v *Observer) {
 			told := &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8}, Answer: told})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 7}, Answer: told})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(8), Answer: &kvrpcpb.CommitResponse{}})
 		}},
-		{"a transaction is committed after a read that has passed it", nil, func(v *Observer) {
+		{"commit follows a read that bypassed the lock", nil, func(v *Observer) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8},
 				Answer: &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
@@ -38,7 +38,7 @@ func TestTransactions(t *testing.T) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
 				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
 		}},
-		{"that rollback reaches a region whose safe point is behind", nil, func(v *Observer) {
+		{"rollback reaches a region with an older safe point", nil, func(v *Observer) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5}, SafePoint: 10,
 				Answer: &kvrpcpb.CheckTxnStatusResponse{Action: kvrpcpb.Action_LockNotExistRollback}})
@@ -49,7 +49,7 @@ func TestTransactions(t *testing.T) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: done})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(8), Answer: done})
 		}},
-		{"a commit is refused, asked for again, and found by others", nil, func(v *Observer) {
+		{"commit is rejected, retried and then observed", nil, func(v *Observer) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: commit(8), Answer: &kvrpcpb.CommitResponse{Error: &kvrpcpb.KeyError{}}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: commit(9), Answer: &kvrpcpb.CommitResponse{}})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 9, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5},

@@ -7,7 +7,7 @@ import (
 )
 
 var checkElected = property("leader's votes not durable on a majority",
-	"A vote is on the voter's disk before the candidate hears of it.")
+	"A voter persists its vote before sending it to the candidate.")
 
 // voteRecord is a peer's vote in a term (0 for none) and the engine commit that writes it to disk.
 type voteRecord struct {
@@ -64,8 +64,8 @@ func (v *Observer) checkVotes(e event.Elected) {
 	}
 	if have < need {
 		v.fail(checkElected,
-			earlier("voters of region %d voted for store %d in term %d, and told it so", e.Region, e.Store, e.Term),
-			v.eventNow("it leads, and only %d of these votes are synced: a crash could allow "+
+			earlier("voters of region %d granted their votes to store %d in term %d", e.Region, e.Store, e.Term),
+			v.eventNow("it became leader with only %d of these votes synced: a crash could allow "+
 				"a second leader", have))
 	}
 }

@@ -11,7 +11,7 @@ import (
 func TestVotes(t *testing.T) {
 	t.Parallel()
 	try(t, []scenario{
-		{"a leader has the votes of two of three, and one of them could forget that", checkElected, func(v *Observer) {
+		{"one of two votes is not durable", checkElected, func(v *Observer) {
 			durable := map[world.NodeID]uint64{1: 5, 2: 4, 3: 5}
 			v.WatchDisks(func(s world.NodeID) (uint64, uint64) { return 4, durable[s] })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
@@ -20,7 +20,7 @@ func TestVotes(t *testing.T) {
 			v.HardState.Tell(event.HardState{Store: 3, Region: 7, Term: 5, Vote: 3, Commit: 9})
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 		}},
-		{"a leader has a vote that was lost in a crash", checkElected, func(v *Observer) {
+		{"vote lost in a crash", checkElected, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, 4 })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})
 			v.HardState.Tell(event.HardState{Store: 2, Region: 7, Term: 5, Vote: 1, Commit: 9})
@@ -29,7 +29,7 @@ func TestVotes(t *testing.T) {
 			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: 5, Vote: 1, Commit: 9})
 			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
 		}},
-		{"leaders have the votes of a majority for good, one of them from a peer that is destroyed or whose disk is lost since", nil, func(v *Observer) {
+		{"durable votes, including destroyed peers and lost disks", nil, func(v *Observer) {
 			durable := uint64(5)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return 4, durable })
 			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, 1, 1, voting(1, 2, 3))})

@@ -174,7 +174,7 @@ const settleMax = 300 * time.Millisecond
 // readiness endpoint.
 func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 	if !n.Up() {
-		return errors.New("it does not run")
+		return errors.New("node is not running")
 	}
 	if a.settled.Load() {
 		return daemon.NewAsker(nil).Ready(ctx, n.Addr(clientsPort))

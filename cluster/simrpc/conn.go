@@ -42,9 +42,9 @@ type conn struct {
 }
 
 var (
-	errBroken  = errors.New("the stream broke")
-	errSilent  = errors.New("the connection gave no sign of life")
-	errStopped = errors.New("the server has stopped")
+	errBroken  = errors.New("stream broken")
+	errSilent  = errors.New("keepalive timed out")
+	errStopped = errors.New("server stopped")
 )
 
 func newConn(a *App, node world.NodeID) *conn {

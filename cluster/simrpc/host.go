@@ -60,7 +60,7 @@ func (h host) Start(to world.Addr, request any, timeout time.Duration, then func
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
 		if h.app.w.Life(h.node) != h.life { // procs outlive their node
-			then(nil, fmt.Errorf("%w: the server is gone", world.ErrRefused))
+			then(nil, fmt.Errorf("%w: server is down", world.ErrRefused))
 			return
 		}
 		reply, err := h.app.w.Current().Call(to, payload, timeout)

@@ -76,7 +76,7 @@ func (r *run) enableBug() error {
 	}
 	for _, point := range points {
 		if err := gofail.Enable(point, "return"); err != nil {
-			return fmt.Errorf("switch on bug %s: %s: %w", r.cfg.Bug, point, err)
+			return fmt.Errorf("enable bug %s: %s: %w", r.cfg.Bug, point, err)
 		}
 	}
 	return nil

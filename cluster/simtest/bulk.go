@@ -20,8 +20,8 @@ import (
 // weighs regions. Some runs therefore end by filling regions beyond these limits, and make the
 // cluster hash, move, split and recover them.
 
-var checkBulk = phaseCheck("a region of several MiB loses data or does not serve",
-	"A region of several MiB returns what was written, also after it was compared, moved, split and recovered.")
+var checkBulk = phaseCheck("large region loses data or is unavailable",
+	"A region of several MiB returns the written data, even after a consistency check, a move, a split and a recovery.")
 
 const bulkValueBytes = 192 << 10
 
@@ -65,7 +65,7 @@ func (r *run) eachPair(what string, pairs []checker.KV, do func(workloads.KV, *c
 		for i := range pairs {
 			pair := &pairs[i]
 			if err := until(p, end, func() error { return do(kv, pair) }); err != nil {
-				r.violate(checkBulk, "key %q with %d bytes can't be %s: %v", pair.Key, len(pair.Value), what, err)
+				r.violate(checkBulk, "key %q with %d bytes cannot be %s: %v", pair.Key, len(pair.Value), what, err)
 				return
 			}
 		}
@@ -93,7 +93,7 @@ func scansOf(pairs []checker.KV) func(workloads.KV, *checker.KV) error {
 			if i == 1 {
 				slices.Reverse(got)
 			}
-			if err := mustBe(err, slices.Equal(got, pairs), "got %d pairs, which are not the %d written", len(got), len(pairs)); err != nil {
+			if err := mustBe(err, slices.Equal(got, pairs), "got %d pairs that differ from the %d written", len(got), len(pairs)); err != nil {
 				return err
 			}
 		}

@@ -1,12 +1,12 @@
 package simtest
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
 	"slices"
-	"strings"
 	"time"
 
 	"ordeal/internal/proto/kvrpcpb"
@@ -16,9 +16,9 @@ import (
 )
 
 var (
-	checkAnswers = phaseCheck("wrong answer to a single client",
-		"A client that is alone gets what a map would answer.")
-	checkScans = phaseCheck("a scan returns the wrong keys",
+	checkAnswers = phaseCheck("incorrect result for a single client",
+		"A single client observes the behavior of a map.")
+	checkScans = phaseCheck("scan returns the wrong keys",
 		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkAnswers)
 )
 
@@ -46,6 +46,8 @@ type mapComparison struct {
 	base, tag string
 	n         int
 	has       map[string]string
+	// violated is the check that has failed, if it is more specific than checkResults.
+	violated *check
 }
 
 // compareMax bounds one prober's comparison, including retries of operations with an unknown
@@ -70,11 +72,7 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 			err = d.untilAnswered(p, steps[d.rng.IntN(len(steps))], deadline)
 		}
 		if err != nil {
-			c := checkAnswers
-			if strings.Contains(err.Error(), "scan of") {
-				c = checkScans
-			}
-			return c.found("wrong answer to a single client in region %d, whose keys hold %q: %v", r.ID, d.has, err)
+			return cmp.Or(d.violated, checkAnswers).found("incorrect result for a single client in region %d, whose keys hold %q: %v", r.ID, d.has, err)
 		}
 	}
 	return finding{}
@@ -143,7 +141,7 @@ func (d *mapComparison) swap() error {
 	done, seen, found, _, err := d.cl.CompareAndSwap([]byte(k), []byte(expect), absent, []byte(v))
 	fits := there && !absent && was == expect || !there && absent
 	err = mustBe(err, done == fits && found == there && string(seen) == was,
-		"swap of %q (absent: %v) for %q at %q: done: %v, saw %q (found: %v)", expect, absent, v, k, done, seen, found)
+		"compare-and-swap from %q (absent: %v) to %q at %q: swapped: %v, saw %q (found: %v)", expect, absent, v, k, done, seen, found)
 	if err == nil && done {
 		d.has[k] = v
 	}
@@ -156,7 +154,7 @@ func (d *mapComparison) removeIf() error {
 	expect := []string{was, "", "never"}[d.rng.IntN(3)]
 	done, seen, found, _, err := d.cl.CompareAndDelete([]byte(k), []byte(expect))
 	err = mustBe(err, done == (there && was == expect) && found == there && string(seen) == was,
-		"deletion of %q at %q: done: %v, saw %q (found: %v)", expect, k, done, seen, found)
+		"compare-and-delete of %q at %q: deleted: %v, saw %q (found: %v)", expect, k, done, seen, found)
 	if err == nil && done {
 		delete(d.has, k)
 	}
@@ -227,5 +225,8 @@ func (d *mapComparison) scan() error {
 	right := slices.EqualFunc(got, keys[:min(len(keys), limit)], func(pair *kvrpcpb.KvPair, k string) bool {
 		return string(pair.GetKey()) == k && string(pair.GetValue()) == d.has[k]
 	})
-	return mustBe(err, right, "scan of [%q, %q), at most %d, backwards: %v: %v", start, end, limit, back, got)
+	if err == nil && !right {
+		d.violated = checkScans
+	}
+	return mustBe(err, right, "scan of [%q, %q), limit %d, reverse %v: %v", start, end, limit, back, got)
 }

@@ -56,7 +56,7 @@ const (
 )
 
 // CheckerUsage is the help text of the -checker flag.
-const CheckerUsage = "`name` of the linearizability checker: auto (fast, then frontier where that cannot decide), " +
+const CheckerUsage = "`name` of the linearizability checker: auto (fast, falling back to frontier), " +
 	"porcupine, frontier or fast"
 
 // Special values of options.
@@ -68,16 +68,16 @@ const (
 
 // DefineOptions adds the store's options to fs, as flags that set the fields of c.
 func (c *Config) DefineOptions(fs *flag.FlagSet) {
-	harness.DefineFlag(fs, "stores", drawnValue, fmt.Sprintf("`number` of stores, 1 to %d; or %s from the seed, %d to %d",
+	harness.DefineFlag(fs, "stores", drawnValue, fmt.Sprintf("`number` of stores, 1 to %d; %s picks %d to %d based on the seed",
 		StoresMax, drawnValue, drawnStoresMin, drawnStoresMax), numberOrDrawn(&c.Stores, StoresMax))
-	harness.DefineFlag(fs, "replicas", drawnValue, fmt.Sprintf("`number` of replicas of each region, 1 to %d; or %s from the seed, %d or %d",
+	harness.DefineFlag(fs, "replicas", drawnValue, fmt.Sprintf("`number` of replicas per region, 1 to %d; %s picks %d or %d based on the seed",
 		ReplicasMax, drawnValue, usualReplicas, usualStores), numberOrDrawn(&c.Replicas, ReplicasMax))
 	harness.DefineFlag(fs, "regions", 4, "initial `number` of regions", harness.Number(&c.Regions, 1, workloads.RegionsMax))
-	harness.DefineFlag(fs, "joining-stores", 0, "`number` of stores that join empty during the run; PD's balancing is then checked strictly",
+	harness.DefineFlag(fs, "joining-stores", 0, "`number` of empty stores that join during the run; enables strict checks of PD's balancing",
 		harness.Number(&c.Join, 0, StoresMax))
-	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list; needs Go and the source tree", c.setBug)
+	harness.DefineFlag(fs, "bug", "", "`name` of a planted bug to enable, or list to print the names; requires Go and the source tree", c.setBug)
 	harness.DefineFlag(fs, "defaults", drawnValue, fmt.Sprintf("comma-separated `groups` of knobs that get their simplest values: %s; or all, "+
-		"or none. With %s, each other knob has its production value in one run of %d, and all do in every %dth seed",
+		"or none; with %s, each other knob has its production value in one run in %d, and all do in every %dth seed",
 		strings.Join(KnobGroups(), ", "), drawnValue, productionOdds, productionEvery), c.setDefaults)
 	harness.DefineFlag(fs, "checker", checker.Auto, CheckerUsage, func(name string) (err error) {
 		c.Checker, err = checker.ParseEngine(name)
@@ -110,11 +110,11 @@ func Decode(h harness.Config) (Config, error) {
 	case !slices.Contains(workloads.OfStore(), c.Workload):
 		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.OfStore(), ","))
 	case c.Clients > ClientsMax:
-		return c, harness.Usagef("-clients=%d: want a whole number from 1 to %d", c.Clients, ClientsMax)
+		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:
-		return c, harness.Usagef("-replicas=%d: there are only %d stores; want at most as many replicas as stores", c.Replicas, c.Stores)
+		return c, harness.Usagef("-replicas=%d: want at most the number of stores (%d)", c.Replicas, c.Stores)
 	case c.Join > joinMax:
-		return c, harness.Usagef("-joining-stores=%d: want a whole number from 0 to %d", c.Join, joinMax)
+		return c, harness.Usagef("-joining-stores=%d: want an integer from 0 to %d", c.Join, joinMax)
 	}
 	c.drawShape()
 	return c, nil

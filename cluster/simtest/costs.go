@@ -25,47 +25,47 @@ type Cost struct {
 var (
 	costServe = cost("time-to-serve", "seconds that clients wait for the slowest region after the faults", 4,
 		"regions recover slowly")
-	costRest = cost("time-to-rest", "seconds until a cluster that serves is at rest, less the time for snapshots", 4,
-		"the cluster comes to rest slowly")
-	costSnapshots = cost("snapshots", "snapshots that one replica with data applied after the faults", 4,
-		"a replica gets snapshot after snapshot")
+	costRest = cost("time-to-rest", "seconds from serving to quiescence, excluding the time for snapshots", 4,
+		"cluster becomes quiescent slowly")
+	costSnapshots = cost("snapshots", "snapshots applied by one initialized replica after the faults", 4,
+		"replica receives repeated snapshots")
 	costReversals = cost("reversals", "splits and merges at one key after the faults", 5,
 		"splits and merges undo each other")
-	costDisk = cost("disk", "bytes on a store's disk, WAL included, for a byte of its data and of 512 KiB", 2,
-		"a store uses too much disk")
-	costDiskBulk = cost("disk-bulk", "bytes on a disk for a byte of data, after MiB were written, moved and split", 1.5,
-		"a store keeps too much of large writes")
-	costAwake = cost("awake", "ticks until all peers of a cluster at rest hibernate", 4,
-		"an idle region does not hibernate")
-	costIdleStores = cost("idle-commits", "commits of stores to their disks in ten idle ticks", 2,
+	costDisk = cost("disk", "bytes on a store's disk, including the WAL, per byte of its data plus 512 KiB", 2,
+		"store uses too much disk space")
+	costDiskBulk = cost("disk-bulk", "bytes on disk per byte of data, after several MiB were written, moved and split", 1.5,
+		"store uses too much disk space after large writes")
+	costAwake = cost("awake", "ticks until all peers of a quiescent cluster hibernate", 4,
+		"idle region does not hibernate")
+	costIdleStores = cost("idle-commits", "disk commits by stores in ten idle ticks", 2,
 		"idle stores keep writing")
-	costIdlePD = cost("idle-commits-pd", "commits of PD to its disks in ten idle ticks", 2,
-		"an idle PD keeps writing")
-	costSent = cost("bytes-sent", "bytes that nodes send for a byte acknowledged and a follower", 1.75,
+	costIdlePD = cost("idle-commits-pd", "disk commits by PD in ten idle ticks", 2,
+		"idle PD keeps writing")
+	costSent = cost("bytes-sent", "bytes sent per acknowledged byte and follower", 1.75,
 		"replication sends too many bytes")
-	costWritten = cost("bytes-written", "bytes that stores commit for a byte acknowledged and a replica", 1.3,
+	costWritten = cost("bytes-written", "bytes committed per acknowledged byte and replica", 1.3,
 		"stores write too many bytes")
-	costCalls = cost("calls", "calls of a client for a put or a get", 1.3,
-		"a client makes needless calls")
-	costPut = cost("put-latency", "times the time of two round trips and a sync for a put", 3,
+	costCalls = cost("calls", "client requests per put or get", 1.3,
+		"client sends unnecessary requests")
+	costPut = cost("put-latency", "times two round trips and a sync, per put", 3,
 		"writes are slow")
-	costGet = cost("get-latency", "times the time of two round trips for a get", 2,
+	costGet = cost("get-latency", "times two round trips, per get", 2,
 		"reads are slow")
-	costTSO = cost("tso-commits", "commits of a PD member for 20 timestamps", 2,
+	costTSO = cost("tso-commits", "disk commits by a PD member per 20 timestamps", 2,
 		"PD writes too often for timestamps")
-	costGarbage = cost("garbage", "bytes of a replica for a byte that transactions see, and 100 a key, after garbage collection", 1.5,
+	costGarbage = cost("garbage", "replica bytes per visible byte (plus 100 per key) after garbage collection", 1.5,
 		"garbage collection leaves old versions")
-	costTimeouts = cost("silent-store", "calls of a client that time out after it has found the new leaders", 4,
-		"a client keeps calling a silent store")
-	costOperators = cost("operators", "operators of PD for each region while a shortage lasts", 4,
-		"PD keeps scheduling what can't be done")
+	costTimeouts = cost("silent-store", "client requests that time out after the client has found the new leaders", 4,
+		"client keeps calling an unresponsive store")
+	costOperators = cost("operators", "PD operators per region during a shortage", 4,
+		"PD keeps scheduling infeasible operators")
 )
 
 // Costs lists all costs.
 var Costs []*Cost
 
 func cost(name, unit string, margin float64, title string) *Cost {
-	c := &Cost{name, unit, margin, phaseCheck(title, "Within the bound of cluster/simtest/costs.txt: "+unit+".")}
+	c := &Cost{name, unit, margin, phaseCheck(title, "This cost stays within its bound in cluster/simtest/costs.txt: "+unit+".")}
 	Costs = append(Costs, c)
 	return c
 }

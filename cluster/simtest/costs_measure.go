@@ -104,7 +104,7 @@ func (r *run) measureDisks(c *Cost) {
 	most, whose := 0.0, ""
 	for _, d := range r.cluster.Disks() {
 		if used, live := d.Usage(); float64(used)/float64(live+diskSlack) > most {
-			most, whose = float64(used)/float64(live+diskSlack), fmt.Sprintf("%d bytes for %d of data", used, live)
+			most, whose = float64(used)/float64(live+diskSlack), fmt.Sprintf("%d bytes on disk for %d bytes of data", used, live)
 		}
 	}
 	r.measured(c, most, whose)

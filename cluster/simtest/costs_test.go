@@ -27,7 +27,7 @@ func TestCostsBeyondTheirBoundsFail(t *testing.T) {
 		require.Equal(t, checker.OK, r.Verdict(), c.Name)
 		r.cfg.Clients = boundedClients + 1
 		r.measured(c, bound+1, "it")
-		require.Equal(t, checker.OK, r.Verdict(), "%s of a run that is unlike those of the table", c.Name)
+		require.Equal(t, checker.OK, r.Verdict(), "%s must not be checked in a larger run", c.Name)
 		r.cfg.Clients = boundedClients
 		r.measured(c, bound+1, "it")
 		require.Equal(t, c.check.Title, r.Failures()[0].Check)
@@ -50,7 +50,7 @@ func TestRegionsOfSeveralMiB(t *testing.T) {
 func TestRunsEndSoonAfterAViolation(t *testing.T) {
 	r := shortRun(t, 3)
 	r.cfg.Duration, r.Duration = time.Minute, time.Minute
-	r.w.After(time.Second, func() { r.violate(checkServes, "it does not") })
+	r.w.After(time.Second, func() { r.violate(checkServes, "injected violation") })
 	r.Play()
 	require.True(t, r.failedLongAgo())
 	require.Less(t, r.w.Now().Sub(r.seen), 2*consequencesWithin)

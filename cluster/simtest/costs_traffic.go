@@ -24,9 +24,9 @@ type traffic struct {
 }
 
 var traffics = []traffic{
-	trafficCosts("packets", "packets in a tick from one store to another", "stores exchange too many messages", traffic{}),
-	trafficCosts("bytes", "hundreds of bytes in a tick from one store to another, for each peer", "stores exchange too many bytes", traffic{bytes: true}),
-	trafficCosts("pd-calls", "messages in ten ticks from a store to PD, for each peer", "a store calls PD too often", traffic{toPD: true}),
+	trafficCosts("packets", "packets per tick from one store to another", "stores exchange too many messages", traffic{}),
+	trafficCosts("bytes", "hundreds of bytes per tick and peer from one store to another", "stores exchange too many bytes", traffic{bytes: true}),
+	trafficCosts("pd-calls", "messages per ten ticks and peer from a store to PD", "store calls PD too often", traffic{toPD: true}),
 }
 
 func trafficCosts(name, unit, title string, t traffic) traffic {
@@ -129,7 +129,7 @@ func (r *run) measureSmallOps() {
 		}
 	})
 	if len(calls) == smallOps {
-		r.measured(costCalls, median(calls), "a client that knows all regions")
+		r.measured(costCalls, median(calls), "a client with a warm region cache")
 		r.measured(costPut, median(puts), "small puts")
 		r.measured(costGet, median(gets), "small gets")
 	}

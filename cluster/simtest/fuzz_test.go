@@ -66,7 +66,7 @@ func FuzzSchedule(f *testing.F) {
 // produces many failing runs.
 func keepFuzzed(t *testing.T, cfg Config) string {
 	if f := flag.Lookup("test.fuzz"); f == nil || f.Value.String() != "" {
-		return "run this test once more with the input that the fuzzer has written, and it leaves a folder to replay and shrink"
+		return "rerun this test with the input that the fuzzer wrote to get a directory for replay and shrinking"
 	}
 	h := cfg.Encode()
 	h.Out, h.System = filepath.Join("../..", harness.DefaultOut, t.Name()), system{&run{cfg: cfg}}

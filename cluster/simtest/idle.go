@@ -14,8 +14,8 @@ import (
 // A quiescent cluster without clients must use almost no resources, yet still report its regions to
 // PD.
 
-var checkIdleReports = phaseCheck("an idle region sends no heartbeats to PD",
-	"The leader of each region reports to PD once in its interval, also while it hibernates.")
+var checkIdleReports = phaseCheck("idle region sends no heartbeats to PD",
+	"Each region's leader reports to PD once per interval, even while it hibernates.")
 
 const (
 	// idleTicksMax is the number of ticks that a run waits for all peers to hibernate.
@@ -28,11 +28,11 @@ const (
 )
 
 var checkHibernation = phaseCheck("idle regions do not hibernate",
-	"An idle region costs no ticks.")
+	"An idle region needs no ticks.")
 
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {
-	// When is RestStart, RestChaos or RestEnd.
+	// When is SampleStart, SampleChaos or SampleEnd.
 	When   string `json:"when"`
 	Asleep int    `json:"hibernating"`
 	Peers  int    `json:"peers"`
@@ -70,7 +70,7 @@ func (r *run) awaitMostHibernate(when string) {
 			return asleep*100 >= peers*restPct
 		}
 		if r.countChecks(checkHibernation, 1); !r.poll(restMax, progressStep, enough) {
-			r.violate(checkHibernation, "only %d of %d peers hibernate after %v without work (%s)", asleep, peers, restMax, when)
+			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", asleep, peers, restMax, when)
 		}
 	}
 	r.noteHibernating(when)
@@ -141,6 +141,6 @@ func (r *run) awaitIdleReports() {
 		return len(silent) == 0
 	}) {
 		id := silent[0].ID
-		r.violate(checkIdleReports, "PD has heard nothing of region %d for %v (%s)", id, limit, r.cluster.Describe(id))
+		r.violate(checkIdleReports, "PD has received no heartbeat from region %d for %v (%s)", id, limit, r.cluster.Describe(id))
 	}
 }

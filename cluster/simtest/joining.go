@@ -12,7 +12,7 @@ import (
 )
 
 var checkBalance = phaseCheck("PD does not balance new stores",
-	"Stores become even, with few more moves than necessary.").countedAs(checkPDIdle)
+	"Stores become balanced with few more moves than necessary.").countedAs(checkPDIdle)
 
 // In some runs, empty stores join a loaded cluster while clients are running. This tests PD's
 // balancing: the stores must become balanced with few moves, and no peer may move back and forth.
@@ -94,8 +94,8 @@ func (r *run) judgePlacement() {
 			"operators did not "+
 			"finish, %d changes were made by others", b.Moves, b.Allowed, b.Necessary, b.Unfinished, b.Others)
 	}
-	r.verify(checkBalance, unevenStore(b.Peers, r.cluster.Decommissioning()), "stores are uneven in peers")
-	r.verify(checkBalance, unevenStore(b.Leaders, r.cluster.Decommissioning()), "stores are uneven in leaders")
+	r.verify(checkBalance, unevenStore(b.Peers, r.cluster.Decommissioning()), "peer counts are unbalanced")
+	r.verify(checkBalance, unevenStore(b.Leaders, r.cluster.Decommissioning()), "leader counts are unbalanced")
 }
 
 // countPeers returns the number of peers and of leaders on each store.
@@ -122,7 +122,7 @@ func unevenStore(n []int, left []world.NodeID) string {
 	for i, x := range n {
 		far := x*stores - sum
 		if !slices.Contains(left, world.NodeID(i+1)) && max(far, -far) > max(sum*evenPercent/100, evenLeast*stores) {
-			return fmt.Sprintf("store %d has %d of %d, of all %d stores: %v", i+1, x, sum, stores, n)
+			return fmt.Sprintf("store %d has %d of %d; counts of all %d stores: %v", i+1, x, sum, stores, n)
 		}
 	}
 	return ""

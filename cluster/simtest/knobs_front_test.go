@@ -45,7 +45,7 @@ func TestStreamsBreak(t *testing.T) {
 			hashes = append(hashes, s.TraceHash)
 			if workload == "batch" { // transactions retry their commands
 				require.True(t, slices.ContainsFunc(r.History().Ops, func(o checker.Op) bool {
-					return o.Outcome == checker.Unknown && strings.Contains(o.Err, "the stream broke")
+					return o.Outcome == checker.Unknown && strings.Contains(o.Err, "stream broken")
 				}))
 			}
 		}

@@ -36,7 +36,7 @@ func TestTenThousandRegions(t *testing.T) {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 10_000, 2*time.Second) })
 	}
 	if peak, known := peakMemory(t); known {
-		t.Logf("%d MiB were resident at most", peak>>20)
+		t.Logf("peak resident size: %d MiB", peak>>20)
 		require.Less(t, peak, uint64(memoryMax))
 	}
 }
@@ -53,13 +53,13 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	r.Play()
 	s, err := r.Finish()
 	require.NoError(t, err)
-	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, asleep: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
+	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
 		len(s.Faults), s.VirtualS, s.WallS, r.rests)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
 	require.Len(t, r.rests, 3)
 	for _, rest := range r.rests {
-		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some", rest.When)
+		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers", rest.When)
 		if rest.When != RestChaos {
 			require.Greater(t, rest.Asleep*100, rest.Peers*restPct, rest.When)
 		}

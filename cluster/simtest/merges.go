@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-var checkRollback = phaseCheck("a region stays frozen on a store that missed the rollback",
-	"A merge that is rolled back is so on every store.")
+var checkRollback = phaseCheck("region stays frozen on a store that missed the rollback",
+	"A merge rollback takes effect on every store.")
 
 // Merges are rare among random faults, and later faults often repair a merge that has gone wrong.
 // These phases therefore obstruct merges in an otherwise quiet cluster. The invariants check that

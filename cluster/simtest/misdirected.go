@@ -44,12 +44,12 @@ func misdirections(r nemesis.Region) (all []misdirected) {
 		}
 	}
 	if len(r.End) > 0 {
-		refuse("for the first key behind the region", naming(now, inside, r.End)...)
-		refuse("for a range that ends behind the region", ranging(now, inside, successor(r.End), true)...)
+		refuse("for the first key after the region", naming(now, inside, r.End)...)
+		refuse("for a range that ends after the region", ranging(now, inside, successor(r.End), true)...)
 	}
 	if n := len(r.Start); n > 1 {
-		refuse("for a key in front of the region", naming(now, inside, r.Start[:n-1])...)
-		refuse("for a range that begins in front of the region", ranging(now, r.Start[:n-1], inside, false)...)
+		refuse("for a key before the region", naming(now, inside, r.Start[:n-1])...)
+		refuse("for a range that begins before the region", ranging(now, r.Start[:n-1], inside, false)...)
 	}
 	refuse("for the empty key", naming(now, inside, nil)...)
 	refuse("for a key that is too long", naming(now, inside, slices.Concat(inside, make([]byte, region.MaxKeySize)))...)
@@ -104,18 +104,18 @@ func misdirectedOrders(r nemesis.Region, stranger *metapb.Peer) (all []misdirect
 		req := &ordealpb.SplitRequest{SplitKeys: [][]byte{key}}
 		return &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{Split: req}}
 	}
-	order(older, "to split the region as it was before its range changed", split(successor(r.Start)))
-	order(fewer, "to split the region as it was before its members changed", split(successor(r.Start)))
+	order(older, "to split the region with a stale version", split(successor(r.Start)))
+	order(fewer, "to split the region with a stale conf_ver", split(successor(r.Start)))
 	order(now, "to split the region at its first key", split(r.Start))
 	if len(r.End) > 0 {
-		order(now, "to split the region at the first key behind it", split(r.End))
+		order(now, "to split the region at its end key", split(r.End))
 	}
 	transfer := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: stranger}}
-	order(now, "to hand leadership to nobody", &ordealpb.AdminRequest{Body: transfer})
+	order(now, "to transfer leadership to a nonexistent peer", &ordealpb.AdminRequest{Body: transfer})
 	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
 		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}
 		remove := &ordealpb.ChangePeerRequest{ChangeType: pdpb.ConfChangeType_RemoveNode, Peer: peer}
-		why := "to remove a peer as of before the region's members changed"
+		why := "to remove a peer with a stale conf_ver"
 		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeer{ChangePeer: remove}})
 		order(fewer, why, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_ChangePeerV2{
 			ChangePeerV2: &ordealpb.ChangePeerV2Request{Changes: []*ordealpb.ChangePeerRequest{remove}},

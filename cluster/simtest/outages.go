@@ -14,12 +14,12 @@ import (
 // store that leads the most regions.
 
 var (
-	checkStallEnds = phaseCheck("a store does not recover from a disk stall",
-		"A store goes on once its disk does.").countedAs(checkStalledDisk)
-	checkStalledDisk = phaseCheck("a leader with a stalled disk does not step down",
-		"A leader whose disk stalls lets another peer lead.")
-	checkCompaction = phaseCheck("a log grows without bound",
-		"A log is compacted, though a store is down.")
+	checkStallEnds = phaseCheck("store does not recover from a disk stall",
+		"A store resumes when its disk does.").countedAs(checkStalledDisk)
+	checkStalledDisk = phaseCheck("no takeover from a leader with a stalled disk",
+		"Another peer takes over from a leader whose disk is stalled.")
+	checkCompaction = phaseCheck("log grows without bound",
+		"A log is compacted even while a store is down.")
 )
 
 // crashWhileHibernating crashes the busiest store twice, each time while all regions hibernate. The
@@ -77,7 +77,7 @@ func (r *run) compactWhileDown() {
 		}
 	}
 	restart()
-	r.settle(nil, "after store %d, which was down, has started again", g.Leader)
+	r.settle(nil, "after store %d restarted", g.Leader)
 }
 
 // forceCompaction writes to a region until its log must be compacted even if a follower lags, and

@@ -19,11 +19,11 @@ import (
 // The transactional workload only appends to lists. An additional client therefore puts, deletes
 // and reads its own keys during the faults and garbage collection.
 
-var checkOldScans = phaseCheck("a scan of a transaction returns the wrong keys",
+var checkOldScans = phaseCheck("transactional scan returns the wrong keys",
 	"A scan returns the keys of its range as they were when the transaction began, or an error.").countedAs(checkOwnKeys)
 
-var checkOwnKeys = phaseCheck("a transaction does not see the last commit of its key",
-	"A client that is the only one to use a key reads what it has committed last, be it a value or a deletion.")
+var checkOwnKeys = phaseCheck("transaction misses the last commit of its key",
+	"The only client of a key reads the value or deletion that it last committed.")
 
 const (
 	// ownKeys is the number of keys, and ownPauseMax the longest pause between operations.

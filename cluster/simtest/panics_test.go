@@ -45,5 +45,5 @@ func TestOnlyPDMemberDoesNotRestart(t *testing.T) {
 	require.NoError(t, r.cluster.InjectDiskFault(r.cluster.PDs()[0], nemesis.DiskFault{Unreadable: true}))
 	require.NotPanics(t, r.rotatePDLeader)
 	require.Equal(t, checker.FAIL, r.Verdict())
-	require.Contains(t, strings.Join(r.Reasons(), "\n"), "does not start again")
+	require.Contains(t, strings.Join(r.Reasons(), "\n"), "restart node")
 }

@@ -39,7 +39,7 @@ func (r *parityRun) start(node world.NodeID, name string, f func(world.Proc)) {
 // await runs the simulation until all procs have finished.
 func (r *parityRun) await(what string) {
 	require.True(r.t, r.w.RunWhile(func() bool { return r.busy > 0 }, r.w.Now().Add(parityPatience)),
-		"%s: %d procs did not end within %v", what, r.busy, parityPatience)
+		"%s: %d procs did not finish within %v", what, r.busy, parityPatience)
 }
 
 // do runs f to completion.
@@ -76,7 +76,7 @@ func (r *parityRun) round() {
 	for _, c := range r.clients {
 		r.start(cluster.FirstClient+world.NodeID(c.id), fmt.Sprintf("c%d", c.id), func(p world.Proc) { c.readBack(p, r) })
 	}
-	r.await("the look at the data")
+	r.await("the final read")
 	r.checkLogs()
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
 }
@@ -156,7 +156,7 @@ func (r *parityRun) judge() {
 		require.NotEmpty(r.t, r.c.Regions()[0].End, "the first region was never split")
 	}
 	require.True(r.t, r.w.RunWhile(func() bool { return !r.atRest() }, r.w.Now().Add(parityPatience)),
-		"replicas have not applied alike %v after the last round: %+v", parityPatience, r.c.Replicas())
+		"replicas have different applied indexes %v after the last round: %+v", parityPatience, r.c.Replicas())
 	r.watch.compareReplicas(r.c.Replicas())
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
 	var recs []*checker.Recorder

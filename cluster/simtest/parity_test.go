@@ -16,7 +16,7 @@ import (
 )
 
 // paritySeeds is the number of seeds per scenario.
-var paritySeeds = flag.Int("parity.seeds", testutil.Size(1, 20), "`how many` seeds each scenario of TestParity is run with")
+var paritySeeds = flag.Int("parity.seeds", testutil.Size(1, 20), "`number` of seeds per TestParity scenario")
 
 // parity is a scenario of TinyKV's GenericTest, described by that function's parameters.
 type parity struct {

@@ -19,19 +19,19 @@ import (
 )
 
 var (
-	checkIDs = phaseCheck("PD allocates an id twice",
-		"Ids only rise, and are reserved in the log before they are allocated.")
-	checkTimestamps = phaseCheck("PD's timestamps go back",
-		"Timestamps only rise, and are reserved in the log before they are allocated.")
+	checkIDs = phaseCheck("PD allocates an ID twice",
+		"IDs strictly increase, and are reserved in the log before they are allocated.")
+	checkTimestamps = phaseCheck("PD's timestamps regress",
+		"Timestamps strictly increase, and are reserved in the log before they are allocated.")
 	checkTimestampsAhead = phaseCheck("PD's timestamps run ahead of the clock",
-		"Timestamps follow the clock: locks and safe points expire by them.").countedAs(checkTimestamps)
-	checkPDView = phaseCheck("PD's view of a region goes back",
+		"Timestamps track the clock, because locks and safe points expire by timestamp.").countedAs(checkTimestamps)
+	checkPDView = phaseCheck("PD's view of a region regresses",
 		"An older heartbeat does not replace a newer one.")
 	checkPDOverlap = phaseCheck("two regions overlap in PD's view",
 		"A key belongs to one region in PD's view.").countedAs(checkPDView)
-	checkOperatorEnds = phaseCheck("an operator of PD does not end",
+	checkOperatorEnds = phaseCheck("PD operator does not end",
 		"Every operator ends, at the latest when it times out.").countedAs(checkSafeOperators)
-	checkOperatorCounts = phaseCheck("PD counts operators that do not run",
+	checkOperatorCounts = phaseCheck("PD counts operators that are not running",
 		"Only running operators count against the limits.").countedAs(checkPDView)
 )
 
@@ -91,7 +91,7 @@ func (r *run) observePD() {
 			}
 			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.Began - time.Duration(p.Now()); bad.check == nil &&
 				w.physical > 0 && ahead > aheadMax {
-				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the time", w.physical, ahead)
+				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the clock", w.physical, ahead)
 			}
 			if bad.check == nil && r.cfg.Regions <= manyRegions {
 				bad = w.look(r.cluster.PD())
@@ -123,10 +123,10 @@ func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
 		first := last - uint64(ids.GetCount()) + 1
 		w.saw(checkIDs, int(ids.GetCount()))
 		if first <= w.id {
-			return checkIDs.found("id %d was allocated after id %d", first, w.id)
+			return checkIDs.found("ID %d was allocated after ID %d", first, w.id)
 		}
 		if promised, _, known := w.reserved(member, life); known && last > promised {
-			return checkIDs.found("id %d was allocated, but its log reserves none above %d", last, promised)
+			return checkIDs.found("ID %d was allocated, but the log reserves IDs only up to %d", last, promised)
 		}
 		for id := first; id <= last; id++ {
 			w.taken(id)
@@ -151,7 +151,7 @@ func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Memb
 				w.logical)
 		}
 		if _, promised, known := w.reserved(member, life); known && ts.GetPhysical() > promised {
-			return checkTimestamps.found("timestamp %d.%d was allocated, but its log reserves none above %d", ts.GetPhysical(),
+			return checkTimestamps.found("timestamp %d.%d was allocated, but the log reserves timestamps only up to %d", ts.GetPhysical(),
 				first, promised)
 		}
 		w.physical, w.logical = ts.GetPhysical(), ts.GetLogical()
@@ -179,7 +179,7 @@ func (w *pdObserver) ask(p world.Proc, member world.NodeID, req *ordealpb.PDRequ
 	}
 	resp := &ordealpb.PDResponse{}
 	if err := proto.Unmarshal(reply, resp); err != nil {
-		panic(fmt.Sprintf("workloads: the placement driver's answer is unreadable: %v", err))
+		panic(fmt.Sprintf("simtest: decode PD response: %v", err))
 	}
 	return resp
 }
@@ -209,12 +209,12 @@ func (w *pdObserver) look(m *pd.Member) finding {
 		e := checker.Epoch{ConfVer: r.Region.GetRegionEpoch().GetConfVer(),
 			Version: r.Region.GetRegionEpoch().GetVersion()}
 		if last := w.known[r.ID()]; e.Before(last.epoch) || r.Term < last.term {
-			return checkPDView.found("PD's view of a region went back to %s from %s of term %d", r, last.epoch, last.term)
+			return checkPDView.found("PD's view of a region regressed to %s from %s of term %d", r, last.epoch, last.term)
 		}
 		w.known[r.ID()] = pdRegion{e, r.Term}
 		if before != nil && (len(before.GetEndKey()) == 0 ||
 			string(before.GetEndKey()) > string(r.Region.GetStartKey())) {
-			return checkPDOverlap.found("two regions of PD's view overlap: %s and %s", region.Format(before), r)
+			return checkPDOverlap.found("two regions overlap in PD's view: %s and %s", region.Format(before), r)
 		}
 		before = r.Region
 	}

@@ -18,16 +18,16 @@ import (
 )
 
 var (
-	checkPolicyKept = phaseCheck("PD forgets its rules",
-		"Each leader of PD has the policy that earlier ones were given.")
-	checkStoreKept = phaseCheck("PD forgets that a store's removal was cancelled",
-		"Each leader of PD has the states that earlier ones gave to stores.").countedAs(checkPolicyKept)
-	checkPDServes = phaseCheck("PD can't be reached",
-		"A client finds the PD member that leads.").countedAs(checkPolicyKept)
-	checkPDMembers = phaseCheck("a PD member does not recover",
-		"Each member of PD can lead and schedule, and one that was removed learns of it.").countedAs(checkPolicyKept)
-	checkPolicyOutcome = phaseCheck("a change of rules takes effect though reported as not executed",
-		"A client reports a change as not executed only if no attempt can have been.")
+	checkPolicyKept = phaseCheck("PD loses its rules",
+		"Each PD leader has the policy that was set under earlier leaders.")
+	checkStoreKept = phaseCheck("PD loses the cancellation of a store removal",
+		"Each PD leader has the store states that were set under earlier leaders.").countedAs(checkPolicyKept)
+	checkPDServes = phaseCheck("PD is unreachable",
+		"A client finds the PD leader.").countedAs(checkPolicyKept)
+	checkPDMembers = phaseCheck("PD member does not recover",
+		"Every PD member can become leader and schedule, and a removed member learns of its removal.").countedAs(checkPolicyKept)
+	checkPolicyOutcome = phaseCheck("rule change reported as not executed takes effect",
+		"A client reports a change as not executed only if none of its attempts can have taken effect.")
 )
 
 const (
@@ -71,7 +71,7 @@ func (r *run) makePDLeader(n world.NodeID) string {
 	for ; r.cluster.PDLeader() != n || r.cluster.PD().Counters().ScheduleTicks <= ticks; r.advance(500 * ms) {
 		switch leads, late := r.cluster.PDLeader() == n, r.w.Now() >= end; {
 		case late && leads:
-			return "leads and does not schedule"
+			return "is leader but does not schedule"
 		case late:
 			return "did not become leader within " + pdLeaderMax.String()
 		case !leads:
@@ -86,16 +86,16 @@ func (r *run) makePDLeader(n world.NodeID) string {
 func (r *run) checkRetired() {
 	unaware := func(m *pd.Member) bool { return !m.Removed() && !r.cluster.Stranded(m) }
 	if !r.Await(func() bool { return slices.ContainsFunc(r.cluster.Retired(), unaware) }, pdLeaderMax) {
-		r.violate(checkPDMembers, "a PD member that was removed does not know it"+harness.AfterHealing)
+		r.violate(checkPDMembers, "a removed PD member has not learned of its removal"+harness.AfterHealing)
 	}
 }
 
 // completePD finishes the PD membership changes that faults interrupted, and replaces removed
 // members.
 func (r *run) completePD() {
-	why := "no answer"
+	why := "failed operation"
 	r.do(pdProc, pdLeaderMax+drainMax, func(p world.Proc) { why = r.cluster.CompletePD(p, pdLeaderMax) })
-	r.verify(checkPDMembers, why, "PD does not get all its members"+harness.AfterHealing)
+	r.verify(checkPDMembers, why, "PD does not return to its full size"+harness.AfterHealing)
 }
 
 // restorePDMember crashes a PD follower and keeps it down until the log is compacted beyond the
@@ -172,8 +172,8 @@ func raiseHotBytes(cl *kvclient.Client, policy *ordealpb.PlacementPolicy, by uin
 func (r *run) checkPolicy(n world.NodeID, want *ordealpb.PlacementPolicy) {
 	r.withPolicy(func(_ *kvclient.Client, got *ordealpb.PlacementPolicy) error {
 		if !proto.Equal(got, want) {
-			r.violate(checkPolicyKept, "the policy is lost since the PD member on node %d leads: schedulers %q instead of %q, "+
-				"hot regions from %d bytes a second instead of %d",
+			r.violate(checkPolicyKept, "the policy was lost when the PD member on node %d became leader: schedulers %q instead of %q, "+
+				"hot region threshold %d bytes/s instead of %d",
 				n, got.GetSchedulers(), want.GetSchedulers(), got.GetRules().GetHotBytes(), want.GetRules().GetHotBytes())
 		}
 		return nil
@@ -206,8 +206,8 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 	r.countChecks(checkPolicyKept, 1)
 	for _, s := range r.cluster.PD().Stores() {
 		if world.NodeID(s.ID()) == store && s.State >= core.StoreOffline {
-			r.violate(checkStoreKept, "since the PD member on node %d leads, store %d is offline again, though its "+
-				"removal was cancelled", n, store)
+			r.violate(checkStoreKept, "after the PD member on node %d became leader, store %d is offline again, although its "+
+				"removal was canceled", n, store)
 		}
 	}
 }
@@ -216,11 +216,11 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 // pdLeaderMax.
 func (r *run) askPD(f func(*kvclient.Client) error) {
 	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
-		r.violate(checkPDServes, "PD does not answer"+harness.AfterHealing+": %v", err)
+		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}
 }
 
-// withPolicy is like askPD, but reads PD's policy before each call of f.
+// withPolicy is like retryPD, but reads PD's policy before each call of f.
 func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
 	r.askPD(func(cl *kvclient.Client) error {
 		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
@@ -239,6 +239,6 @@ func (r *run) awaitRegionReports() {
 		return !slices.ContainsFunc(r.cluster.PD().Regions(), func(g *core.RegionInfo) bool { return g.Leader == nil })
 	}
 	if !r.poll(limit, progressStep, reported) {
-		r.violate(checkPDIdle, "PD lacks heartbeats of some regions %v after it has got another leader", limit)
+		r.violate(checkPDIdle, "PD is missing heartbeats from some regions %v after a leader change", limit)
 	}
 }

@@ -41,7 +41,7 @@ func TestStepsReportProblems(t *testing.T) {
 	g := r.cluster.Regions()[0]
 	heal := r.partition(1, 2, 3)
 	restart := r.crash(2)
-	require.Contains(t, r.write(1, time.Second, g), "takes no writes")
+	require.Contains(t, r.write(1, time.Second, g), "does not accept writes")
 	heal()
 	restart()
 	require.Empty(t, r.write(1, time.Minute, g))

@@ -14,14 +14,14 @@ import (
 )
 
 var (
-	checkSafeOperators = phaseCheck("unsafe operator of PD",
+	checkSafeOperators = phaseCheck("unsafe PD operator",
 		"An operator relies only on stores that are up, and leaves every region a healthy quorum.")
 	checkMovesBack = phaseCheck("PD moves a region back and forth",
-		"A move for balance is not undone.").countedAs(checkSafeOperators)
-	checkTombstones = phaseCheck("a store with peers becomes a tombstone",
-		"A tombstone may be wiped: no region has a peer on it.").countedAs(checkSafeOperators)
-	checkNewPDLeader = phaseCheck("a new PD leader takes a store for down",
-		"A store's silence counts only from when the member could hear it.")
+		"A balancing move is not undone.").countedAs(checkSafeOperators)
+	checkTombstones = phaseCheck("store with peers becomes a tombstone",
+		"No region has a peer on a tombstone store, so it can be wiped safely.").countedAs(checkSafeOperators)
+	checkNewPDLeader = phaseCheck("new PD leader considers a store down too early",
+		"PD measures a store's missed heartbeats only from when the member became leader.")
 )
 
 // placement tracks peer moves by matching PD's operators with the membership changes that stores
@@ -31,7 +31,7 @@ type placement struct {
 	now func() world.Time
 	// regions holds the newest membership of each region that any store has applied.
 	regions map[uint64]*membership
-	// comes and goes map a peer ID to the operator that adds or removes that peer.
+	// comes and removes map a peer ID to the operator that adds or removes that peer.
 	comes, goes map[uint64]plan
 	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
@@ -45,7 +45,7 @@ type placement struct {
 	// changes, and disturbed is the time of the latest.
 	moves, unfinished, others int
 	disturbed                 world.Time
-	// broken lists the violations by PD, and brokenAt is the time of the first.
+	// broken lists the violations by PD, and firstViolationAt is the time of the first.
 	broken   []finding
 	brokenAt world.Time
 	// leaders counts the PD leader changes.
@@ -104,14 +104,14 @@ func (p *placement) booted(s *core.Snapshot) {
 	clear(p.open)
 	for _, store := range s.Stores() {
 		if store.State == core.StoreDown {
-			p.fail(checkNewPDLeader.found("a new leader counts store %d as down before it could get a heartbeat", store.ID()))
+			p.fail(checkNewPDLeader.found("a new leader considers store %d down before it could receive a heartbeat", store.ID()))
 		}
 	}
 }
 
 func (p *placement) storeChanged(s core.StoreInfo) {
 	if s.State == core.StoreTombstone && s.Counts.Regions > 0 {
-		p.fail(checkTombstones.found("store %d has become a tombstone, and PD knows of %d peers on it", s.ID(), s.Counts.Regions))
+		p.fail(checkTombstones.found("store %d became a tombstone, but PD knows of %d peers on it", s.ID(), s.Counts.Regions))
 	}
 }
 
@@ -204,7 +204,7 @@ func (p *placement) came(region uint64, m *metapb.Peer) {
 	p.moves++
 	left, was := p.left[[2]uint64{region, m.GetStoreId()}]
 	if was && left > p.disturbed.Add(newsMax) {
-		p.fail(checkMovesBack.found("region %d was moved off store %d by an operator of %v and came back, though nothing "+
+		p.fail(checkMovesBack.found("region %d was moved off store %d by an operator started at %v and moved back, although nothing "+
 			"else has changed since %v", region, m.GetStoreId(), left, p.disturbed))
 	}
 }
@@ -239,7 +239,7 @@ func peerChange(step schedule.Step) (peer, store uint64, delta int) {
 func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 	r := s.Region(o.Region)
 	if r == nil {
-		return "the region is not known"
+		return "unknown region"
 	}
 	added, gone := 0, map[uint64]bool{}
 	for _, step := range o.Steps {

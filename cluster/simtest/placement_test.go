@@ -134,7 +134,7 @@ func TestPlacementFindsUnsafeOperators(t *testing.T) {
 		{plan: plan(schedule.KindReplica, add, remove), down: []uint64{4}, want: "store 4 is not up"},
 		{plan: plan(schedule.KindReplica, remove), down: []uint64{2}, want: "only 1 of 2 voters would be healthy"},
 		{plan: plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 1, To: 2}), down: []uint64{2}, want: "it transfers leadership to peer s2:12, which is not healthy"},
-		{plan: &schedule.Operator{Region: 8, Steps: []schedule.Step{add}}, want: "the region is not known"},
+		{plan: &schedule.Operator{Region: 8, Steps: []schedule.Step{add}}, want: "unknown region"},
 	} {
 		require.Equal(t, c.want, unsafePlan(c.plan, p.snapshot(c.down, c.pending)))
 	}
@@ -161,8 +161,8 @@ func TestPlacementCountsRunningOperators(t *testing.T) {
 func TestUnevenStores(t *testing.T) {
 	t.Parallel()
 	require.Empty(t, unevenStore([]int{45, 45, 49, 41, 45, 45}, nil))
-	require.Equal(t, "store 3 has 50 of 270, of all 6 stores: [45 45 50 40 45 45]", unevenStore([]int{45, 45, 50, 40, 45, 45}, nil))
-	require.Empty(t, unevenStore([]int{2, 1, 1, 0, 1, 1}, nil), "one more or less is as even as can be")
+	require.Equal(t, "store 3 has 50 of 270; counts of all 6 stores: [45 45 50 40 45 45]", unevenStore([]int{45, 45, 50, 40, 45, 45}, nil))
+	require.Empty(t, unevenStore([]int{2, 1, 1, 0, 1, 1}, nil), "a difference of one is allowed")
 	require.Empty(t, unevenStore([]int{45, 0, 45, 45}, []world.NodeID{2}))
 	require.NotEmpty(t, unevenStore([]int{3, 1, 1, 0, 0, 1}, nil))
 }
@@ -180,7 +180,7 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	p.booted(believes(world.Time(time.Hour)))
 	require.Empty(t, p.broken)
 	p.booted(believes(0))
-	require.Equal(t, []finding{{checkNewPDLeader, "a new leader counts store 1 as down before it could get a heartbeat"}}, p.broken)
+	require.Equal(t, []finding{{checkNewPDLeader, "a new leader considers store 1 down before it could receive a heartbeat"}}, p.broken)
 }
 
 func TestOperatorsForEvictedStores(t *testing.T) {
@@ -191,7 +191,7 @@ func TestOperatorsForEvictedStores(t *testing.T) {
 	}
 	require.Equal(t, "leaders are being evicted from store 2", plan(schedule.KindBalanceLeader, hand))
 	require.Empty(t, plan(schedule.KindBalanceLeader, schedule.TransferLeader{From: 2, To: 1}))
-	require.Empty(t, plan(schedule.KindReplica, hand), "somebody has to lead")
+	require.Empty(t, plan(schedule.KindReplica, hand), "a replica operator may have no other candidate")
 	require.Empty(t, plan(schedule.KindHotRegion, schedule.AddPeer{Store: 4, PeerID: 21}, hand, schedule.RemovePeer{Store: 1, PeerID: 11}))
 }
 
@@ -203,6 +203,6 @@ func TestOperatorsThatRemoveFirst(t *testing.T) {
 	}
 	require.Empty(t, plan(3, add, remove))
 	require.Contains(t, plan(3, remove, add), "leaves 2 of 3 peers")
-	require.Empty(t, plan(4, remove), "it has one too many")
+	require.Empty(t, plan(4, remove), "the region has a surplus peer")
 	require.Contains(t, plan(2, remove, add), "leaves 1 of 2 peers")
 }

@@ -51,14 +51,14 @@ func Explain(h harness.Config, w io.Writer) error {
 // explainFaults prints the fault families that the run includes and omits.
 func (r *run) explainFaults(w io.Writer) {
 	if len(r.Plan.Shares) == 0 {
-		fmt.Fprintln(w, "\nno faults are drawn")
+		fmt.Fprintln(w, "\nno random faults")
 		return
 	}
-	fmt.Fprintf(w, "\nfaults, one in %v on average:\n", r.Plan.Gap)
+	fmt.Fprintf(w, "\nfaults, one every %v on average:\n", r.Plan.Gap)
 	in := map[string]bool{}
 	for _, s := range r.Plan.Shares {
 		in[s.Family] = true
-		fmt.Fprintf(w, "  %-20s %3.0f %%  one in %v\n", s.Family, 100*s.Of, time.Duration(float64(r.Plan.Gap)/s.Of).Round(ms))
+		fmt.Fprintf(w, "  %-20s %3.0f %%  one every %v\n", s.Family, 100*s.Of, time.Duration(float64(r.Plan.Gap)/s.Of).Round(ms))
 	}
 	for _, e := range r.Schedule {
 		in[nemesis.FamilyOf(e.Fault)] = true // the schedule may include families without a share

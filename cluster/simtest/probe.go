@@ -17,7 +17,7 @@ import (
 	"ordeal/world"
 )
 
-var checkServes = phaseCheck("a region takes no requests after everything was healed",
+var checkServes = phaseCheck("region unavailable after healing",
 	"Every region serves reads and writes soon after all faults have ended.")
 
 const (
@@ -126,7 +126,7 @@ func (r *run) probeRegion(p world.Proc, kv workloads.KV, g nemesis.Region, deadl
 		began := p.Now()
 		// The steps are idempotent, so they are also retried after an unknown outcome.
 		if err := until(p, deadline, step.do); err != nil {
-			return fmt.Sprintf("region %d does not take %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
+			return fmt.Sprintf("region %d does not serve %s: %v (%s)", g.ID, step.what, err, r.cluster.Describe(g.ID))
 		}
 		r.slowestProbe = max(r.slowestProbe, p.Now().Sub(began))
 	}
@@ -141,7 +141,7 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, false)
 			return mustBe(err, len(kvs) == 1 && kvs[0].Key == first, "got %q", kvs)
 		}},
-		{"scans back from its end", func() error {
+		{"reverse scans from its end", func() error {
 			kvs, err := kv.Scan(context.Background(), first, end, 1, true)
 			if err == nil && len(kvs) == 1 {
 				last = kvs[0].Key
@@ -164,7 +164,7 @@ type wrongAnswer struct{ text string }
 
 func (w *wrongAnswer) Error() string { return w.text }
 
-// mustBe returns err if it is not nil, and otherwise a wrongAnswer unless right is true.
+// mustBe returns err if it is not nil, and otherwise a wrongResult unless right is true.
 func mustBe(err error, right bool, format string, args ...any) error {
 	if err != nil || right {
 		return err

@@ -15,9 +15,9 @@ import (
 )
 
 var (
-	checkSettles = phaseCheck("the cluster does not settle",
-		"After all faults every region has a leader and all its replicas, and these catch up.")
-	checkStarts = phaseCheck("the cluster does not start",
+	checkSettles = phaseCheck("cluster does not become quiescent",
+		"After all faults have healed, every region has a leader and all of its replicas, and the replicas catch up.")
+	checkStarts = phaseCheck("cluster does not start",
 		"A cluster bootstraps even if responses are lost.").countedAs(checkSettles)
 )
 
@@ -122,7 +122,7 @@ func (r *run) compare() {
 	}
 	r.countChecks(checkSettles, len(r.cluster.Regions()))
 	if why := r.cluster.WaitQuiescent(left); why != "" {
-		r.violate(checkSettles, "the cluster is not at rest %v"+harness.AfterHealing+": %s", limit, why)
+		r.violate(checkSettles, "the cluster is not quiescent %v"+harness.AfterHealing+": %s", limit, why)
 	}
 	r.watch.compareReplicas(r.cluster.Replicas())
 	r.watch.comparePDMembers(r.cluster)
@@ -142,6 +142,6 @@ func (r *run) compare() {
 	r.Await(func() bool { return r.watch.anyWaiting() || owe() }, answerMax)
 	r.watch.checkAnswered()
 	for _, n := range r.cluster.PDs() {
-		r.watch.inv.Queue(n, "requests that the placement driver never answers", uint64(r.w.PendingRequests(n)), 0)
+		r.watch.inv.Queue(n, "requests that PD never responds to", uint64(r.w.PendingRequests(n)), 0)
 	}
 }

@@ -39,7 +39,7 @@ func (r *run) verify(c *check, problem, format string, args ...any) {
 // describes when it should have been. A run that has already failed does not wait.
 func (r *run) settle(c *check, format string, args ...any) {
 	if limit := settleMax + r.snapshotsTake(); !r.violated() {
-		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not at rest %v %s", limit, fmt.Sprintf(format, args...))
+		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, fmt.Sprintf(format, args...))
 	}
 }
 
@@ -47,7 +47,7 @@ func (r *run) settle(c *check, format string, args ...any) {
 func (r *run) crash(n world.NodeID) (restart func()) {
 	_, err := r.cluster.Crash(n)
 	r.must(err, "power off node %d", n)
-	return func() { r.must(r.cluster.Restart(n), "node %d does not start again", n) }
+	return func() { r.must(r.cluster.Restart(n), "restart node %d", n) }
 }
 
 // powerCycle powers off a node and restarts it immediately.
@@ -123,7 +123,7 @@ func (r *run) retry(name string, limit time.Duration, f func(world.Proc) error) 
 	return err
 }
 
-// until repeats an operation until it succeeds, returns a wrongAnswer, or the time is past end.
+// until repeats an operation until it succeeds, returns a wrongResult, or the time is past end.
 func until(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(probePause) {
 		if err := do(); err == nil || errors.As(err, new(*wrongAnswer)) || p.Now() >= end {
@@ -140,7 +140,7 @@ func (r *run) startWrites(n int, limit time.Duration, regions ...nemesis.Region)
 		g, kv := regions[i], r.cluster.KV(p, kvclient.Leader)
 		for range n {
 			if err := until(p, end, func() error { return kv.Put(context.Background(), r.cluster.FirstKey(g), writtenNow(p)) }); err != nil {
-				problem = fmt.Sprintf("region %d takes no writes: %v (%s)", g.ID, err, r.cluster.Describe(g.ID))
+				problem = fmt.Sprintf("region %d does not accept writes: %v (%s)", g.ID, err, r.cluster.Describe(g.ID))
 				return
 			}
 		}

@@ -8,14 +8,14 @@ import (
 	"ordeal/harness"
 )
 
-var checkPDIdle = phaseCheck("PD does not come to rest",
-	"After all faults PD's view is right, and it stops scheduling.")
+var checkPDIdle = phaseCheck("PD does not become idle",
+	"After all faults have healed, PD's view is correct and PD stops scheduling.")
 
-var checkStoreRemoval = phaseCheck("the removal of a store does not end",
+var checkStoreRemoval = phaseCheck("store removal does not finish",
 	"A store stays offline until its peers have moved, and then becomes a tombstone.").countedAs(checkSettles)
 
-var checkSizes = phaseCheck("a region does not get its size",
-	"Large regions are split and small ones merged, until none is left.").countedAs(checkSettles)
+var checkSizes = phaseCheck("region size does not converge",
+	"Oversized regions are split and undersized regions are merged until none remains.").countedAs(checkSettles)
 
 // endsShown is the number of recent PD operators that a failure message lists.
 const endsShown = 4
@@ -63,7 +63,7 @@ func (r *run) awaitRemovedStores() bool {
 func (r *run) awaitSizes() bool {
 	pending := func() string {
 		if id, ok := r.cluster.SizeCheckPending(); ok {
-			return fmt.Sprintf("region %d is still to be measured, split or merged for its size", id)
+			return fmt.Sprintf("region %d still has a pending size check, split or merge", id)
 		}
 		return ""
 	}
@@ -86,13 +86,13 @@ func (r *run) awaitPDIdle() bool {
 		m := r.cluster.PD()
 		if why = r.cluster.PDViewDiff(); why == "" && m.Counters().OperatorsStarted != started {
 			started = m.Counters().OperatorsStarted
-			why = "it goes on scheduling"
+			why = "it keeps scheduling"
 			ends := m.History()
 			for _, e := range ends[max(0, len(ends)-endsShown):] {
-				why += fmt.Sprintf("; %v, begun at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
+				why += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
 					e.Outcome, e.At.Seconds())
 				if e.Why != "" {
-					why += " since " + e.Why
+					why += " because " + e.Why
 				}
 			}
 		}
@@ -102,19 +102,19 @@ func (r *run) awaitPDIdle() bool {
 		if labels := r.knobs.PD.Rules.LocationLabels; why == "" {
 			why = cluster.PoorlyIsolated(m, labels)
 			if uneven := cluster.Unbalanced(m, evenTolerance, labels); why == "" && uneven != "" {
-				why = "stores are uneven: " + uneven
+				why = "stores are unbalanced: " + uneven
 			}
 		}
 		calm += idleStep
 		looks := m.Counters().ScheduleTicks
 		if why == "" && calm >= idleFor && looks == looked {
-			why = "its schedulers do not run any more"
+			why = "its schedulers have stopped running"
 		}
 		if why != "" {
 			calm, looked = 0, looks
 		}
 		if r.w.Now() >= end {
-			r.violate(checkPDIdle, "PD is not at rest %v"+harness.AfterHealing+": %s", limit, why)
+			r.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
 			return false
 		}
 		r.Report()

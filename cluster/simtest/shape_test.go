@@ -28,7 +28,7 @@ func TestShapeIsDrawn(t *testing.T) {
 		given := Config{Seed: seed, Stores: 4}
 		given.drawShape()
 		require.Equal(t, 4, given.Stores)
-		require.Equal(t, 3, given.Replicas, "five have no room")
+		require.Equal(t, 3, given.Replicas, "five replicas do not fit on four stores")
 		given = Config{Seed: seed, Replicas: 7}
 		given.drawShape()
 		require.Equal(t, 7, given.Replicas)
@@ -110,7 +110,7 @@ func TestExplain(t *testing.T) {
 	text := explain(cfg)
 	require.Equal(t, text, explain(cfg))
 	require.True(t, strings.HasPrefix(text, "churn seed 7: 5 stores, 3 replicas, 4 regions, 8 clients, 10s under faults\n"), text)
-	require.Regexp(t, `\nfaults, one in [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one in [0-9.]+m?s\n`, text)
+	require.Regexp(t, `\nfaults, one every [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one every [0-9.]+m?s\n`, text)
 	alone := cfg
 	alone.Stores, alone.Replicas, alone.Nemesis = 1, 1, []string{"kill", "transfer-leader"}
 	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, there are 1")
@@ -121,7 +121,7 @@ func TestExplain(t *testing.T) {
 	require.NotEqual(t, text, explain(Config{Workload: "churn", Seed: 8, Nemesis: cfg.Nemesis, Duration: cfg.Duration,
 		Stores: 5, Replicas: 3, Regions: 4, Clients: 8}))
 	cfg.Nemesis = nil
-	require.Contains(t, explain(cfg), "no faults are drawn")
+	require.Contains(t, explain(cfg), "no random faults")
 	require.Error(t, Explain(Config{Workload: "nothing"}.Encode(), &bytes.Buffer{}))
 }
 

@@ -22,16 +22,16 @@ import (
 // of stores and PD, and check what must keep working during it.
 
 var (
-	checkShortage = phaseCheck("a region stops serving during a lasting shortage",
-		"While one store is cut off or slow, or PD is away, regions serve. While a disk is full, they serve reads and deletes.")
-	checkReserve = phaseCheck("a store with a full disk takes writes",
-		"A leader that has reached the reserve of its disk refuses all that adds data.").countedAs(checkShortage)
+	checkShortage = phaseCheck("region unavailable during a long shortage",
+		"Regions stay available while one store is partitioned or slow, or PD is unreachable. While a disk is full, they serve reads and deletes.")
+	checkReserve = phaseCheck("store with a full disk accepts writes",
+		"A leader whose disk has reached its reserve rejects all writes that add data.").countedAs(checkShortage)
 	checkFullGetsNone = phaseCheck("PD moves a replica to a store with a full disk",
-		"A store that reports a full disk gets no replicas.").countedAs(checkShortage)
-	checkNoMerges = phaseCheck("regions are merged without a bound for it",
-		"Without a bound for merges, regions stay as they were split.").countedAs(checkShortage)
-	checkAfterShortage = phaseCheck("a region takes no writes after a lasting shortage",
-		"Nothing that waited or was refused during a shortage is in the way after it.").countedAs(checkShortage)
+		"A store that reports a full disk receives no new replicas.").countedAs(checkShortage)
+	checkNoMerges = phaseCheck("regions merged although merging is disabled",
+		"Without a merge threshold, regions are never merged.").countedAs(checkShortage)
+	checkAfterShortage = phaseCheck("region rejects writes after a long shortage",
+		"Requests that were queued or rejected during a shortage do not block later ones.").countedAs(checkShortage)
 )
 
 // A shortage lasts shortageTicks, which is two minutes with the default tick. Clients use the
@@ -49,7 +49,7 @@ type shortage struct {
 }
 
 var shortages = []shortage{
-	{what: "is cut off", silent: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
+	{what: "is partitioned", silent: true, begin: func(r *run, g nemesis.Region) { r.isolate(g.Leader) }},
 	{what: "has a full disk", full: true, begin: func(r *run, g nemesis.Region) {
 		r.breakDisks(nemesis.DiskFault{Low: true}, g.Leader)
 	}},
@@ -59,7 +59,7 @@ var shortages = []shortage{
 		timeout := min(r.knobs.elections(1), c.CallTimeout, cmp.Or(c.OpTimeout, c.CallTimeout))
 		r.breakDisks(nemesis.DiskFault{Slow: timeout / 8}, g.Leader)
 	}},
-	{what: "gets a new neighbour with a full disk", begin: func(r *run, _ nemesis.Region) {
+	{what: "is joined by a new store with a full disk", begin: func(r *run, _ nemesis.Region) {
 		if n, err := r.cluster.Extend(); r.must(err, "add a store") {
 			r.breakDisks(nemesis.DiskFault{Low: true}, n)
 		}
@@ -108,7 +108,7 @@ func (r *run) lastingShortage(rng *rand.Rand) {
 	r.cluster.HealNetwork()
 	r.cluster.HealDisks()
 	r.untilViolated(func() {
-		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotsTake(), led...), "for %v %s, and then", lasts, about)
+		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotsTake(), led...), "after %v in which %s", lasts, about)
 	}, r.compare)
 }
 
@@ -116,11 +116,11 @@ func (r *run) lastingShortage(rng *rand.Rand) {
 // stores and regions arguments describe the cluster before the shortage.
 func (r *run) checkUnchanged(stores []world.NodeID, regions int, about string) {
 	if now := len(r.cluster.Regions()); now < regions && r.knobs.Store.RegionMergeBytes == 0 && r.knobs.PD.Rules.MergeBytes == 0 {
-		r.violate(checkNoMerges, "%d regions have become %d", regions, now)
+		r.violate(checkNoMerges, "the region count dropped from %d to %d", regions, now)
 	}
 	for _, p := range r.cluster.Peers(nil) {
 		if !slices.Contains(stores, p.Store) {
-			r.violate(checkFullGetsNone, "%s, and that has got a peer of region %d", about, p.Region.GetId())
+			r.violate(checkFullGetsNone, "%s, which received a peer of region %d", about, p.Region.GetId())
 			return
 		}
 	}
@@ -158,9 +158,9 @@ func (r *run) useDuring(s *shortage, regions []nemesis.Region, lasts time.Durati
 					break
 				}
 				if err := r.useRegion(p, writer, reader, s, key, end); err != nil {
-					wrong = checkShortage.found("in round %d region %d does not serve: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
+					wrong = checkShortage.found("in round %d, region %d is unavailable: %v (%s)", round, g.ID, err, r.cluster.Describe(g.ID))
 					if r.useRegion(p, connect(), connect(), s, key, p.Now().Add(r.knobs.elections(1))) == nil {
-						wrong = costTimeouts.check.found("region %d serves new clients, but not one that knew it before: %v", g.ID, err)
+						wrong = costTimeouts.check.found("region %d serves new clients, but not one that had cached it: %v", g.ID, err)
 					}
 				} else if s.full && round > 0 {
 					wrong = tryToGrow(p, writer, key, regions[0].Leader)
@@ -206,7 +206,7 @@ func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) fin
 		}},
 	} {
 		if write.do() == nil && slices.ContainsFunc(raw.Places(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
-			return checkReserve.found("it has taken a %s", write.what)
+			return checkReserve.found("it accepted a %s", write.what)
 		}
 	}
 	return finding{}

@@ -14,10 +14,10 @@ import (
 )
 
 var (
-	checkLeaderRemoval = phaseCheck("a leader can't be removed",
-		"A leader that is to be removed transfers leadership first.")
-	checkSingleVoter = phaseCheck("a region that had a single voter does not recover",
-		"A region that was left with one voter gets its replicas back.")
+	checkLeaderRemoval = phaseCheck("leader cannot be removed",
+		"A leader that is being removed transfers leadership first.")
+	checkSingleVoter = phaseCheck("single-voter region does not recover",
+		"A region that was reduced to one voter regains its replicas.")
 )
 
 // slowSync delays syncs enough for requests to arrive between an election and the first entry.
@@ -56,7 +56,7 @@ func (r *run) removeLeader(g nemesis.Region) bool {
 		return nil
 	})
 	if err != nil {
-		r.violate(checkLeaderRemoval, "store %d leads region %d and can't be removed from it for %v: %v",
+		r.violate(checkLeaderRemoval, "store %d, the leader of region %d, could not be removed within %v: %v",
 			g.Leader, g.ID, harness.RecoverMax, err)
 	}
 	return err == nil

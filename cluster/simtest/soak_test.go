@@ -32,5 +32,5 @@ func TestStoresComeAndGo(t *testing.T) {
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Greater(t, len(r.cluster.Decommissioning()), testutil.Size(2*cfg.Stores, cluster.StoresMax))
 	require.LessOrEqual(t, most, 2*cfg.Stores+4)
-	t.Logf("%d stores left, there were %d at most, %.1f s", len(r.cluster.Decommissioning()), most, s.WallS)
+	t.Logf("%d stores removed, at most %d at a time, %.1f s", len(r.cluster.Decommissioning()), most, s.WallS)
 }

@@ -25,10 +25,10 @@ func TestTestingPages(t *testing.T) {
 		named := regexp.MustCompile("`(Test[A-Za-z0-9]+)[`/]").FindAllStringSubmatch(string(text), -1)
 		require.NotEmpty(t, named, page)
 		for _, m := range named {
-			require.True(t, tests[m[1]], "%s: no test is called %s", page, m[1])
+			require.True(t, tests[m[1]], "%s: unknown test %s", page, m[1])
 		}
 		for _, m := range regexp.MustCompile("`([a-z0-9_/]+[.]txt)`").FindAllStringSubmatch(string(text), -1) {
-			require.True(t, strings.Contains(scripts, "/"+m[1]+"\n"), "%s: no script is called %s", page, m[1])
+			require.True(t, strings.Contains(scripts, "/"+m[1]+"\n"), "%s: unknown script %s", page, m[1])
 		}
 	}
 }

@@ -109,7 +109,7 @@ func (f *timeline) booted() {
 	//tidy:maporder each is ended in the same way
 	for _, i := range f.open {
 		f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), report.Forgotten,
-			"PD has another leader"
+			"PD leader changed"
 	}
 	clear(f.open)
 }

@@ -14,8 +14,8 @@ import (
 
 // This file holds the steps that apply only to transactional runs.
 
-var checkTimestampsAdvance = phaseCheck("PD's timestamps stand still",
-	"Timestamps follow the clock, so that locks expire.").countedAs(checkTimestamps)
+var checkTimestampsAdvance = phaseCheck("PD's timestamps stall",
+	"Timestamps track the clock, so that locks expire.").countedAs(checkTimestamps)
 
 const (
 	// lockMax exceeds the lock TTL of every client.
@@ -40,7 +40,7 @@ func (r *run) awaitLocks() {
 		}
 	})
 	if passed <= lockMax {
-		r.violate(checkTimestampsAdvance, "PD's timestamps have advanced by %v in %v", passed, timestampsMax)
+		r.violate(checkTimestampsAdvance, "PD's timestamps advanced by only %v in %v", passed, timestampsMax)
 	}
 }
 
@@ -98,6 +98,6 @@ func (r *run) measureGarbage() {
 		kept += live
 	}
 	if visible > 0 {
-		r.measured(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes for %d", kept, visible))
+		r.measured(costGarbage, float64(kept)/float64(r.cfg.Replicas*(visible+garbageSlack)), fmt.Sprintf("%d bytes stored for %d visible", kept, visible))
 	}
 }

@@ -160,7 +160,7 @@ func (v *observer) anyWaiting() bool {
 // finished.
 func (v *observer) checkAnswered() {
 	for _, s := range slices.Sorted(maps.Keys(v.waiting)) {
-		v.inv.Queue(s, "client calls that are never answered", v.waiting[s], 0)
+		v.inv.Queue(s, "client requests that never complete", v.waiting[s], 0)
 	}
 }
 

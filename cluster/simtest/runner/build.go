@@ -35,7 +35,7 @@ func SourceTree() (string, error) {
 // buildWithBugs builds the command with all planted bugs in the user's cache, and returns its
 // path. The source tree is not modified.
 func buildWithBugs(ctx context.Context, console *harness.Console) (string, error) {
-	const needs = "-bug compiles a worker, which needs Go and Ordeal's source tree: %w"
+	const needs = "-bug compiles a worker, which requires Go and Ordeal's source tree: %w"
 	root, err := SourceTree()
 	if err != nil {
 		return "", harness.Usagef(needs, err)

@@ -54,7 +54,7 @@ func (c *capture) String() string {
 	if c.skipped == 0 {
 		return string(c.head) + string(c.tail)
 	}
-	return fmt.Sprintf("%s\n... %d bytes left out ...\n%s", c.head, c.skipped, c.tail)
+	return fmt.Sprintf("%s\n... %d bytes omitted ...\n%s", c.head, c.skipped, c.tail)
 }
 
 // panicLine returns the line of stderr that gives the cause of a Go program's crash, or "".

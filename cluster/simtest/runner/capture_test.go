@@ -22,7 +22,7 @@ func TestCaptureKeepsBothEnds(t *testing.T) {
 	require.Less(t, len(s), captureHeadMax+captureTailMax+100)
 	require.True(t, strings.HasPrefix(s, "xxx"))
 	require.True(t, strings.HasSuffix(s, "the end"))
-	require.Contains(t, s, "bytes left out")
+	require.Contains(t, s, "bytes omitted")
 	c.reset()
 	require.Empty(t, c.String())
 }

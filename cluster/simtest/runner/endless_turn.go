@@ -19,7 +19,7 @@ func watchTurns() {
 	for stuck := (stuckTurn{}); ; time.Sleep(time.Second) {
 		if stuck.see(sim.Turns()) {
 			debug.SetTraceback("all")
-			panic(fmt.Sprintf("a node loops: its turn has not ended for %d s", turnSeconds))
+			panic(fmt.Sprintf("infinite loop in a node: its step has not finished for %d s", turnSeconds))
 		}
 	}
 }

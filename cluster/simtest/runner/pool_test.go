@@ -82,12 +82,12 @@ func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
 		reason, crash string
 	}{
 		{seedOK, checker.OK, "", ""},
-		{seedPanic, checker.FAIL, "the worker process died in the run: panic: the store broke", "(?s)printed before.*fakeRun"},
+		{seedPanic, checker.FAIL, "the worker process died during the run: panic: the store broke", "(?s)printed before.*fakeRun"},
 		{seedViolation, checker.FAIL, "a stale read of k1", ""},
-		{seedExit, checker.FAIL, "the worker process died in the run: exit status 7", "^$"},
-		{seedError, checker.UNKNOWN, "the run could not be performed: no space left", "^$"},
-		{seedNothing, checker.UNKNOWN, "the run could not be performed: the run ended without a summary", "^$"},
-		{seedKilled, checker.UNKNOWN, "the worker process died in the run: signal: killed", "^$"},
+		{seedExit, checker.FAIL, "the worker process died during the run: exit status 7", "^$"},
+		{seedError, checker.UNKNOWN, "execute run: no space left", "^$"},
+		{seedNothing, checker.UNKNOWN, "execute run: no summary returned", "^$"},
+		{seedKilled, checker.UNKNOWN, "the worker process died during the run: signal: killed", "^$"},
 		{seedOK + 50, checker.OK, "", ""},
 	} {
 		c := d.ConfigFor("register", want.seed)
@@ -160,5 +160,5 @@ func TestWorkersAreReplaced(t *testing.T) {
 func TestWorkerRejectsInvalidJob(t *testing.T) {
 	t.Parallel()
 	err := serve(strings.NewReader("run!\n"), &bytes.Buffer{}, fakeRun, func() {})
-	require.ErrorContains(t, err, "read a job")
+	require.ErrorContains(t, err, "read job")
 }

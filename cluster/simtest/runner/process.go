@@ -78,7 +78,7 @@ func (p *process) read(stdout io.Reader) {
 	for lines.Scan() {
 		var r report
 		if err := json.Unmarshal(lines.Bytes(), &r); err != nil {
-			r = report{ID: -1, Err: fmt.Sprintf("the worker wrote something that is no report: %.100q", lines.Bytes())}
+			r = report{ID: -1, Err: fmt.Sprintf("invalid report from the worker: %.100q", lines.Bytes())}
 		}
 		p.reports <- r // stop drains the reports that run has not received
 	}
@@ -89,7 +89,7 @@ func (p *process) run(ctx context.Context, c harness.Config, silence time.Durati
 	p.jobs++
 	p.stderr.reset()
 	if err := json.NewEncoder(p.stdin).Encode(job{p.jobs, c, c.Out, c.Trace, c.Replay, c.FailedOnly}); err != nil {
-		return nil, p.crash("before it took the job")
+		return nil, p.crash("before accepting the job")
 	}
 	stuck := time.NewTimer(silence)
 	defer stuck.Stop()
@@ -102,7 +102,7 @@ func (p *process) run(ctx context.Context, c harness.Config, silence time.Durati
 		case r, ok := <-p.reports:
 			switch {
 			case !ok:
-				return nil, p.crash("in the run")
+				return nil, p.crash("during the run")
 			case r.ID != p.jobs:
 				return nil, &crashError{checker.UNKNOWN, r.Err, p.stderr.String()}
 			case r.Progress != nil:
@@ -115,7 +115,7 @@ func (p *process) run(ctx context.Context, c harness.Config, silence time.Durati
 			case r.Usage:
 				return nil, harness.Usagef("%s", r.Err)
 			default:
-				return nil, &crashError{checker.UNKNOWN, "the run could not be performed: " + r.Err, p.stderr.String()}
+				return nil, &crashError{checker.UNKNOWN, "execute run: " + r.Err, p.stderr.String()}
 			}
 		}
 	}
@@ -128,7 +128,7 @@ func (p *process) crash(when string) error {
 	stderr := p.stderr.String()
 	why := panicLine(stderr)
 	if why == "" {
-		why = "it ended without an error"
+		why = "exit status 0"
 		if err != nil {
 			why = err.Error()
 		}
@@ -169,7 +169,7 @@ func (p *process) stop() {
 	p.stdin.Close()
 	kill := time.AfterFunc(stopTimeout, func() {
 		if err := p.cmd.Process.Kill(); err != nil && !errors.Is(err, os.ErrProcessDone) {
-			panic(fmt.Sprintf("worker %d can be neither stopped nor killed: %v", p.cmd.Process.Pid, err))
+			panic(fmt.Sprintf("kill worker %d: %v", p.cmd.Process.Pid, err))
 		}
 	})
 	defer kill.Stop()

@@ -77,13 +77,13 @@ func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 		for lines.Scan() {
 			var j job
 			if err := json.Unmarshal(lines.Bytes(), &j); err != nil {
-				broken <- fmt.Errorf("read a job: %w", err)
+				broken <- fmt.Errorf("read job: %w", err)
 				return
 			}
 			jobs <- j
 		}
 		if err := lines.Err(); err != nil {
-			broken <- fmt.Errorf("read a job: %w", err)
+			broken <- fmt.Errorf("read job: %w", err)
 			return
 		}
 		gone()
@@ -117,7 +117,7 @@ func work(j job, run executeFunc, enc *json.Encoder) report {
 	}
 	summary, err := run(c)
 	if err == nil && summary == nil {
-		err = errors.New("the run ended without a summary")
+		err = errors.New("no summary returned")
 	}
 	if err != nil {
 		return report{ID: j.ID, Err: err.Error(), Usage: harness.IsUsage(err)}

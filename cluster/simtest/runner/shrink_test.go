@@ -146,7 +146,7 @@ func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if !cfg.Unhealed {
 			healed++
-			require.Empty(t, s, "only the end is tried")
+			require.Empty(t, s, "healing is tried only without faults")
 		}
 		if has(s, "kill store(2)") {
 			return "linearizability"
@@ -185,8 +185,8 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 	got, err := s.shrink(t.Context(), failing())
 	require.NoError(t, err)
 	require.Equal(t, 8, got.Clients)
-	require.Empty(t, got.Schedule, "it needs no fault")
-	require.Empty(t, got.Nemesis, "or faults would be drawn")
+	require.Empty(t, got.Schedule, "the failure needs no fault")
+	require.Empty(t, got.Nemesis, "otherwise random faults would be generated")
 }
 
 // TestShrinkWhatDoesNotRecover checks that all failures to recover count as one kind, whichever
@@ -202,7 +202,7 @@ func TestShrinkWhatDoesNotRecover(t *testing.T) {
 		case cfg.Clients == 1:
 			return harness.FailureKind("healing: region 7 stays in its joint configuration")
 		case cfg.Clients%2 == 0:
-			return harness.FailureKind("the cluster is not at rest 2m0s after everything was healed: r7 has no leader")
+			return harness.FailureKind("the cluster is not quiescent 2m0s after everything was healed: r7 has no leader")
 		default:
 			return "linearizability"
 		}
@@ -239,7 +239,7 @@ func TestShrinkEndsInTime(t *testing.T) {
 		return ""
 	})
 	got, err := s.shrink(ctx, failing())
-	require.NoError(t, err, "what has been found so far will do")
+	require.NoError(t, err, "cancellation returns the best result so far")
 	require.Equal(t, schedule, got.Schedule)
 }
 
