@@ -1,0 +1,20 @@
+package invariants_test
+
+import (
+	"fmt"
+
+	"ordeal/cluster/invariants"
+	"ordeal/internal/event"
+)
+
+// This example publishes two elections in the same term, which violates election safety.
+func Example() {
+	stores := &event.Bus{}
+	observer := invariants.New(nil, stores)
+
+	stores.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+	stores.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 5})
+
+	fmt.Println(observer.Result().Verdict, observer.Violations()[0].Check)
+	// Output: FAIL two leaders in one term
+}

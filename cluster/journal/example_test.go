@@ -1,0 +1,22 @@
+package journal_test
+
+import (
+	"fmt"
+
+	"ordeal/cluster/journal"
+	"ordeal/internal/event"
+	"ordeal/pd"
+	"ordeal/world"
+	"ordeal/world/nodelog"
+)
+
+// This example turns an election event into a log line.
+func Example() {
+	now := func() world.Time { return 0 }
+	j := journal.New(now, func(l nodelog.Line) { fmt.Println(l.Node, l.Message()) })
+	stores := &event.Bus{}
+	j.Listen(stores, &pd.Events{}, func(world.NodeID) string { return "pd" })
+
+	stores.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 5})
+	// Output: s2 elected term=5
+}

@@ -1,0 +1,20 @@
+package ordealkv_test
+
+import (
+	"fmt"
+
+	"ordeal/cluster/ordealkv"
+	"ordeal/harness/process"
+)
+
+// This example lists the PD members that the adapter starts in addition to five stores.
+func Example() {
+	adapter := ordealkv.New()
+	for _, helper := range adapter.(process.Helpers).Helpers(5) {
+		fmt.Println(helper.Name)
+	}
+	// Output:
+	// pd1
+	// pd2
+	// pd3
+}
