@@ -117,7 +117,7 @@ func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange
 		return fmt.Errorf("region %d not found", id)
 	}
 	cl := a.client(p)
-	var asked []*pdpb.ChangePeer
+	var requests []*pdpb.ChangePeer
 	for _, c := range changes {
 		m := region.FindPeer(r, uint64(c.Store))
 		if m == nil {
@@ -127,12 +127,12 @@ func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange
 			}
 			m = &metapb.Peer{Id: peerID, StoreId: uint64(c.Store)}
 		}
-		asked = append(asked, &pdpb.ChangePeer{Peer: m, ChangeType: changeTypes[c.Kind]})
+		requests = append(requests, &pdpb.ChangePeer{Peer: m, ChangeType: changeTypes[c.Kind]})
 	}
 	if explicitLeave {
 		a.kept[id] = true
 	}
-	return a.hear(cl.ChangePeers(r, asked, explicitLeave))
+	return a.hear(cl.ChangePeers(r, requests, explicitLeave))
 }
 
 // changeTypes maps each kind of peer change to its wire type.

@@ -10,11 +10,11 @@ import (
 // messages.
 func KindOf(payload []byte) uint64 {
 	// covers StorePacket.raft and StorePacket.pd; other fields with these numbers only add kinds
-	const said = 2
-	var fields [1 + said]uint64
+	const nestedMax = 2
+	var fields [1 + nestedMax]uint64
 	eachField(payload, func(n protowire.Number, content []byte) {
 		fields[0] |= 1 << (n % 64)
-		if n <= said {
+		if n <= nestedMax {
 			eachField(content, func(m protowire.Number, _ []byte) { fields[n] |= 1 << (m % 64) })
 		}
 	})

@@ -31,8 +31,8 @@ func TestRealChurn(t *testing.T) {
 	schedule, err := nemesis.ParseSchedule("+0.200s merge region(0) right\n+0.400s split region(1)\n+0.600s for 0.400s kill leader(1)\n" +
 		"+0.800s conf-change replace region(2) 0->0\n+1.000s merge region(2) left\n+1.200s transfer-leader region(0) to(0)\n")
 	require.NoError(t, err)
-	hurt := make(chan []nemesis.Record, 1)
-	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) { hurt <- nemesis.Run(p, c, schedule, lasts, nil) })
+	nemesisDone := make(chan []nemesis.Record, 1)
+	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) { nemesisDone <- nemesis.Run(p, c, schedule, lasts, nil) })
 	churn, err := workloads.ByName("churn")
 	require.NoError(t, err)
 	recs := make([]*checker.Recorder, clients)
@@ -45,7 +45,7 @@ func TestRealChurn(t *testing.T) {
 		})
 	}
 	c.World.Wait()
-	for _, r := range <-hurt {
+	for _, r := range <-nemesisDone {
 		t.Log(r)
 	}
 	require.Empty(t, c.WaitQuiescent(settleMax))

@@ -89,24 +89,24 @@ func diagnose(v *View, seen findings) (found []string) {
 			missing = append(missing, r.ID)
 		}
 	}
-	say := func(regions []uint64, what string) {
+	add := func(regions []uint64, problem string) {
 		if len(regions) > 0 {
-			found = append(found, fmt.Sprintf("%s: %s", countRegions(regions), what))
+			found = append(found, fmt.Sprintf("%s: %s", countRegions(regions), problem))
 		}
 	}
-	say(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores.")
+	add(lost, "unavailable because at least half of the replicas are on stores that are down. Start those stores.")
 	if len(stuck) > 0 {
-		say(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
+		add(stuck, fmt.Sprintf("unreadable although a majority of the replicas are on stores that are up. Check the stores' logs and "+
 			"the network between them. First error: %v", seen.unread[stuck[0]]))
 	}
-	say(unknown, "not checked because too many other regions are unreadable.")
+	add(unknown, "not checked because too many other regions are unreadable.")
 	if len(v.Regions) == 0 {
 		found = append(found, "PD has no regions. Start a store, or check its log.")
 	}
 	found = append(found, seen.down...)
-	say(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
-	say(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.", v.Replicas))
-	say(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
+	add(few, "available, with a replica on a store that is down. If the store stays down, the replica is replaced.")
+	add(missing, fmt.Sprintf("fewer than %d replicas. Check that a store without a replica is available to host one.", v.Replicas))
+	add(lags, "available, with a replica that lags far behind. If this persists, its store is too slow "+
 		"or unreachable from the leader.")
 	for _, s := range v.Stores {
 		if !s.Alive && !slices.Contains(seen.silent, s.ID) {

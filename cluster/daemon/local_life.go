@@ -78,8 +78,8 @@ func (c *LocalCluster) Restart(ctx context.Context, o LocalOptions, name string)
 
 // ready waits until the node reports that it is ready.
 func (p *process) ready(ctx context.Context) error {
-	for asker := NewAsker(nil); ; {
-		err := asker.Ready(ctx, p.at.Clients)
+	for status := NewAsker(nil); ; {
+		err := status.Ready(ctx, p.at.Clients)
 		if err == nil {
 			return nil
 		}

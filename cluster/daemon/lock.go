@@ -14,8 +14,8 @@ import (
 const lockStep = 20 * time.Millisecond
 
 // Lock creates dir if necessary and locks it exclusively until the returned file is closed or the
-// process exits. If another process holds the lock, Lock waits up to patience.
-func Lock(dir string, patience time.Duration) (*os.File, error) {
+// process exits. If another process holds the lock, Lock waits up to timeout.
+func Lock(dir string, timeout time.Duration) (*os.File, error) {
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return nil, fmt.Errorf("create data directory: %w", err)
 	}
@@ -23,7 +23,7 @@ func Lock(dir string, patience time.Duration) (*os.File, error) {
 	if err != nil {
 		return nil, fmt.Errorf("lock data directory: %w", err)
 	}
-	for end := time.Now().Add(patience); ; time.Sleep(lockStep) {
+	for end := time.Now().Add(timeout); ; time.Sleep(lockStep) {
 		err := syscall.Flock(int(f.Fd()), syscall.LOCK_EX|syscall.LOCK_NB)
 		if err == nil {
 			break

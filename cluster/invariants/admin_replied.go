@@ -13,9 +13,9 @@ func watchAdminReplies(v *Observer) {
 		v.countCheck(checkAnswered)
 		id, at := e.Region.GetId(), epochOf(e.Region)
 		if r := v.regions[id]; r != nil {
-			_, ranged := r.ranges.find(at.Version)
-			_, manned := r.members.find(at.ConfVer)
-			if ranged && manned || len(r.ranges.at) == 0 || at.Version < r.ranges.at[0] || at.ConfVer < r.members.at[0] {
+			_, rangeKnown := r.ranges.find(at.Version)
+			_, membersKnown := r.members.find(at.ConfVer)
+			if rangeKnown && membersKnown || len(r.ranges.at) == 0 || at.Version < r.ranges.at[0] || at.ConfVer < r.members.at[0] {
 				return // applied, or older than the recorded history
 			}
 		}

@@ -12,13 +12,13 @@ func watchAppendOnly(v *Observer) {
 	leaders := map[peerKey]leading{}
 	v.Elected.On(func(e event.Elected) { leaders[peerKey{e.Store, e.Region}] = leading{term: e.Term} })
 	v.Appended.On(func(e event.Appended) {
-		who := peerKey{e.Store, e.Region}
-		l, leads := leaders[who]
+		key := peerKey{e.Store, e.Region}
+		l, leads := leaders[key]
 		if !leads {
 			return
 		}
 		if e.Term != l.term {
-			delete(leaders, who)
+			delete(leaders, key)
 			return
 		}
 		v.countCheck(checkAppendOnly)
@@ -27,11 +27,11 @@ func watchAppendOnly(v *Observer) {
 				earlier("store %d was leader of region %d in term %d, and its log ended at index %d", e.Store, e.Region, e.Term, l.last),
 				v.eventNow("it appended the next entry of that term at index %d", e.Index))
 		}
-		leaders[who] = leading{e.Term, e.Index}
+		leaders[key] = leading{e.Term, e.Index}
 	})
 	v.HardState.On(func(e event.HardState) {
-		if who := (peerKey{e.Store, e.Region}); leaders[who].term != e.Term {
-			delete(leaders, who)
+		if key := (peerKey{e.Store, e.Region}); leaders[key].term != e.Term {
+			delete(leaders, key)
 		}
 	})
 	v.Started.On(func(e event.Started) { delete(leaders, peerKey{e.Store, e.Region.GetId()}) })

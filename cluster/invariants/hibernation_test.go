@@ -38,7 +38,7 @@ func TestHibernation(t *testing.T) {
 // has since been lost or replaced, but not if a peer with the same ID exists and is empty.
 func TestSleepWithALostPeer(t *testing.T) {
 	t.Parallel()
-	for again, fooled := range map[uint64]bool{0: false, 12: true, 13: false} {
+	for again, violates := range map[uint64]bool{0: false, 12: true, 13: false} {
 		v := New(nil, &event.Bus{})
 		for _, store := range []world.NodeID{1, 2} {
 			v.PeerCreated.Tell(event.PeerCreated{Store: store, Region: 7, Peer: uint64(10 + store)})
@@ -49,6 +49,6 @@ func TestSleepWithALostPeer(t *testing.T) {
 			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: again}) // the new peer is empty
 		}
 		v.Hibernated.Tell(event.Hibernated{Store: 1, Region: regionOf(7, peerOn(1, 11), peerOn(2, 12)), Leads: true, Applied: 10})
-		require.Equal(t, fooled, len(v.Violations()) > 0, again)
+		require.Equal(t, violates, len(v.Violations()) > 0, again)
 	}
 }

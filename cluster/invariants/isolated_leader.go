@@ -25,17 +25,17 @@ func watchIsolatedLeaders(v *Observer) {
 			if p.QuorumSilence == 0 {
 				continue
 			}
-			who := leadership{p.Store, p.Region.GetId(), p.Region.GetRegionEpoch().GetConfVer(), p.Term}
-			was, known := all[who]
+			key := leadership{p.Store, p.Region.GetId(), p.Region.GetRegionEpoch().GetConfVer(), p.Term}
+			was, known := all[key]
 			if !known || p.QuorumSilence < was.last {
 				was.first = p.QuorumSilence
 			}
-			next[who] = silence{was.first, p.QuorumSilence}
+			next[key] = silence{was.first, p.QuorumSilence}
 			v.countCheck(checkIsolatedLeader)
 			if ticks := p.QuorumSilence - was.first; ticks > v.Limits.Isolated {
 				v.fail(checkIsolatedLeader,
 					earlier("store %d, leader of region %d in term %d, last had contact with a majority %d ticks ago",
-						p.Store, who.region, p.Term, ticks),
+						p.Store, key.region, p.Term, ticks),
 					v.eventNow("it is still leader; the limit is %d ticks", v.Limits.Isolated))
 			}
 		}

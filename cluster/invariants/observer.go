@@ -145,11 +145,11 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 	found := checker.Violation{At: v.clock(), Count: 1}
 	found.Of(c.Property)
 	found.SetEvents(events...)
-	said := xslices.Map(found.Events, func(e checker.Event) string { return e.What })
+	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.What })
 	if found.At != 0 {
 		about = "at " + checker.Clock(found.At) + ": "
 	}
-	found.Message = about + strings.Join(said, "; ")
+	found.Message = about + strings.Join(texts, "; ")
 	to.violations = append(to.violations, found)
 }
 

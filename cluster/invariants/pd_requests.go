@@ -24,16 +24,16 @@ func watchPDRequests(v *Observer) {
 	all := map[world.NodeID][]questions{} // one range per incarnation
 	v.PDRequestSent.On(func(e event.PDRequestSent) {
 		v.countCheck(checkAsked)
-		lives := all[e.Store]
-		if n := len(lives); n > 0 && lives[n-1].last+1 == e.ID {
-			lives[n-1].last = e.ID
+		ranges := all[e.Store]
+		if n := len(ranges); n > 0 && ranges[n-1].last+1 == e.ID {
+			ranges[n-1].last = e.ID
 			return
 		}
-		if slices.ContainsFunc(lives, func(q questions) bool { return q.first <= e.ID && e.ID <= q.last }) {
+		if slices.ContainsFunc(ranges, func(q questions) bool { return q.first <= e.ID && e.ID <= q.last }) {
 			v.fail(checkAsked,
 				earlier("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
 				v.eventNow("it used the same ID for a new request, so it would accept a late response to the old one"))
 		}
-		all[e.Store] = append(lives[max(0, len(lives)+1-livesMax):], questions{e.ID, e.ID})
+		all[e.Store] = append(ranges[max(0, len(ranges)+1-livesMax):], questions{e.ID, e.ID})
 	})
 }

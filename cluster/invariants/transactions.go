@@ -25,19 +25,19 @@ const endsMax = 1 << 12
 
 // endOf reports whether a command ended a transaction or found it ended, and returns its start and
 // commit timestamps. The commit timestamp is 0 for a rollback.
-func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
+func endOf(call, response proto.Message) (start, commit uint64, ended bool) {
 	switch r := call.(type) {
 	case *kvrpcpb.CommitRequest:
 		// A delayed request changes nothing, and its response has the timestamp of the actual
 		// commit.
-		done := answer.(*kvrpcpb.CommitResponse)
+		done := response.(*kvrpcpb.CommitResponse)
 		return r.GetStartVersion(), cmp.Or(done.GetCommitVersion(), r.GetCommitVersion()), done.GetError() == nil
 	case *kvrpcpb.BatchRollbackRequest:
-		return r.GetStartVersion(), 0, answer.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
+		return r.GetStartVersion(), 0, response.(*kvrpcpb.BatchRollbackResponse).GetError() == nil
 	case *kvrpcpb.ResolveLockRequest:
 		return r.GetStartVersion(), r.GetCommitVersion(), true
 	case *kvrpcpb.CheckTxnStatusRequest:
-		is := answer.(*kvrpcpb.CheckTxnStatusResponse)
+		is := response.(*kvrpcpb.CheckTxnStatusResponse)
 		open := is.GetError() != nil || is.GetLockTtl() > 0 || is.GetAction() == kvrpcpb.Action_LockNotExistDoNothing ||
 			is.GetAction() == kvrpcpb.Action_TTLExpirePessimisticRollback
 		return r.GetLockTs(), is.GetCommitVersion(), !open
@@ -47,20 +47,20 @@ func endOf(call, answer proto.Message) (start, commit uint64, ended bool) {
 
 // passes returns the timestamp of a read that was allowed to bypass the lock of a live transaction,
 // or 0.
-func passes(call, answer proto.Message) uint64 {
-	asked, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
-	is, _ := answer.(*kvrpcpb.CheckTxnStatusResponse)
-	if is.GetAction() != kvrpcpb.Action_MinCommitTSPushed || asked.GetCallerStartTs() == math.MaxUint64 {
+func passes(call, response proto.Message) uint64 {
+	req, _ := call.(*kvrpcpb.CheckTxnStatusRequest)
+	is, _ := response.(*kvrpcpb.CheckTxnStatusResponse)
+	if is.GetAction() != kvrpcpb.Action_MinCommitTSPushed || req.GetCallerStartTs() == math.MaxUint64 {
 		return 0 // a read of the latest version accepts any commit timestamp
 	}
-	return asked.GetCallerStartTs()
+	return req.GetCallerStartTs()
 }
 
 // primaryPrewritten returns the start timestamp of the transaction whose primary key the command
 // prewrote, or 0 for other commands.
-func primaryPrewritten(call, answer proto.Message) uint64 {
+func primaryPrewritten(call, response proto.Message) uint64 {
 	r, _ := call.(*kvrpcpb.PrewriteRequest)
-	done, _ := answer.(*kvrpcpb.PrewriteResponse)
+	done, _ := response.(*kvrpcpb.PrewriteResponse)
 	primary := func(m *kvrpcpb.Mutation) bool { return bytes.Equal(m.GetKey(), r.GetPrimaryLock()) }
 	if len(done.GetErrors()) > 0 || !slices.ContainsFunc(r.GetMutations(), primary) {
 		return 0
@@ -78,7 +78,7 @@ func watchTransactions(v *Observer) {
 	var ends boundedMap[end]
 	var passed boundedMap[uint64] // the latest read that bypassed each transaction's lock
 	var safePoint uint64          // the maximum over all regions, since the primary's may be ahead
-	says := func(e end) string {
+	describe := func(e end) string {
 		what := fmt.Sprintf("committed it at timestamp %d", e.commit)
 		if e.commit == 0 {
 			what = "rolled it back"
@@ -116,7 +116,7 @@ func watchTransactions(v *Observer) {
 		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Call), "*kvrpcpb."), 0}
 		if first, at := ends.put(start, now, endsMax, v.clock()); first.commit != commit {
 			v.fail(checkOneEnd,
-				eventAt(at, "transaction %d: %s", start, says(first)), v.eventNow("%s", says(now)))
+				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))
 		}
 	})
 }

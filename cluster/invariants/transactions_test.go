@@ -23,9 +23,9 @@ func TestTransactions(t *testing.T) {
 			v.TxnApplied.Tell(event.TxnApplied{Region: 2, Index: 8, Call: commit(10), Answer: &kvrpcpb.CommitResponse{}})
 		}},
 		{"commit precedes a read that bypassed the lock", checkPassedLock, func(v *Observer) {
-			told := &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}
-			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8}, Answer: told})
-			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 7}, Answer: told})
+			pushed := &kvrpcpb.CheckTxnStatusResponse{LockTtl: 20, Action: kvrpcpb.Action_MinCommitTSPushed}
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 6, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 8}, Answer: pushed})
+			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 7, Call: &kvrpcpb.CheckTxnStatusRequest{LockTs: 5, CallerStartTs: 7}, Answer: pushed})
 			v.TxnApplied.Tell(event.TxnApplied{Region: 1, Index: 8, Call: commit(8), Answer: &kvrpcpb.CommitResponse{}})
 		}},
 		{"commit follows a read that bypassed the lock", nil, func(v *Observer) {

@@ -120,19 +120,19 @@ func configFor(nodes map[world.NodeID]string) cluster.Config {
 }
 
 // Reach implements process.Native.
-func (a *adapter) Reach(nodes []*process.Node, room *harness.Testbed) {
+func (a *adapter) Reach(nodes []*process.Node, testbed *harness.Testbed) {
 	a.mu.Lock()
 	defer a.mu.Unlock()
 	if a.remote != nil {
 		_ = a.remote.Close() // left over from the previous run
 	}
 	listen, by := map[world.NodeID]string{}, map[world.NodeID]*process.Node{}
-	a.pdMembers, a.txn = nil, room.Workload.Transactions
+	a.pdMembers, a.txn = nil, testbed.Workload.Transactions
 	a.settled.Store(false)
 	for _, n := range nodes {
 		id := idOf(n)
 		listen[id], by[id] = n.Addr(port), n
-		room.Reach(id, n.Addr(port))
+		testbed.Reach(id, n.Addr(port))
 		if n.Role != nemesis.RoleStore {
 			a.pdMembers = append(a.pdMembers, n)
 		}

@@ -58,10 +58,10 @@ func misdirections(r nemesis.Region) (all []misdirected) {
 	}
 	refuse("with an old epoch", allKinds(contextOf(r, 0, -1))...)
 	refuse("with a future epoch", allKinds(contextOf(r, 0, farFuture))...)
-	stranger := contextOf(r, 0, 0)
-	stranger.Peer.Id += farFuture
-	refuse("for a peer that the store does not have", naming(stranger, inside, inside)...)
-	return append(all, misdirectedOrders(r, stranger.GetPeer())...)
+	nonMember := contextOf(r, 0, 0)
+	nonMember.Peer.Id += farFuture
+	refuse("for a peer that the store does not have", naming(nonMember, inside, inside)...)
+	return append(all, misdirectedOrders(r, nonMember.GetPeer())...)
 }
 
 // successor returns the smallest key after key.
@@ -92,9 +92,9 @@ func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	}
 }
 
-// misdirectedOrders returns admin requests that r's leader must reject. The stranger must not be a
+// misdirectedOrders returns admin requests that r's leader must reject. The nonMember must not be a
 // peer of r.
-func misdirectedOrders(r nemesis.Region, stranger *metapb.Peer) (all []misdirected) {
+func misdirectedOrders(r nemesis.Region, nonMember *metapb.Peer) (all []misdirected) {
 	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
 	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
 		a.Context = ctx
@@ -110,7 +110,7 @@ func misdirectedOrders(r nemesis.Region, stranger *metapb.Peer) (all []misdirect
 	if len(r.End) > 0 {
 		order(now, "to split the region at its end key", split(r.End))
 	}
-	transfer := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: stranger}}
+	transfer := &ordealpb.AdminRequest_TransferLeader{TransferLeader: &ordealpb.TransferLeaderRequest{Peer: nonMember}}
 	order(now, "to transfer leadership to a nonexistent peer", &ordealpb.AdminRequest{Body: transfer})
 	if i := slices.IndexFunc(r.Peers, func(p nemesis.Peer) bool { return p.Store != r.Leader }); i >= 0 {
 		peer := &metapb.Peer{Id: r.Peers[i].ID, StoreId: uint64(r.Peers[i].Store)}

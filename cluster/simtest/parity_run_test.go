@@ -163,8 +163,8 @@ func (r *parityRun) judge() {
 	for _, c := range r.clients {
 		recs = append(recs, c.rec)
 	}
-	judged := checker.Check(checker.Merge(recs...), checker.Options{})
-	require.Equal(r.t, checker.OK, judged.Verdict, "%v", judged.Reasons)
+	result := checker.Check(checker.Merge(recs...), checker.Options{})
+	require.Equal(r.t, checker.OK, result.Verdict, "%v", result.Reasons)
 }
 
 // atRest reports whether all members of each region have the same applied index.

@@ -267,7 +267,7 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 			return fmt.Sprintf("it transfers leadership to peer %s, which is not healthy", region.FormatPeer(at))
 		}
 	}
-	voters, well := added, added
+	voters, healthyVoters := added, added
 	for _, m := range r.Region.GetPeers() {
 		fine := healthy(s, r, m)
 		if forBalance(o) && !fine && !gone[m.GetId()] {
@@ -276,12 +276,12 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 		if region.Votes(m) && !gone[m.GetId()] {
 			voters++
 			if fine {
-				well++
+				healthyVoters++
 			}
 		}
 	}
-	if len(gone) > 0 && well < voters/2+1 {
-		return fmt.Sprintf("only %d of %d voters would be healthy", well, voters)
+	if len(gone) > 0 && healthyVoters < voters/2+1 {
+		return fmt.Sprintf("only %d of %d voters would be healthy", healthyVoters, voters)
 	}
 	return ""
 }
@@ -289,7 +289,7 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 // leadsEvictedStore returns a description if an operator transfers leadership to a store whose
 // leaders are being evicted, or "". Operators that move a peer are exempt: if the leader's own peer
 // moves, there may be no other candidate.
-func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
+func leadsEvictedStore(o *schedule.Operator, evicted []uint64) string {
 	moves := slices.ContainsFunc(o.Steps,
 		func(s schedule.Step) bool { _, removes := s.(schedule.RemovePeer); return removes })
 	if moves || o.Kind != schedule.KindBalanceLeader && o.Kind != schedule.KindHotRegion &&
@@ -297,7 +297,7 @@ func leadsEvictedStore(o *schedule.Operator, relieved []uint64) string {
 		return ""
 	}
 	for _, step := range o.Steps {
-		if t, leads := step.(schedule.TransferLeader); leads && slices.Contains(relieved, t.To) {
+		if t, leads := step.(schedule.TransferLeader); leads && slices.Contains(evicted, t.To) {
 			return fmt.Sprintf("leaders are being evicted from store %d", t.To)
 		}
 	}

@@ -81,8 +81,8 @@ func (r *run) awaitPDIdle() bool {
 	r.countChecks(checkPDIdle, 1)
 	limit := idleMax + r.snapshotsTake()
 	end := r.w.Now().Add(limit)
-	calm, started, looked := time.Duration(0), uint64(0), r.cluster.PD().Counters().ScheduleTicks
-	for why := ""; calm < idleFor; {
+	idle, started, lastTicks := time.Duration(0), uint64(0), r.cluster.PD().Counters().ScheduleTicks
+	for why := ""; idle < idleFor; {
 		m := r.cluster.PD()
 		if why = r.cluster.PDViewDiff(); why == "" && m.Counters().OperatorsStarted != started {
 			started = m.Counters().OperatorsStarted
@@ -105,13 +105,13 @@ func (r *run) awaitPDIdle() bool {
 				why = "stores are unbalanced: " + uneven
 			}
 		}
-		calm += idleStep
-		looks := m.Counters().ScheduleTicks
-		if why == "" && calm >= idleFor && looks == looked {
+		idle += idleStep
+		ticks := m.Counters().ScheduleTicks
+		if why == "" && idle >= idleFor && ticks == lastTicks {
 			why = "its schedulers have stopped running"
 		}
 		if why != "" {
-			calm, looked = 0, looks
+			idle, lastTicks = 0, ticks
 		}
 		if r.w.Now() >= end {
 			r.violate(checkPDIdle, "PD is not idle %v"+harness.AfterHealing+": %s", limit, why)
