@@ -146,7 +146,7 @@ func TestClustersDoNotMix(t *testing.T) {
 		t.Helper()
 		select {
 		case err := <-by.refused:
-			require.ErrorContains(t, err, "correct that address in the settings, or start this node with the data of that cluster")
+			require.ErrorContains(t, err, "correct the address in the configuration, or start this node with the data of that cluster")
 		case <-time.After(mixMax):
 			require.Fail(t, "connection not refused: "+how)
 		}

@@ -68,7 +68,7 @@ func TestFlagsThatAreWrong(t *testing.T) {
 	for _, c := range []struct {
 		args, want string
 	}{
-		{"-workload=foo", `-workload=foo: unknown workload "foo", want one of`},
+		{"-workload=foo", `-workload=foo: unknown workload "foo" (valid: `},
 		{"-workload=", `unknown workload ""`},
 		{"-workload=register,all", `unknown workload "all"`},
 		{"-nemesis=partition,foo", `unknown nemesis "foo": want all, none, or a list of partition,kill,`},
@@ -90,7 +90,7 @@ func TestFlagsThatAreWrong(t *testing.T) {
 		{"-clients=0", "-clients=0: want"},
 		{"-joining-stores=3", "-joining-stores=3: want an integer from 0 to 2"},
 		{"-bug=foo", `-bug=foo: unknown bug "foo": -bug=list prints`},
-		{"-checker=knossos", `-checker=knossos: unknown checker "knossos": want one of auto, porcupine, frontier, fast`},
+		{"-checker=knossos", `-checker=knossos: unknown checker "knossos" (valid: auto, porcupine, frontier, fast)`},
 		{"-out= -keep=1", "-keep does not apply with an empty -out"},
 		{"-readers=9", "-readers=9: want -1 to 8"},
 		{"-junit=flags_test.go/junit.xml", "not a directory"},
