@@ -3,10 +3,12 @@ package invariants
 import "ordeal/world"
 
 // LongLog is the factor by which a log may exceed its configured length. A follower that needs a
-// snapshot can hold back four times the configured length. CompactMax is the number of election
-// timeouts that a leader may take to compact a longer log. For example, it cannot compact during a
-// leader transfer.
-const LongLog, CompactMax = 8, 6
+// snapshot can hold back four times the configured length.
+const LongLog = 8
+
+// CompactMax is the number of election timeouts that a leader may take to compact a longer log. For
+// example, it cannot compact during a leader transfer.
+const CompactMax = 6
 
 // A log that keeps growing beyond these limits without being compacted is considered unbounded.
 
