@@ -27,6 +27,13 @@ func phaseCheck(title, text string) *check {
 	return c
 }
 
+// These checks verify that a healed cluster recovers. One liveness bug may violate any of them.
+func init() {
+	for _, c := range []*check{checkServes, checkSettles, checkSizes, checkStoreRemoval, checkPDMembers, checkPDServes, checkPDIdle} {
+		c.Follows = true
+	}
+}
+
 // countedAs declares that c is evaluated whenever other is, and returns c.
 func (c *check) countedAs(other *check) *check {
 	c.counter = other

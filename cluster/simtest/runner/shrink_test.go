@@ -194,15 +194,15 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 func TestShrinkWhatDoesNotRecover(t *testing.T) {
 	t.Parallel()
 	from := failing()
-	from.Kind = harness.FailureKind("30.004s after everything was healed: region 7 does not take writes: put \"k\": outcome unknown after 2 attempts")
+	from.Kind = harness.KindNoRecovery
 	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
 		switch {
 		case !has(s, "kill all"):
 			return ""
 		case cfg.Clients == 1:
-			return harness.FailureKind("healing: region 7 stays in its joint configuration")
+			return harness.KindNoRecovery
 		case cfg.Clients%2 == 0:
-			return harness.FailureKind("the cluster is not quiescent 2m0s after everything was healed: r7 has no leader")
+			return harness.KindNoRecovery
 		default:
 			return "linearizability"
 		}
