@@ -36,7 +36,7 @@ type keyHistory struct {
 // loader builds the steps of one key at a time, reusing its buffers.
 type loader struct {
 	h     Operations
-	room  OpBuffer
+	buf   OpBuffer
 	in    interner
 	steps []step
 }
@@ -52,7 +52,7 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 		for ; len(scans) > 0 && scans[0] < i; scans = scans[1:] {
 			l.scan(k.key, scans[0])
 		}
-		if st, ok := pointStep(l.h.At(int(i), &l.room), i, intern); ok {
+		if st, ok := pointStep(l.h.At(int(i), &l.buf), i, intern); ok {
 			l.steps = append(l.steps, st)
 		}
 	}
@@ -64,8 +64,8 @@ func (l *loader) load(k *keyHistory) (steps []step, values []string) {
 
 // scan appends the step for a scan's read of a key in its range.
 func (l *loader) scan(key string, index int32) {
-	o := l.h.At(int(index), &l.room)
-	st := step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Kind: register.Read, Sure: true}
+	o := l.h.At(int(index), &l.buf)
+	st := step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Kind: register.Read, Certain: true}
 	at, found := slices.BinarySearchFunc(o.Pairs, key, func(kv KV, key string) int { return strings.Compare(kv.Key, key) })
 	if found {
 		st.Value = l.in.number(o.Pairs[at].Value)
@@ -73,8 +73,8 @@ func (l *loader) scan(key string, index int32) {
 	l.steps = append(l.steps, st)
 }
 
-// look fills in k.values and k.steps.
-func (k *keyHistory) look(h Operations) {
+// loadSteps fills in k.values and k.steps.
+func (k *keyHistory) loadSteps(h Operations) {
 	l := loader{h: h}
 	k.steps, k.values = l.load(k)
 }
@@ -87,8 +87,8 @@ type splitter struct {
 	scans []Violation
 	// succeeded reports whether any operation has the outcome Ok.
 	succeeded bool
-	// judged is the number of operations that may have had an effect or have a response.
-	judged int
+	// checked is the number of operations that may have had an effect or have a response.
+	checked int
 	// malformed is the error of the first invalid operation. If it is set, the rest is incomplete.
 	malformed error
 }
@@ -119,7 +119,7 @@ func split(h Operations, validate func(*Op) error) *splitter {
 		s.succeeded = s.succeeded || o.Outcome == Ok
 		silent := o.Outcome == Failed || o.Outcome == Unknown && isRead(o) || o.Kind.Historical()
 		if !silent {
-			s.judged++
+			s.checked++
 		}
 		if registers && o.Kind == Scan {
 			scans = append(scans, i)
@@ -142,8 +142,8 @@ func split(h Operations, validate func(*Op) error) *splitter {
 // pointStep converts a single-key operation to a step. ok is false if the operation constrains
 // nothing.
 func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool) {
-	st = step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Sure: o.Outcome == Ok}
-	if !st.Sure {
+	st = step{Call: o.Invoke, Ret: o.Return, Op: index, Expect: anything, Certain: o.Outcome == Ok}
+	if !st.Certain {
 		st.Ret = Never
 	}
 	if o.Kind == CAS || o.Kind == CAD {
@@ -157,7 +157,7 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 		st.Kind, st.Value = register.Write, intern(o.Value)
 	case o.Kind == Delete:
 		st.Kind = register.Write
-	case o.Kind == Get, st.Sure && !o.Swapped:
+	case o.Kind == Get, st.Certain && !o.Swapped:
 		st.Kind = register.Read
 		switch {
 		case o.ReadUnknown:
@@ -169,7 +169,7 @@ func pointStep(o *Op, index int32, intern func(string) value) (st step, ok bool)
 		st.Kind, st.Value = register.Swap, intern(o.Value)
 	case st.Expect != absent:
 		st.Kind = register.Swap
-	case st.Sure:
+	case st.Certain:
 		// A conditional delete of an absent key changes nothing, so it is a read of the absence.
 		st.Kind, st.Expect = register.Read, anything
 	default:

@@ -34,7 +34,7 @@ type diagnoser struct {
 	// before the response was requested, or nil.
 	ahead []*Op
 	// object reports that the key is not a register, and placed that responses have log positions.
-	object, placed bool
+	object, positioned bool
 	// shrunk reports that shown comes from the shrinker, and so has every write that could explain
 	// one of the responses.
 	shrunk bool
@@ -44,7 +44,7 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	c := &diagnoser{Violation: v}
 	for _, o := range v.Ops {
 		c.shown = append(c.shown, &o)
-		c.placed = c.placed || o.Region != 0
+		c.positioned = c.positioned || o.Region != 0
 		c.object = c.object || o.Kind.OfObject() || len(o.Items) > 0
 	}
 	slices.SortStableFunc(c.shown, func(a, b *Op) int { return cmp.Compare(a.Return, b.Return) })
@@ -54,7 +54,7 @@ func newDiagnoser(v *Violation, h Operations) *diagnoser {
 	for i := range h.Len() {
 		o := h.At(i, &buf)
 		for n, r := range c.responses {
-			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.tellsMore(o, c.ahead[n]) {
+			if o.Outcome == Ok && o.Return < r.Invoke && servedLater(o, r, o.covers(c.Key)) && c.betterEvidence(o, c.ahead[n]) {
 				c.ahead[n] = h.At(i, nil)
 			}
 		}
@@ -86,9 +86,9 @@ func firstOp(ops []*Op, match func(*Op) bool) *Op {
 	return nil
 }
 
-// tellsMore reports whether o is better evidence than best, which may be nil. A write to the key is
+// betterEvidence reports whether o is better evidence than best, which may be nil. A write to the key is
 // best, then any operation on the key; of two equal ones, the later is better.
-func (c *diagnoser) tellsMore(o, best *Op) bool {
+func (c *diagnoser) betterEvidence(o, best *Op) bool {
 	rank := func(o *Op) int {
 		return slices.Index([]bool{o.covers(c.Key) && o.wrote(), o.covers(c.Key), true}, true)
 	}

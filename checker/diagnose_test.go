@@ -36,9 +36,9 @@ func swap(from, to string) Op {
 
 var deleted = Op{Kind: Delete}
 
-// TestNames checks the anomaly, headline and violated guarantee reported for histories with one
+// TestDiagnosis checks the anomaly, headline and violated guarantee reported for histories with one
 // violation each. Client 9 always has the wrong response.
-func TestNames(t *testing.T) {
+func TestDiagnosis(t *testing.T) {
 	t.Parallel()
 	failed := put("7")
 	failed.Outcome = Failed
@@ -94,7 +94,7 @@ func TestNames(t *testing.T) {
 			require.Equal(t, FAIL, r.Verdict)
 			v := r.Violations[0]
 			require.Equal(t, c.headline, v.Headline, v.Message)
-			require.Equal(t, c.guarantee, v.Promise)
+			require.Equal(t, c.guarantee, v.Guarantee)
 			require.Equal(t, 9, h.Ops[v.Wrong-1].Client, "client with the wrong response")
 			require.NotEmpty(t, v.Events)
 			for _, e := range v.Events {

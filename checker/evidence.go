@@ -33,21 +33,21 @@ type CheckCount struct {
 type Event struct {
 	// At is the time of the event, or 0 if it is unknown.
 	At world.Time `json:"at_ns,omitempty"`
-	// What describes the event: "store 3 became leader of region 7 in term 5".
-	What string `json:"what"`
+	// Text describes the event: "store 3 became leader of region 7 in term 5".
+	Text string `json:"what"`
 }
 
 // String returns the description of the event, preceded by its time if known.
 func (e Event) String() string {
 	if e.At == 0 {
-		return e.What
+		return e.Text
 	}
-	return Clock(e.At) + ": " + e.What
+	return Clock(e.At) + ": " + e.Text
 }
 
-// Of records p as the violated property.
-func (v *Violation) Of(p Property) {
-	v.Check, v.Promise, v.Anomaly, v.Follows = p.Title, p.Text, p.Anomaly, p.Follows
+// SetProperty records p as the violated property.
+func (v *Violation) SetProperty(p Property) {
+	v.Check, v.Guarantee, v.Anomaly, v.Follows = p.Title, p.Text, p.Anomaly, p.Follows
 }
 
 // SetEvents sets v.Events, sorted by time. If the time of any event is unknown, the given order is
@@ -59,8 +59,8 @@ func (v *Violation) SetEvents(events ...Event) {
 	v.Events = events
 }
 
-// Sentence returns s with its first letter in upper case.
-func Sentence(s string) string {
+// Capitalize returns s with its first letter in upper case.
+func Capitalize(s string) string {
 	first, size := utf8.DecodeRuneInString(s)
 	if size == 0 {
 		return s
@@ -74,7 +74,7 @@ func (v *Violation) Title() string {
 	if v.Headline != "" {
 		return v.Headline
 	}
-	return Sentence(v.Check) + ": " + v.Detail()
+	return Capitalize(v.Check) + ": " + v.Detail()
 }
 
 // Detail returns the message without its leading time and trailing period.

@@ -46,9 +46,9 @@ type keyCheck func(k *keyHistory, limits frontier.Limits) Finding
 // goroutine calls worker once.
 func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Finding {
 	found := make([]*Finding, len(keys))
-	skipped := o.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Answer {
+	skipped := o.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Result {
 		check := worker()
-		return func(i int, limits frontier.Limits) frontier.Answer {
+		return func(i int, limits frontier.Limits) frontier.Result {
 			f := check(keys[i], limits)
 			if found[i] = nil; f.Message != "" || f.Doubt != "" || f.Note != "" {
 				found[i] = new(f)
@@ -57,9 +57,9 @@ func (o *Options) checkKeys(keys []*keyHistory, worker func() keyCheck) []*Findi
 			case f.Wide:
 				return frontier.TooWide
 			case f.Message != "":
-				return frontier.Unexplained
+				return frontier.NotLinearizable
 			}
-			return frontier.Explained
+			return frontier.Linearizable
 		}
 	})
 	for _, i := range skipped {
@@ -114,7 +114,7 @@ func (f *Finding) violation(key string) Violation {
 	v := Violation{Check: cmp.Or(f.Check, checkLinear), Key: key, Message: f.Message, Anomaly: f.Anomaly,
 		Notes: f.Notes, Count: f.Count, Picture: f.Picture}
 	if f.Anomaly != "" {
-		v.Headline = Sentence(f.Anomaly) + ": " + f.Message
+		v.Headline = Capitalize(f.Anomaly) + ": " + f.Message
 	}
 	if f.Confirmed == porcupine.Unknown {
 		v.Message += "; porcupine timed out confirming it"
@@ -134,7 +134,7 @@ const disagreement = "checkers disagree (this is a bug in one of them): "
 // result combines the findings of all keys. The first violation is the first reason, and keys with
 // the same doubt or note share one reason.
 func (s *splitter) result(found []*Finding) Result {
-	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.judged, Violations: s.scans}
+	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.checked, Violations: s.scans}
 	if !s.succeeded {
 		r.Lower(INCONCLUSIVE, "no operation succeeded: nothing to check")
 	}

@@ -36,21 +36,21 @@ func FuzzHistory(f *testing.F) {
 	f.Fuzz(func(t *testing.T, data []byte) {
 		h, mutations := historyFromBytes(data)
 		plain := plainVerdict(h)
-		require.Equal(t, plain, engineVerdict(Auto, h), "porcupine returned %v%s", plain, told(h))
-		require.True(t, plain || mutations > 0, "linearizable by construction%s", told(h))
+		require.Equal(t, plain, engineVerdict(Auto, h), "porcupine returned %v%s", plain, formatHistory(h))
+		require.True(t, plain || mutations > 0, "linearizable by construction%s", formatHistory(h))
 		res := Check(h, Options{KeyTimeout: time.Minute})
-		require.Equal(t, plain, res.Verdict != FAIL, "%v%s", res.Reasons, told(h))
-		require.NotEqual(t, UNKNOWN, res.Verdict, "%v%s", res.Reasons, told(h))
+		require.Equal(t, plain, res.Verdict != FAIL, "%v%s", res.Reasons, formatHistory(h))
+		require.NotEqual(t, UNKNOWN, res.Verdict, "%v%s", res.Reasons, formatHistory(h))
 		for _, v := range res.Violations {
 			if v.Check == checkLinear {
-				require.NotEmpty(t, v.Ops, told(h))
+				require.NotEmpty(t, v.Ops, formatHistory(h))
 			}
 		}
 		var b bytes.Buffer
 		require.NoError(t, WriteJSONL(&b, h))
 		again, err := ReadJSONL(&b)
 		require.NoError(t, err)
-		require.Equal(t, wholeOf(h), wholeOf(again))
+		require.Equal(t, unpack(h), unpack(again))
 	})
 }
 
@@ -76,6 +76,6 @@ func FuzzJSONL(f *testing.F) {
 		require.NoError(t, WriteJSONL(&b, h))
 		again, err := ReadJSONL(&b)
 		require.NoError(t, err)
-		require.Equal(t, wholeOf(h), wholeOf(again))
+		require.Equal(t, unpack(h), unpack(again))
 	})
 }

@@ -78,7 +78,7 @@ func TestJSONLRoundTrip(t *testing.T) {
 		require.Equal(rt, len(h.Ops), strings.Count(file.String(), "\n"), "one line per operation")
 		back, err := ReadJSONL(&file)
 		require.NoError(rt, err)
-		require.Equal(rt, h, wholeOf(back))
+		require.Equal(rt, h, unpack(back))
 
 		one, err := json.Marshal(h.Ops)
 		require.NoError(rt, err)
@@ -181,9 +181,9 @@ func TestCheckVerdicts(t *testing.T) {
 	require.Equal(t, r.Violations[0].Message, r.Reasons[0])
 }
 
-// TestCheckGivesUp checks that a search that times out yields UNKNOWN, with a reason that names the
+// TestCheckTimeout checks that a search that times out yields UNKNOWN, with a reason that names the
 // key.
-func TestCheckGivesUp(t *testing.T) {
+func TestCheckTimeout(t *testing.T) {
 	t.Parallel()
 	h := &History{}
 	for i := range 40 { // all writes overlap, and the readers disagree about their order

@@ -18,21 +18,21 @@ import (
 // 10,000 steps with a concurrency of ten take 0.8 GB. The larger bound applies if porcupine was
 // selected explicitly. A key that exceeds the bound is UNKNOWN.
 const (
-	segmentStepsMax = 20_000
-	askedStepsMax   = 100_000
+	segmentStepsMax  = 20_000
+	explicitStepsMax = 100_000
 )
 
-// glance is the timeout of porcupine's first attempt, before other engines are tried.
-const glance = 2 * time.Second
+// firstTryTimeout is the timeout of porcupine's first attempt, before other engines are tried.
+const firstTryTimeout = 2 * time.Second
 
-// judgement is the result for one key.
-type judgement uint8
+// keyResult is the result for one key.
+type keyResult uint8
 
 const (
-	explained judgement = iota + 1
-	unexplained
-	// gaveUp means that the search timed out.
-	gaveUp
+	keyLinearizable keyResult = iota + 1
+	keyNotLinearizable
+	// timedOut means that the search timed out.
+	timedOut
 	// tooLarge means that a segment has too many steps for porcupine.
 	tooLarge
 	// tooWide means that the frontier search exceeded its limits.
@@ -45,8 +45,8 @@ const (
 	// untraced means that, at a weaker read level, the writers of the observed values could not be
 	// determined.
 	untraced
-	// entangled means that a client has no program order, because its operations overlap.
-	entangled
+	// clientOverlap means that a client has no program order, because its operations overlap.
+	clientOverlap
 )
 
 // keyChecker checks one key at a time. It reuses its scratch memory, so that allocations do not
@@ -60,12 +60,12 @@ type keyChecker struct {
 	// brief limits searches to a fraction of a second, unless porcupine was selected explicitly.
 	brief bool
 
-	linear linear.Checker
-	untold untoldPlaces
-	t      tightener
-	work   []step
-	spans  []frontier.Span
-	ops    []porcupine.Operation
+	linear   linear.Checker
+	refusals refusalPlacer
+	t        tightener
+	work     []step
+	spans    []frontier.Span
+	ops      []porcupine.Operation
 	// searches counts the keys that required a search.
 	searches int
 	// bug is set if an engine contradicts its own certificate.
@@ -88,9 +88,9 @@ func registerModel(initial value) porcupine.Model {
 }
 
 // key checks the steps of one key without modifying them.
-func (j *keyChecker) key(steps []step, values int) judgement {
+func (j *keyChecker) key(steps []step, values int) keyResult {
 	if j.engine == Porcupine || j.engine == Frontier {
-		return j.rewritten(steps, values)
+		return j.searchReduced(steps, values)
 	}
 	sorted := steps
 	if !register.Sorted(steps) {
@@ -100,21 +100,21 @@ func (j *keyChecker) key(steps []step, values int) judgement {
 	}
 	answer, err := j.chains(sorted, values)
 	switch {
-	case answer == linear.Explained:
-		return explained
-	case answer == linear.Unexplained:
-		return unexplained
-	case !errors.Is(err, linear.ErrValueTwice) && !errors.Is(err, linear.ErrLooseDelete):
+	case answer == linear.Linearizable:
+		return keyLinearizable
+	case answer == linear.NotLinearizable:
+		return keyNotLinearizable
+	case !errors.Is(err, linear.ErrDuplicateValue) && !errors.Is(err, linear.ErrIndeterminateDelete):
 		j.bug = err
 	}
 	if j.engine == Fast {
 		return undecided
 	}
-	return j.rewritten(steps, values)
+	return j.searchReduced(steps, values)
 }
 
-// rewritten removes redundant steps from a copy of steps and searches for a linearization.
-func (j *keyChecker) rewritten(steps []step, values int) judgement {
+// searchReduced removes redundant steps from a copy of steps and searches for a linearization.
+func (j *keyChecker) searchReduced(steps []step, values int) keyResult {
 	j.searches++
 	j.work = append(j.work[:0], steps...)
 	register.Sort(j.work)
@@ -124,53 +124,53 @@ func (j *keyChecker) rewritten(steps []step, values int) judgement {
 	}
 	if !j.t.index(j.work, values) {
 		if j.repeats && j.engine == Auto {
-			return j.either()
+			return j.searchRepeats()
 		}
-		if answer := search(j.work, false); answer == unexplained || j.repeats || j.brief && answer == tooWide {
+		if answer := search(j.work, false); answer == keyNotLinearizable || j.repeats || j.brief && answer == tooWide {
 			return answer
 		}
 		return ambiguous
 	}
 	if j.t.refutes(j.work) {
-		return unexplained
+		return keyNotLinearizable
 	}
-	if anyUntold(j.work) {
+	if anyBlindRefusal(j.work) {
 		return search(j.work, false) // an unobserved write may be the reason for a refusal
 	}
 	return search(j.t.reduce(j.work), true)
 }
 
-// either checks steps with repeated values. Writes of unknown outcome cannot be resolved in that
+// searchRepeats checks steps with repeated values. Writes of unknown outcome cannot be resolved in that
 // case, and they widen the frontier. Porcupine's depth-first search is often fast if a
 // linearization exists, so it is tried as soon as a narrow frontier search fails.
-func (j *keyChecker) either() judgement {
+func (j *keyChecker) searchRepeats() keyResult {
 	answer := j.within(j.work, false, narrow)
 	if answer != tooWide || j.brief {
 		return answer
 	}
 	work := slices.Clone(j.work) // a search that timed out may still be reading j.work
 	all := j.timeout
-	j.timeout = min(all, glance)
+	j.timeout = min(all, firstTryTimeout)
 	answer = j.segments(j.work, false)
 	j.timeout = all
-	if answer == explained || answer == unexplained {
+	if answer == keyLinearizable || answer == keyNotLinearizable {
 		return answer
 	}
-	if wide := j.within(work, false, frontier.Usual); wide != tooWide {
+	if wide := j.within(work, false, frontier.DefaultLimits); wide != tooWide {
 		return wide
 	}
 	return j.segments(work, false)
 }
 
 // frontier checks steps with package frontier. unique reports that no value is written twice.
-func (j *keyChecker) frontier(steps []step, unique bool) judgement {
+func (j *keyChecker) frontier(steps []step, unique bool) keyResult {
 	if j.brief {
 		return j.within(steps, unique, narrow)
 	}
-	return j.within(steps, unique, frontier.Usual)
+	return j.within(steps, unique, frontier.DefaultLimits)
 }
 
-func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) judgement {
+func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) keyResult {
 	j.spans = j.spans[:0]
 	for i := range steps {
 		st := &steps[i]
@@ -178,9 +178,9 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) j
 		switch {
 		case st.Kind == register.Read:
 			span.Mode = frontier.Reader
-		case st.Sure:
+		case st.Certain:
 		case st.Kind == register.Write && st.Value == absent:
-			span.Mode = frontier.Alike
+			span.Mode = frontier.Interchangeable
 		case st.Kind == register.Swap && st.Value == absent && unique:
 			span.Mode = frontier.Once // the expected value is never written again
 		default:
@@ -193,10 +193,10 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) j
 		return uint64(next), ok
 	}
 	switch frontier.Check(j.spans, model, uint64(absent), limits) {
-	case frontier.Explained:
-		return explained
-	case frontier.Unexplained:
-		return unexplained
+	case frontier.Linearizable:
+		return keyLinearizable
+	case frontier.NotLinearizable:
+		return keyNotLinearizable
 	default:
 		return tooWide
 	}
@@ -206,32 +206,32 @@ func (j *keyChecker) within(steps []step, unique bool, limits frontier.Limits) j
 // step determines the state of the key at that time, so the history is split after it and each
 // segment is checked separately. A segment of one step needs no search, so a key whose operations
 // never overlap is checked in linear time.
-func (j *keyChecker) segments(steps []step, _ bool) judgement {
+func (j *keyChecker) segments(steps []step, _ bool) keyResult {
 	state, from, busyUntil := absent, 0, world.Time(math.MinInt64)
 	for i := range steps {
 		st := &steps[i]
-		alone := busyUntil < st.Call && (i+1 == len(steps) || st.Ret < steps[i+1].Call) && !st.Untold()
+		alone := busyUntil < st.Call && (i+1 == len(steps) || st.Ret < steps[i+1].Call) && !st.ValueUnknown()
 		busyUntil = max(busyUntil, st.Ret)
 		if !alone && i+1 < len(steps) {
 			continue
 		}
-		if answer := j.segment(state, steps[from:i+1]); answer != explained {
+		if answer := j.segment(state, steps[from:i+1]); answer != keyLinearizable {
 			return answer
 		}
 		state, from = st.Value, i+1
 	}
-	return explained
+	return keyLinearizable
 }
 
 // segment checks steps that start in a known state.
-func (j *keyChecker) segment(state value, steps []step) judgement {
+func (j *keyChecker) segment(state value, steps []step) keyResult {
 	if len(steps) == 1 {
 		if ok, _ := steps[0].Act(state); ok {
-			return explained
+			return keyLinearizable
 		}
-		return unexplained
+		return keyNotLinearizable
 	}
-	if len(steps) > askedStepsMax || len(steps) > segmentStepsMax && j.engine != Porcupine {
+	if len(steps) > explicitStepsMax || len(steps) > segmentStepsMax && j.engine != Porcupine {
 		return tooLarge
 	}
 	j.ops = j.ops[:0]
@@ -240,11 +240,11 @@ func (j *keyChecker) segment(state value, steps []step) judgement {
 	}
 	switch porcupine.CheckOperationsTimeout(registerModel(state), j.ops, j.timeout) {
 	case porcupine.Ok:
-		return explained
+		return keyLinearizable
 	case porcupine.Illegal:
-		return unexplained
+		return keyNotLinearizable
 	default:
 		j.work, j.ops = nil, nil // the search that timed out may still be reading them
-		return gaveUp
+		return timedOut
 	}
 }

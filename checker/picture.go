@@ -53,7 +53,7 @@ var legend = []byte("<style>#legend svg { overflow: visible }</style></head>")
 // describe returns the label of a step in the visualization.
 func (k *keyHistory) describe(h Operations, st *step) string {
 	o := h.At(int(st.Op), nil)
-	label := fmt.Sprintf("%s %s → %s", o.Who(), o.Call(), o.Answer())
+	label := fmt.Sprintf("%s %s → %s", o.ClientName(), o.Call(), o.Response())
 	if note := k.note(st, o); note != "" {
 		label += " (" + note + ")"
 	}

@@ -12,7 +12,7 @@ import (
 
 // plantedBugs lists plausible bugs in the engines. Each entry has a file, the original code and its
 // faulty replacement. The bugs are distinct, and each makes an engine incorrect.
-var plantedBugs = []testutil.PlantedMistake{
+var plantedBugs = []testutil.PlantedBug{
 	{"internal/linear/chain.go", "in := ret >= s.last", "in := planted(N, ret >= s.last, true)"},
 	{"internal/linear/chain.go", "if all.first < all.last {", "if planted(N, all.first < all.last, all.first+1 < all.last) {"},
 	{"internal/linear/chain.go", "if c.zones[i].from < c.zones[i-1].to {", "if planted(N, c.zones[i].from < c.zones[i-1].to, c.zones[i].from <= c.zones[i-1].to) {"},

@@ -154,8 +154,8 @@ func mutate(r *rand.Rand, h *History) {
 	sortHistory(h)
 }
 
-// told formats a history for test failures.
-func told(h *History) string {
+// formatHistory formats a history for test failures.
+func formatHistory(h *History) string {
 	s := ""
 	for i := range h.Ops {
 		s += "\n" + h.Ops[i].String()

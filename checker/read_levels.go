@@ -34,9 +34,9 @@ const (
 
 // readsLevel is a level of Reads with the name of the property that its violations carry.
 type readsLevel struct {
-	name    Reads
-	level   reads.Level
-	promise string
+	name     Reads
+	level    reads.Level
+	property string
 }
 
 // readsLevels holds the levels, the strongest first.
@@ -78,7 +78,7 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 		return "", false
 	}
 	var failed []*keyHistory
-	for i, f := range c.judge(s.keys) {
+	for i, f := range c.checkAll(s.keys) {
 		if f != nil && f.Message == "" {
 			return "", false
 		} else if f != nil {
@@ -90,7 +90,7 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 	}
 	for _, l := range readsLevels {
 		c.opts.Reads = l.name
-		found := slices.DeleteFunc(c.judge(failed), func(f *Finding) bool { return f == nil })
+		found := slices.DeleteFunc(c.checkAll(failed), func(f *Finding) bool { return f == nil })
 		if len(found) == 0 {
 			return l.name, true
 		}
@@ -102,17 +102,17 @@ func WeakerReads(h Operations, opts Options) (holds Reads, known bool) {
 // isRead reports whether o is subject to the read level.
 func isRead(o *Op) bool { return o.Kind == Get || o.Kind == Scan }
 
-// weakly checks the steps of a key at the given read level.
-func (c *checking) weakly(steps []step, level Reads) judgement {
+// checkLevel checks the steps of a key at the given read level.
+func (c *checking) checkLevel(steps []step, level Reads) keyResult {
 	all, start := c.sessions(steps)
 	if _, _, overlap := reads.Overlap(all); overlap && level != StaleReads {
-		return entangled
+		return clientOverlap
 	}
 	switch reads.Check(all, start, level.level().level) {
-	case reads.Explained:
-		return explained
-	case reads.Unexplained:
-		return unexplained
+	case reads.Consistent:
+		return keyLinearizable
+	case reads.Inconsistent:
+		return keyNotLinearizable
 	default:
 		return untraced
 	}
@@ -129,26 +129,26 @@ func (c *checking) sessions(steps []step) (all []reads.Step, start value) {
 			start = st.Value
 			continue
 		}
-		all = append(all, reads.Step{Step: st, Client: o.Client, Loose: isRead(o)})
+		all = append(all, reads.Step{Step: st, Client: o.Client, WeakRead: isRead(o)})
 	}
 	return all, start
 }
 
-// explainWeakly returns the counterexample of a key whose reads violate the requested level.
-func (c *checking) explainWeakly(k *keyHistory) Finding {
-	s := shrinker{check: func(steps []step) judgement { return c.weakly(steps, c.opts.Reads) }}
-	core := ddmin.Minimize(s.prefix(k.steps), without, func(steps []step) bool { return s.check(steps) == unexplained })
+// explainLevel returns the counterexample of a key whose reads violate the requested level.
+func (c *checking) explainLevel(k *keyHistory) Finding {
+	s := shrinker{check: func(steps []step) keyResult { return c.checkLevel(steps, c.opts.Reads) }}
+	core := ddmin.Minimize(s.prefix(k.steps), without, func(steps []step) bool { return s.check(steps) == keyNotLinearizable })
 	register.Sort(core)
 	f := c.counterexample(k, core, isRead)
-	f.Check, f.Confirmed = c.promise(core), porcupine.Illegal
+	f.Check, f.Confirmed = c.violatedLevel(core), porcupine.Illegal
 	return f
 }
 
-// promise returns the name of the weakest level that core violates.
-func (c *checking) promise(core []step) string {
+// violatedLevel returns the name of the weakest level that core violates.
+func (c *checking) violatedLevel(core []step) string {
 	for _, l := range slices.Backward(readsLevels) {
-		if c.weakly(core, l.name) == unexplained {
-			return l.promise
+		if c.checkLevel(core, l.name) == keyNotLinearizable {
+			return l.property
 		}
 	}
 	return checkLinear
@@ -165,12 +165,12 @@ func without(steps []step, from, to int) []step {
 	}
 	var left []step
 	for i, st := range steps {
-		sight := st.Kind == register.Read && (gone[st.Value] || st.Untold() && len(gone) > 0)
+		sight := st.Kind == register.Read && (gone[st.Value] || st.ValueUnknown() && len(gone) > 0)
 		if i >= from && i < to || sight {
 			continue
 		}
 		if st.Kind == register.Swap && gone[st.Expect] {
-			st.Forget()
+			st.DropCondition()
 		}
 		left = append(left, st)
 	}

@@ -17,9 +17,9 @@ func strength(level string) int {
 	return slices.Index([]string{"none", "stale", "monotonic", "own-writes", "linearizable"}, level)
 }
 
-// TestReadsAreAsGoodAsTheyAre checks that a violation of each level is found at that level and at
+// TestReadLevels checks that a violation of each level is found at that level and at
 // stronger ones, but not at weaker ones.
-func TestReadsAreAsGoodAsTheyAre(t *testing.T) {
+func TestReadLevels(t *testing.T) {
 	t.Parallel()
 	for _, s := range readScripts(t, "testdata/reads.txt") {
 		level, _, _ := strings.Cut(s.title, " ")
@@ -50,9 +50,9 @@ func TestReadsAreAsGoodAsTheyAre(t *testing.T) {
 	}
 }
 
-// TestWeakerReadsNeverFailFirst checks that a history that satisfies a level also satisfies all
+// TestReadLevelsAreOrdered checks that a history that satisfies a level also satisfies all
 // weaker levels, and that counterexamples are small.
-func TestWeakerReadsNeverFailFirst(t *testing.T) {
+func TestReadLevelsAreOrdered(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(3, 4))
 	failed := 0
@@ -69,7 +69,7 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 		for _, l := range readsLevels {
 			opts := Options{Reads: l.name, Repeats: true}
 			got := Check(h, opts)
-			require.False(t, before == OK && got.Verdict != OK, "%s is %s although a stronger level holds: %q%s", l.name, got.Verdict, got.Reasons, told(h))
+			require.False(t, before == OK && got.Verdict != OK, "%s is %s although a stronger level holds: %q%s", l.name, got.Verdict, got.Reasons, formatHistory(h))
 			before = got.Verdict
 			for _, v := range got.Violations {
 				if v.Check == ScanForm {
@@ -77,7 +77,7 @@ func TestWeakerReadsNeverFailFirst(t *testing.T) {
 				}
 				failed++
 				require.NotEmpty(t, v.Ops)
-				require.LessOrEqual(t, len(v.Ops), 12, "%s%s", v.Message, told(h))
+				require.LessOrEqual(t, len(v.Ops), 12, "%s%s", v.Message, formatHistory(h))
 			}
 		}
 	}

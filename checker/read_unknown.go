@@ -14,10 +14,10 @@ import (
 // support these steps, so it runs without them. If it finds no linearization, there is none. If it
 // finds one, each refusal must fit in at an instant at which the key held a different value.
 
-func untold(s step) bool { return s.Untold() }
+func isBlindRefusal(s step) bool { return s.ValueUnknown() }
 
-// anyUntold reports whether any step is a refusal without a value.
-func anyUntold(steps []step) bool {
+// anyBlindRefusal reports whether any step is a refusal without a value.
+func anyBlindRefusal(steps []step) bool {
 	for i := range steps {
 		if steps[i].Value == anything {
 			return true
@@ -26,34 +26,34 @@ func anyUntold(steps []step) bool {
 	return false
 }
 
-// untoldPlaces inserts refusals without a value into a linearization of the other steps.
-type untoldPlaces struct {
-	// told holds the other steps, and at their indexes among all steps.
-	told []step
-	at   []int32
+// refusalPlacer inserts refusals without a value into a linearization of the other steps.
+type refusalPlacer struct {
+	// others holds the other steps, and at their indexes among all steps.
+	others []step
+	at     []int32
 	// order is the resulting order of all steps.
 	order    []int32
 	verifier register.Verifier
 }
 
 // chains checks steps, which must be sorted by call, with package linear.
-func (j *keyChecker) chains(steps []step, values int) (linear.Answer, error) {
-	if !anyUntold(steps) {
+func (j *keyChecker) chains(steps []step, values int) (linear.Result, error) {
+	if !anyBlindRefusal(steps) {
 		return j.linear.Check(steps, values)
 	}
-	u := &j.untold
-	u.told, u.at = u.told[:0], u.at[:0]
+	u := &j.refusals
+	u.others, u.at = u.others[:0], u.at[:0]
 	for i := range steps {
-		if !steps[i].Untold() {
-			u.told, u.at = append(u.told, steps[i]), append(u.at, int32(i))
+		if !steps[i].ValueUnknown() {
+			u.others, u.at = append(u.others, steps[i]), append(u.at, int32(i))
 		}
 	}
-	answer, err := j.linear.Check(u.told, values)
-	if answer != linear.Explained || u.place(steps, j.linear.Order()) {
+	answer, err := j.linear.Check(u.others, values)
+	if answer != linear.Linearizable || u.place(steps, j.linear.Order()) {
 		return answer, err
 	}
 	// this error makes the caller fall back to a search
-	return linear.Undecided, linear.ErrValueTwice
+	return linear.Undecided, linear.ErrDuplicateValue
 }
 
 // gap is the position before a step in an order.
@@ -67,18 +67,18 @@ type gap struct {
 
 // place inserts the refusals into an order of the other steps. A false result is inconclusive,
 // since they may fit into another order.
-func (u *untoldPlaces) place(steps []step, order []int32) bool {
+func (u *refusalPlacer) place(steps []step, order []int32) bool {
 	gaps := make([]gap, len(order)+1)
 	state, now := absent, Beginning
 	for n, i := range order {
 		gaps[n] = gap{state: state, from: now}
-		_, state = u.told[i].Act(state)
-		now = max(now, u.told[i].Call)
+		_, state = u.others[i].Act(state)
+		now = max(now, u.others[i].Call)
 	}
 	last := len(order)
 	gaps[last] = gap{state: state, from: now, to: Never, other: int32(last + 1)}
 	for n := last - 1; n >= 0; n-- {
-		gaps[n].to = min(gaps[n+1].to, u.told[order[n]].Ret)
+		gaps[n].to = min(gaps[n+1].to, u.others[order[n]].Ret)
 		if gaps[n].other = gaps[n+1].other; gaps[n].state != gaps[n+1].state {
 			gaps[n].other = int32(n + 1)
 		}
@@ -87,7 +87,7 @@ func (u *untoldPlaces) place(steps []step, order []int32) bool {
 	var all []placed
 	for i := range steps {
 		st := &steps[i]
-		if !st.Untold() {
+		if !st.ValueUnknown() {
 			continue
 		}
 		// Find the first gap that does not end before the step is invoked.
@@ -113,26 +113,26 @@ func (u *untoldPlaces) place(steps []step, order []int32) bool {
 	return u.verifier.Verify(steps, u.order) == nil
 }
 
-// forgetUntold removes the refusals without a value if the other steps are not linearizable by
+// dropBlindRefusals removes the refusals without a value if the other steps are not linearizable by
 // themselves.
-func (s *shrinker) forgetUntold(steps []step) []step {
-	if !anyUntold(steps) {
+func (s *shrinker) dropBlindRefusals(steps []step) []step {
+	if !anyBlindRefusal(steps) {
 		return steps
 	}
-	told := slices.DeleteFunc(slices.Clone(steps), untold)
+	told := slices.DeleteFunc(slices.Clone(steps), isBlindRefusal)
 	if s.fails(told) {
 		return told
 	}
 	// Any write may be the reason for a refusal and must be kept, unless the tightener refutes the
 	// steps. It then refutes a subset only for a reason that also holds for all steps.
 	var t tightener
-	check := func(steps []step) judgement {
+	check := func(steps []step) keyResult {
 		if t.index(steps, s.values) && t.refutes(slices.Clone(steps)) {
-			return unexplained
+			return keyNotLinearizable
 		}
-		return explained
+		return keyLinearizable
 	}
-	if s.untold = check(steps) == explained; !s.untold {
+	if s.blindRefusals = check(steps) == keyLinearizable; !s.blindRefusals {
 		s.check = check
 	}
 	return steps

@@ -53,10 +53,10 @@ type Violation struct {
 	// violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
 	Anomaly  string `json:"anomaly,omitempty"`
-	// Promise and Follows are the Text and Follows of the violated Property. Promise is "" if the
+	// Guarantee and Follows are the Text and Follows of the violated Property. Promise is "" if the
 	// property is unknown.
-	Promise string `json:"promise,omitempty"`
-	Follows bool   `json:"-"`
+	Guarantee string `json:"promise,omitempty"`
+	Follows   bool   `json:"-"`
 	// Events lists the few events that constitute the violation, in order.
 	Events []Event `json:"events,omitempty"`
 	// Key is the affected key. It is empty for an invariant of the store.

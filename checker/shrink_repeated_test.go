@@ -42,7 +42,7 @@ func TestShrinkRepeatedValues(t *testing.T) {
 	steps := repeating(rand.New(rand.NewPCG(5, 2)), 2000, 6, 0)
 	for v := range value(2) {
 		at := steps[len(steps)-1].Call + 100_000
-		steps = append(steps, step{Kind: register.Read, Value: 1 + v, Expect: anything, Sure: true, Call: at, Ret: at + 1})
+		steps = append(steps, step{Kind: register.Read, Value: 1 + v, Expect: anything, Certain: true, Call: at, Ret: at + 1})
 	}
 	core := (&shrinker{j: &keyChecker{engine: Auto, repeats: true}, values: 6}).shrink(steps)
 	legal, _ := registertest.Porcupine(core, 0)

@@ -62,11 +62,11 @@ func (t *tightener) refutes(steps []step) bool {
 	t.consumer, t.lastSeen = filled(t.consumer, len(t.writer), none), filled(t.lastSeen, len(t.writer), none)
 	for i := range steps {
 		st := &steps[i]
-		v := st.Saw()
+		v := st.Observed()
 		switch w := t.writer[v]; {
 		case impossible(*st):
 			return true
-		case !st.Sure || v == absent:
+		case !st.Certain || v == absent:
 			continue
 		case w == none || st.Ret < steps[w].Call || st.Kind == register.Swap && t.consumer[v] != none:
 			return true
@@ -79,7 +79,7 @@ func (t *tightener) refutes(steps []step) bool {
 	}
 	// A conditional write cannot be refused while the key must hold the expected value.
 	return slices.ContainsFunc(steps, func(st step) bool {
-		return st.Untold() && t.lastSeen[st.Expect] != none &&
+		return st.ValueUnknown() && t.lastSeen[st.Expect] != none &&
 			steps[t.writer[st.Expect]].Ret < st.Call && st.Ret < steps[t.lastSeen[st.Expect]].Call
 	})
 }
@@ -89,7 +89,7 @@ func (t *tightener) refutes(steps []step) bool {
 func (t *tightener) settle(steps []step) {
 	t.seenRet, t.queue = filled(t.seenRet, len(t.writer), Never), t.queue[:0]
 	see := func(st *step) {
-		if v := st.Saw(); st.Sure && v != absent && st.Ret < t.seenRet[v] {
+		if v := st.Observed(); st.Certain && v != absent && st.Ret < t.seenRet[v] {
 			t.seenRet[v], t.queue = st.Ret, append(t.queue, v)
 		}
 	}
@@ -103,7 +103,7 @@ func (t *tightener) settle(steps []step) {
 		v := t.queue[len(t.queue)-1]
 		t.queue = t.queue[:len(t.queue)-1]
 		if w := t.writer[v]; w != none {
-			steps[w].Sure, steps[w].Ret = true, min(steps[w].Ret, t.seenRet[v])
+			steps[w].Certain, steps[w].Ret = true, min(steps[w].Ret, t.seenRet[v])
 			see(&steps[w])
 		}
 	}
@@ -116,9 +116,9 @@ func (t *tightener) reduce(steps []step) []step {
 	t.dropReads(steps)
 	t.dropAbsentReads(steps)
 	t.dropIdleCondDeletes(steps)
-	t.dropUnsureWrites(steps)
-	t.dropUnsureDeletes(steps)
-	t.dropUnsureWrites(steps)
+	t.dropUnknownWrites(steps)
+	t.dropUnknownDeletes(steps)
+	t.dropUnknownWrites(steps)
 	n := 0
 	for i := range steps {
 		if t.keep[i] {
@@ -190,7 +190,7 @@ func (t *tightener) dropIdleCondDeletes(steps []step) {
 	t.last = append(t.last[:0], t.consumer...)
 	for i := range steps {
 		st := &steps[i]
-		if st.Sure || st.Kind != register.Swap || st.Value != absent {
+		if st.Certain || st.Kind != register.Swap || st.Value != absent {
 			continue
 		}
 		other := t.last[st.Expect]
@@ -199,7 +199,7 @@ func (t *tightener) dropIdleCondDeletes(steps []step) {
 			t.keep[i] = false
 		case other == none:
 			t.last[st.Expect] = int32(i)
-		case steps[other].Sure || steps[other].Call <= st.Call:
+		case steps[other].Certain || steps[other].Call <= st.Call:
 			t.keep[i] = false
 		default:
 			t.keep[other] = false
@@ -208,16 +208,16 @@ func (t *tightener) dropIdleCondDeletes(steps []step) {
 	}
 }
 
-// dropUnsureWrites drops the writes of unknown outcome whose value was never observed, since they
+// dropUnknownWrites drops the writes of unknown outcome whose value was never observed, since they
 // can be ordered last. It keeps those whose value a conditional delete of unknown outcome expects,
 // directly or through retained swaps: together they may have made the key absent, which is
 // observable.
-func (t *tightener) dropUnsureWrites(steps []step) {
+func (t *tightener) dropUnknownWrites(steps []step) {
 	needed := append(t.needed[:0], make([]bool, len(t.writer))...)
 	t.needed = needed
 	t.queue = t.queue[:0]
 	for i := range steps {
-		if st := &steps[i]; t.keep[i] && !st.Sure && st.Kind == register.Swap && st.Value == absent {
+		if st := &steps[i]; t.keep[i] && !st.Certain && st.Kind == register.Swap && st.Value == absent {
 			t.queue = append(t.queue, st.Expect)
 		}
 	}
@@ -228,24 +228,24 @@ func (t *tightener) dropUnsureWrites(steps []step) {
 			continue
 		}
 		needed[v] = true
-		if w := t.writer[v]; w != none && !steps[w].Sure {
-			t.queue = append(t.queue, steps[w].Saw())
+		if w := t.writer[v]; w != none && !steps[w].Certain {
+			t.queue = append(t.queue, steps[w].Observed())
 		}
 	}
 	for i := range steps {
-		if st := &steps[i]; !st.Sure && st.Value != absent && !needed[st.Value] {
+		if st := &steps[i]; !st.Certain && st.Value != absent && !needed[st.Value] {
 			t.keep[i] = false
 		}
 	}
 }
 
-// dropUnsureDeletes drops the deletes of unknown outcome that cannot have been observed: those
+// dropUnknownDeletes drops the deletes of unknown outcome that cannot have been observed: those
 // invoked after the last observation of absent returned. Of the unconditional ones, it keeps only
 // the earliest, one for each observation of absent, since no observation needs two.
-func (t *tightener) dropUnsureDeletes(steps []step) {
+func (t *tightener) dropUnknownDeletes(steps []step) {
 	finds, until := 0, world.Time(0)
 	for i := range steps {
-		if st := &steps[i]; t.keep[i] && st.SawNothing() {
+		if st := &steps[i]; t.keep[i] && st.ObservedAbsent() {
 			finds++
 			until = max(until, st.Ret)
 		}
@@ -253,7 +253,7 @@ func (t *tightener) dropUnsureDeletes(steps []step) {
 	t.nils = t.nils[:0]
 	for i := range steps {
 		st := &steps[i]
-		if !t.keep[i] || st.Sure || st.Value != absent {
+		if !t.keep[i] || st.Certain || st.Value != absent {
 			continue
 		}
 		if finds == 0 || st.Call > until {
@@ -282,10 +282,10 @@ func countWrong(steps []step, values int) int {
 	var writes, sights []int32
 	for i := range steps {
 		st := &steps[i]
-		if st.Sure && st.Kind != register.Read {
+		if st.Certain && st.Kind != register.Read {
 			writes = append(writes, int32(i))
 		}
-		if st.Sure && st.Saw() != absent {
+		if st.Certain && st.Observed() != absent {
 			sights = append(sights, int32(i))
 		}
 	}
@@ -307,10 +307,10 @@ func countWrong(steps []step, values int) int {
 			}
 		}
 		since := latest
-		if since != none && steps[since].Value == st.Saw() {
+		if since != none && steps[since].Value == st.Observed() {
 			since = other
 		}
-		if w := t.writer[st.Saw()]; w == none || st.Ret < steps[w].Call || since != none && steps[since].Call > steps[w].Ret {
+		if w := t.writer[st.Observed()]; w == none || st.Ret < steps[w].Call || since != none && steps[since].Call > steps[w].Ret {
 			wrong++
 		}
 	}

@@ -15,8 +15,8 @@ var narrow = frontier.Limits{Width: 10_000, Work: 5_000_000}
 // round repeats the undecided keys with the default limits, up to the first key that fails.
 // SearchKeys returns the undecided keys that it skipped because a violation had been found. The
 // caller must ignore any result for them, so that the outcome does not depend on scheduling.
-func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits frontier.Limits) frontier.Answer)) (skipped []int) {
-	answers := make([]frontier.Answer, n)
+func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits frontier.Limits) frontier.Result)) (skipped []int) {
+	answers := make([]frontier.Result, n)
 	o.work(n, func() func(int) {
 		search := worker()
 		return func(i int) { answers[i] = search(i, narrow) }
@@ -27,7 +27,7 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 			wide = append(wide, i)
 		}
 	}
-	if slices.Contains(answers, frontier.Unexplained) {
+	if slices.Contains(answers, frontier.NotLinearizable) {
 		return wide
 	}
 	var end atomic.Int64 // one past the first key in wide that fails
@@ -35,7 +35,7 @@ func (o *Options) SearchKeys(n int, worker func() (search func(i int, limits fro
 	o.work(len(wide), func() func(int) {
 		search := worker()
 		return func(i int) {
-			if int64(i) >= end.Load() || search(wide[i], frontier.Usual) != frontier.Unexplained {
+			if int64(i) >= end.Load() || search(wide[i], frontier.DefaultLimits) != frontier.NotLinearizable {
 				return
 			}
 			for now := end.Load(); int64(i) < now && !end.CompareAndSwap(now, int64(i+1)); now = end.Load() {

@@ -33,18 +33,18 @@ func TestFirstViolationEndsTheSearch(t *testing.T) {
 		for _, parallel := range []func(int, func() func(int)){nil, backwards} {
 			thorough = nil
 			opts := Options{Parallel: parallel}
-			skipped := opts.SearchKeys(len(c.keys), func() func(int, frontier.Limits) frontier.Answer {
-				return func(i int, limits frontier.Limits) frontier.Answer {
+			skipped := opts.SearchKeys(len(c.keys), func() func(int, frontier.Limits) frontier.Result {
+				return func(i int, limits frontier.Limits) frontier.Result {
 					key := c.keys[i]
-					if limits == frontier.Usual {
+					if limits == frontier.DefaultLimits {
 						thorough = append(thorough, i)
 					} else if key == 'w' || key == 'W' {
 						return frontier.TooWide
 					}
 					if key == 'x' || key == 'W' {
-						return frontier.Unexplained
+						return frontier.NotLinearizable
 					}
-					return frontier.Explained
+					return frontier.Linearizable
 				}
 			})
 			require.Equal(t, c.skipped, slices.Clip(append([]int(nil), skipped...)), c.keys)

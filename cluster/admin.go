@@ -40,15 +40,15 @@ type admin struct {
 	txn bool
 }
 
-// plain returns the user key of a region boundary. It is the inverse of border.
-func (a admin) plain(border []byte) []byte {
+// userKey returns the user key of a region boundary. It is the inverse of border.
+func (a admin) userKey(border []byte) []byte {
 	if a.txn && len(border) > 0 {
 		return mvcc.Decode(border)
 	}
 	return border
 }
 
-func (a admin) border(key []byte) []byte {
+func (a admin) boundary(key []byte) []byte {
 	if a.txn {
 		return mvcc.Encode(key)
 	}
@@ -63,10 +63,10 @@ func newClient(p world.Proc, pdMembers []world.Addr, o kvclient.Options) *kvclie
 	return kvclient.New(p, pdMembers, o)
 }
 
-// hear publishes the region of a successful response, if any, and returns err.
-func (a admin) hear(r *metapb.Region, err error) error {
+// publishRegion publishes the region of a successful response, if any, and returns err.
+func (a admin) publishRegion(r *metapb.Region, err error) error {
 	if err == nil && r != nil && a.replied != nil {
-		a.replied.Tell(event.AdminReplied{Region: r})
+		a.replied.Publish(event.AdminReplied{Region: r})
 	}
 	return err
 }
@@ -97,7 +97,7 @@ func (a admin) AddPeer(p world.Proc, id uint64, on world.NodeID) error {
 	if err != nil {
 		return err
 	}
-	return a.hear(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: peerID, StoreId: uint64(on)}))
+	return a.publishRegion(cl.ChangePeer(r, pdpb.ConfChangeType_AddNode, &metapb.Peer{Id: peerID, StoreId: uint64(on)}))
 }
 
 // RemovePeer implements nemesis.Members.
@@ -107,7 +107,7 @@ func (a admin) RemovePeer(p world.Proc, id uint64, from world.NodeID) error {
 	if m == nil {
 		return fmt.Errorf("region %d has no peer on store %d", id, from)
 	}
-	return a.hear(a.client(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
+	return a.publishRegion(a.client(p).ChangePeer(r, pdpb.ConfChangeType_RemoveNode, m))
 }
 
 // ChangePeers implements nemesis.JointMembers.
@@ -132,7 +132,7 @@ func (a admin) ChangePeers(p world.Proc, id uint64, changes []nemesis.PeerChange
 	if explicitLeave {
 		a.kept[id] = true
 	}
-	return a.hear(cl.ChangePeers(r, requests, explicitLeave))
+	return a.publishRegion(cl.ChangePeers(r, requests, explicitLeave))
 }
 
 // changeTypes maps each kind of peer change to its wire type.
@@ -152,7 +152,7 @@ func (a admin) LeaveJoint(p world.Proc, id uint64) error {
 	if err == nil {
 		delete(a.kept, id)
 	}
-	return a.hear(left, err)
+	return a.publishRegion(left, err)
 }
 
 // Merge implements nemesis.Merges.
@@ -182,7 +182,7 @@ func (a admin) Split(p world.Proc, key []byte) error {
 func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	parts, err := a.client(p).BatchSplit(keys, right)
 	for _, r := range parts {
-		_ = a.hear(r, nil)
+		_ = a.publishRegion(r, nil)
 	}
 	return err
 }
@@ -191,9 +191,9 @@ func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 // further request after splitScanTimeout. The time limit is needed because a store may return a
 // single pair per response.
 const (
-	splitScan  = 64
-	splitPiece = 8
-	splitLook  = 50 * time.Millisecond
+	splitScan        = 64
+	splitScanBatch   = 8
+	splitScanTimeout = 50 * time.Millisecond
 )
 
 // SplitKey implements nemesis.Splits.
@@ -223,8 +223,8 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 		last = keys[len(keys)-1]
 	}
 	for i := len(keys); i < n; i++ {
-		key := append(bytes.Clone(a.plain(last)), emptySplit...)
-		if key = a.border(append(key, byte('a'+i))); region.Contains(r, key) {
+		key := append(bytes.Clone(a.userKey(last)), emptySplit...)
+		if key = a.boundary(append(key, byte('a'+i))); region.Contains(r, key) {
 			keys = append(keys, key)
 		}
 	}
@@ -235,18 +235,18 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 // it.
 const emptySplit = "~cut"
 
-// look returns the first pairs of a region, within the limits splitScan and splitScanTimeout.
-func (a admin) look(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
+// scanHead returns the first pairs of a region, within the limits splitScan and splitScanTimeout.
+func (a admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {
 		if t, err := cl.Begin(kvclient.TxnOptions{}); err == nil {
-			pairs, _ = t.Scan(append(bytes.Clone(a.plain(start)), 0), a.plain(r.GetEndKey()), splitScan)
+			pairs, _ = t.Scan(append(bytes.Clone(a.userKey(start)), 0), a.userKey(r.GetEndKey()), splitScan)
 		}
 		return pairs
 	}
-	for end := p.Now().Add(splitLook); len(pairs) < splitScan && (len(pairs) == 0 || p.Now() < end); {
-		piece, _, err := cl.Scan(start, r.GetEndKey(), splitPiece)
-		if pairs = append(pairs, piece...); err != nil || len(piece) < splitPiece {
+	for end := p.Now().Add(splitScanTimeout); len(pairs) < splitScan && (len(pairs) == 0 || p.Now() < end); {
+		piece, _, err := cl.Scan(start, r.GetEndKey(), splitScanBatch)
+		if pairs = append(pairs, piece...); err != nil || len(piece) < splitScanBatch {
 			break
 		}
 		start = append(bytes.Clone(piece[len(piece)-1].GetKey()), 0)
@@ -259,12 +259,12 @@ func (a admin) dataKeys(p world.Proc, r *metapb.Region, n int) [][]byte {
 	if r == nil {
 		return nil
 	}
-	pairs := a.look(p, r)
+	pairs := a.scanHead(p, r)
 	// The first pair precedes all split keys.
 	n = min(n, len(pairs)-1)
 	var keys [][]byte
 	for i := range max(n, 0) {
-		keys = append(keys, a.border(pairs[(i+1)*len(pairs)/(n+1)].GetKey()))
+		keys = append(keys, a.boundary(pairs[(i+1)*len(pairs)/(n+1)].GetKey()))
 	}
 	return keys
 }

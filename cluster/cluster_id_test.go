@@ -17,8 +17,8 @@ import (
 // recover.
 const mixMax = time.Minute
 
-// oneOfTwo is a cluster in which each node has its own world, like a separate process.
-type oneOfTwo struct {
+// testCluster is a cluster in which each node has its own world, like a separate process.
+type testCluster struct {
 	t     *testing.T
 	name  string
 	dirs  map[world.NodeID]string
@@ -27,8 +27,8 @@ type oneOfTwo struct {
 	refused chan error
 }
 
-func startOneOfTwo(t *testing.T, name string, idsBefore int) *oneOfTwo {
-	c := &oneOfTwo{
+func startTestCluster(t *testing.T, name string, idsBefore int) *testCluster {
+	c := &testCluster{
 		t: t, name: name, dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}, refused: make(chan error, 1),
 	}
 	for _, id := range []world.NodeID{cluster.PDNode, cluster.PDNode + 1, cluster.PDNode + 2, 1} {
@@ -46,7 +46,7 @@ func startOneOfTwo(t *testing.T, name string, idsBefore int) *oneOfTwo {
 }
 
 // start starts a node at the given address, or at a free one if at is empty.
-func (c *oneOfTwo) start(id world.NodeID, at string) {
+func (c *testCluster) start(id world.NodeID, at string) {
 	c.t.Helper()
 	if c.dirs[id] == "" {
 		c.dirs[id] = c.t.TempDir()
@@ -70,20 +70,20 @@ func (c *oneOfTwo) start(id world.NodeID, at string) {
 	c.nodes[id] = n
 }
 
-func (c *oneOfTwo) stop(id world.NodeID) (at string) {
+func (c *testCluster) stop(id world.NodeID) (at string) {
 	at = c.nodes[id].World.Addr(id)
 	require.NoError(c.t, c.nodes[id].World.Shutdown())
 	return at
 }
 
 // connect gives the nodes of c the addresses of the nodes of to, which may be c itself.
-func (c *oneOfTwo) connect(to *oneOfTwo) {
+func (c *testCluster) connect(to *testCluster) {
 	for id := range c.nodes {
 		c.connectNode(id, to)
 	}
 }
 
-func (c *oneOfTwo) connectNode(id world.NodeID, to *oneOfTwo) {
+func (c *testCluster) connectNode(id world.NodeID, to *testCluster) {
 	for other, n := range to.nodes {
 		if other != id {
 			c.nodes[id].World.Reach(other, n.World.Addr(other))
@@ -92,7 +92,7 @@ func (c *oneOfTwo) connectNode(id world.NodeID, to *oneOfTwo) {
 }
 
 // call runs f with a client and retries until f succeeds.
-func (c *oneOfTwo) call(f func(*kvclient.Client) error) {
+func (c *testCluster) call(f func(*kvclient.Client) error) {
 	c.t.Helper()
 	w := real.New(real.Config{})
 	defer func() { require.NoError(c.t, w.Shutdown()) }()
@@ -113,7 +113,7 @@ func (c *oneOfTwo) call(f func(*kvclient.Client) error) {
 }
 
 // check waits until the first region has both replicas and verifies the initial write.
-func (c *oneOfTwo) check() (peers []uint64) {
+func (c *testCluster) check() (peers []uint64) {
 	c.t.Helper()
 	c.call(func(cl *kvclient.Client) error {
 		regions, err := cl.Regions()
@@ -139,10 +139,10 @@ func TestClustersDoNotMix(t *testing.T) {
 	t.Parallel()
 	// Both clusters use the same region IDs, and a store destroys its peer when it learns that a
 	// newer peer has replaced it.
-	older, newer := startOneOfTwo(t, "older", 0), startOneOfTwo(t, "newer", 50)
-	fresh := &oneOfTwo{t: t, name: "fresh", dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}}
+	older, newer := startTestCluster(t, "older", 0), startTestCluster(t, "newer", 50)
+	fresh := &testCluster{t: t, name: "fresh", dirs: map[world.NodeID]string{}, nodes: map[world.NodeID]*cluster.SingleNode{}}
 	before := older.check()
-	refused := func(by *oneOfTwo, how string) {
+	refused := func(by *testCluster, how string) {
 		t.Helper()
 		select {
 		case err := <-by.refused:

@@ -13,9 +13,9 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestStatesAreToldApart checks that state names are unique and well formed, and that each state
+// TestStateNames checks that state names are unique and well formed, and that each state
 // has a description.
-func TestStatesAreToldApart(t *testing.T) {
+func TestStateNames(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for _, s := range cluster.States() {
@@ -27,8 +27,8 @@ func TestStatesAreToldApart(t *testing.T) {
 	require.GreaterOrEqual(t, len(seen), 30)
 }
 
-// hurt runs a fault schedule on a newly started cluster of three stores.
-func hurt(t *testing.T, schedule string) (*cluster.Sim, []nemesis.Record) {
+// runSchedule runs a fault schedule on a newly started cluster of three stores.
+func runSchedule(t *testing.T, schedule string) (*cluster.Sim, []nemesis.Record) {
 	t.Helper()
 	w := sim.New(sim.Config{Seed: 1})
 	t.Cleanup(func() { _ = w.Close() })
@@ -50,12 +50,12 @@ func hurt(t *testing.T, schedule string) (*cluster.Sim, []nemesis.Record) {
 	return c, records
 }
 
-// TestFaultsStrikeBetweenTwoSteps checks that a conditional fault kills the target's leader while
+// TestConditionalFaultDuringMerge checks that a conditional fault kills the target's leader while
 // the source is frozen: the merge has not finished, and the nemesis's merge command is still
 // running.
-func TestFaultsStrikeBetweenTwoSteps(t *testing.T) {
+func TestConditionalFaultDuringMerge(t *testing.T) {
 	t.Parallel()
-	_, records := hurt(t, "+0.5s for 2s when merging within 5s: kill other-leader\n+1s merge region(0) right\n")
+	_, records := runSchedule(t, "+0.5s for 2s when merging within 5s: kill other-leader\n+1s merge region(0) right\n")
 	require.Len(t, records, 2)
 	killed, merged := records[0], records[1]
 	require.True(t, killed.TookEffect, killed.String())
@@ -65,17 +65,17 @@ func TestFaultsStrikeBetweenTwoSteps(t *testing.T) {
 	require.Less(t, killed.AppliedAt, merged.HealedAt)
 }
 
-func TestFaultsWaitInVain(t *testing.T) {
+func TestConditionalFaultTimeout(t *testing.T) {
 	t.Parallel()
-	_, records := hurt(t, "+0.5s for 2s when quarantined within 3s: kill matched-store\n")
+	_, records := runSchedule(t, "+0.5s for 2s when quarantined within 3s: kill matched-store\n")
 	require.Equal(t, "waited 3.000s for quarantined, which did not come", records[0].Skipped)
 }
 
-// TestHealsOfAKindMeet checks that a conditional fault is ended by the heal of an unconditional
+// TestConditionalFaultHealedOnce checks that a conditional fault is ended by the heal of an unconditional
 // fault of the same kind, and is not healed twice.
-func TestHealsOfAKindMeet(t *testing.T) {
+func TestConditionalFaultHealedOnce(t *testing.T) {
 	t.Parallel()
-	_, records := hurt(t, "+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
+	_, records := runSchedule(t, "+0.5s for 5s when leader-deposed within 5s: kill matched-store\n+1s transfer-leader region(0) to(0)\n+2s for 1s kill any(1)\n")
 	waited, other := records[0], records[2]
 	require.True(t, waited.TookEffect, waited.String())
 	require.Contains(t, waited.Text, "ended by the heal of kill any(1)")

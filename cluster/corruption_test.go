@@ -10,10 +10,10 @@ import (
 	"ordeal/world/sim"
 )
 
-// TestChangeThatNobodyWaitsFor checks that a region is unhealthy while a membership change is in
+// TestAbandonedConfChange checks that a region is unhealthy while a membership change is in
 // the leader's log and may still take effect, even though the client that requested it has given
 // up.
-func TestChangeThatNobodyWaitsFor(t *testing.T) {
+func TestAbandonedConfChange(t *testing.T) {
 	t.Parallel()
 	w := sim.New(sim.Config{Seed: 1, Net: sim.DefaultNet(), CheckPayloads: true})
 	defer w.Close()

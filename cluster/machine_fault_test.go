@@ -9,11 +9,11 @@ import (
 	"ordeal/nemesis"
 )
 
-// TestLinkTroubleOfTwoFamilies checks that one family's link fault stays active when another
+// TestLinkFaultsOfTwoFamilies checks that one family's link fault stays active when another
 // family's fault on the same node ends.
-func TestLinkTroubleOfTwoFamilies(t *testing.T) {
+func TestLinkFaultsOfTwoFamilies(t *testing.T) {
 	t.Parallel()
-	c := losing(t)
+	c := newLoadedCluster(t)
 	pass := func(d time.Duration) { c.World.Run(c.World.Now().Add(d)) }
 	pass(healthyAfter)
 	require.True(t, c.Healthy())

@@ -8,12 +8,12 @@ import (
 	"ordeal/world"
 )
 
-// TestChangeOnItsWay checks that a region is unhealthy, so that no other replica may be damaged,
+// TestInFlightConfChange checks that a region is unhealthy, so that no other replica may be damaged,
 // while a command to remove a replica is in flight. It stays unhealthy for a while after the
 // command fails, because the command may reach the leader late.
-func TestChangeOnItsWay(t *testing.T) {
+func TestInFlightConfChange(t *testing.T) {
 	t.Parallel()
-	c := losing(t)
+	c := newLoadedCluster(t)
 	region := c.Regions()[0]
 	begun := c.World.Now()
 	c.World.Go(SetupNode, "change", func(p world.Proc) {

@@ -18,9 +18,9 @@ import (
 )
 
 const (
-	// soon bounds every wait for a healthy or recovering cluster. Only a failing test waits that
+	// waitTimeout bounds every wait for a healthy or recovering cluster. Only a failing test waits that
 	// long.
-	soon = 20 * time.Second
+	waitTimeout = 20 * time.Second
 	// pollPause is the polling interval.
 	pollPause = 5 * time.Millisecond
 	// ackedMin is the number of writes that must be acknowledged to each writer in each phase of
@@ -50,7 +50,7 @@ func TestRealSmoke(t *testing.T) {
 	writers.awaitMore(t)
 	acked := writers.stop(t)
 
-	require.Empty(t, c.WaitQuiescent(soon))
+	require.Empty(t, c.WaitQuiescent(waitTimeout))
 	do(t, c, "read", func(p world.Proc) error { return readAll(c.Client(p), acked) })
 	// The restarted store has caught up if it can become leader and serve all data.
 	do(t, c, "transfer", func(p world.Proc) error { return leadAll(p, c, victim) })
@@ -181,13 +181,13 @@ func readAll(cl *kvclient.Client, acked map[string]string) error {
 
 // poll calls ask until it returns nil.
 func poll(p world.Proc, what string, ask func() error) error {
-	for end := p.Now().Add(soon); ; p.Sleep(pollPause) {
+	for end := p.Now().Add(waitTimeout); ; p.Sleep(pollPause) {
 		err := ask()
 		if err == nil {
 			return nil
 		}
 		if p.Now() >= end {
-			return fmt.Errorf("%s: timed out after %v: %w", what, soon, err)
+			return fmt.Errorf("%s: timed out after %v: %w", what, waitTimeout, err)
 		}
 	}
 }

@@ -17,8 +17,8 @@ type SingleNode struct {
 	World *real.World
 	store *store.Store
 	pd    *pd.Member
-	// looks carries functions to run between two steps of the node.
-	looks chan func()
+	// inspections carries functions to run between two steps of the node.
+	inspections chan func()
 }
 
 // watched wraps an actor so that it can be inspected. It also passes the cluster ID to the world
@@ -33,7 +33,7 @@ func (w watched) Step(now world.Time, in []world.Event, out *world.Effects) {
 	w.Actor.Step(now, in, out)
 	w.part.World.SetClusterID(w.part.clusterID())
 	select {
-	case look := <-w.part.looks:
+	case look := <-w.part.inspections:
 		look()
 	default:
 	}
@@ -46,7 +46,7 @@ func StartSingleNode(cfg Config, dir string, id world.NodeID, net real.Config) (
 	if err := cfg.validate(); err != nil {
 		return nil, err
 	}
-	p := &SingleNode{World: real.New(net), looks: make(chan func())}
+	p := &SingleNode{World: real.New(net), inspections: make(chan func())}
 	disk := engine.NewDirDisk(filepath.Join(dir, "data"))
 	node := cfg.storeNode(id, disk, storeHooks{booted: func(n *store.Store) { p.store = n }})
 	if id >= PDNode && id < FirstClient {
@@ -76,13 +76,13 @@ func (p *SingleNode) clusterID() uint64 {
 	return p.pd.ClusterID()
 }
 
-// Look calls f between two steps of the node, passing the store or the PD member and nil for the
+// Inspect calls f between two steps of the node, passing the store or the PD member and nil for the
 // other. The function must return quickly and must not retain mutable state. It returns ctx's
 // error if no step finishes before ctx is done.
-func (p *SingleNode) Look(ctx context.Context, f func(*store.Store, *pd.Member)) error {
+func (p *SingleNode) Inspect(ctx context.Context, f func(*store.Store, *pd.Member)) error {
 	done := make(chan struct{})
 	select {
-	case p.looks <- func() { f(p.store, p.pd); close(done) }:
+	case p.inspections <- func() { f(p.store, p.pd); close(done) }:
 		<-done
 		return nil
 	case <-ctx.Done():

@@ -14,8 +14,8 @@ import (
 	"ordeal/world/real"
 )
 
-// TestLookAtPart checks that a node can be inspected while it runs, but not after shutdown.
-func TestLookAtPart(t *testing.T) {
+// TestInspectSingleNode checks that a node can be inspected while it runs, but not after shutdown.
+func TestInspectSingleNode(t *testing.T) {
 	t.Parallel()
 	cfg := cluster.DefaultRealConfig()
 	p, err := cluster.StartSingleNode(cfg, t.TempDir(), cluster.PDNode,
@@ -24,7 +24,7 @@ func TestLookAtPart(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), settleMax)
 	defer cancel()
 	for leads := false; !leads; {
-		require.NoError(t, p.Look(ctx, func(s *store.Store, m *pd.Member) {
+		require.NoError(t, p.Inspect(ctx, func(s *store.Store, m *pd.Member) {
 			require.Nil(t, s)
 			leads = m.Term() > 0
 		}))
@@ -32,5 +32,5 @@ func TestLookAtPart(t *testing.T) {
 	require.NoError(t, p.World.Shutdown())
 	short, cancel := context.WithTimeout(t.Context(), 10*time.Millisecond)
 	defer cancel()
-	require.ErrorIs(t, p.Look(short, nil), context.DeadlineExceeded)
+	require.ErrorIs(t, p.Inspect(short, nil), context.DeadlineExceeded)
 }

@@ -36,11 +36,11 @@ func (c *Sim) startMany() error {
 		return fmt.Errorf("cluster: the first region is not ready after %v: %s", startMax, why)
 	}
 	first, rest := generations(keys, len(c.stores))
-	if err := c.cutAll([][][]byte{first}); err != nil {
+	if err := c.splitAll([][][]byte{first}); err != nil {
 		return err
 	}
 	c.awaitEven(spreadMax)
-	if err := c.cutAll(rest); err != nil {
+	if err := c.splitAll(rest); err != nil {
 		return err
 	}
 	if why := c.WaitQuiescent(startMax); why != "" {
@@ -66,13 +66,13 @@ func generations(keys [][]byte, stores int) (first [][]byte, rest [][][]byte) {
 	return first, rest
 }
 
-// cutAll splits regions concurrently, with one proc per list of keys.
-func (c *Sim) cutAll(lists [][][]byte) error {
+// splitAll splits regions concurrently, with one proc per list of keys.
+func (c *Sim) splitAll(lists [][][]byte) error {
 	var failed error
 	cutting := len(lists)
 	for _, keys := range lists {
 		c.World.Go(SetupNode, "cut", func(p world.Proc) {
-			if err := cut(p, c.cfg.pdMembers(), keys); err != nil {
+			if err := splitRegion(p, c.cfg.pdMembers(), keys); err != nil {
 				failed = err
 			}
 			cutting--
@@ -84,8 +84,8 @@ func (c *Sim) cutAll(lists [][][]byte) error {
 	return failed
 }
 
-// cut splits one region at keys, in batches of the maximum size, within startMax.
-func cut(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
+// splitRegion splits one region at keys, in batches of the maximum size, within startMax.
+func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	end := p.Now().Add(startMax)
 	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startMax})
 	for len(keys) > 0 {

@@ -24,11 +24,11 @@ func (c *Sim) Peers(all []event.Peer) []event.Peer {
 func (c *Sim) Machine(on world.NodeID) event.Machine {
 	s, now := c.store(on), c.World.Now()
 	m := event.Machine{
-		Up: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.failsAt(on), Deaf: s.deaf,
-		DiskFails: s.trouble != nemesis.DiskFault{}, DiskStalls: s.trouble.Stalls, DiskLow: s.trouble.Low,
+		Up: now.Sub(s.upSince), Healthy: c.isHealthy(on) && !c.failsAt(on), Blocked: s.deaf,
+		DiskFails: s.diskFault != nemesis.DiskFault{}, DiskStalls: s.diskFault.Stalls, DiskLow: s.diskFault.Low,
 	}
-	if !m.Deaf && !c.World.Paused(on) {
-		m.Hearing = now.Sub(max(c.resumed, s.heard))
+	if !m.Blocked && !c.World.Paused(on) {
+		m.Responsive = now.Sub(max(c.resumed, s.responsiveSince))
 	}
 	return m
 }
@@ -60,12 +60,12 @@ func (c *Sim) PDRegions() (leader world.NodeID, regions []uint64) {
 
 // LinksHealthy implements event.View.
 func (c *Sim) LinksHealthy() bool {
-	return c.troubles&troubleLinks == 0 && c.World.Now() >= c.linkedFrom
+	return c.activeFaults&faultLinks == 0 && c.World.Now() >= c.linkedFrom
 }
 
 // OnlyDisksFail implements event.View.
 func (c *Sim) OnlyDisksFail() bool {
-	return c.troubles == troubleDisk && c.World.Now() >= c.healthyFrom
+	return c.activeFaults == faultDisk && c.World.Now() >= c.healthyFrom
 }
 
 // Merging reports whether any running peer of a region is frozen for a merge.
@@ -111,7 +111,7 @@ func (c *Sim) noteDeaf(e event.Load) {
 		s.deaf = true
 	case s.deaf:
 		s.deaf = false
-		s.heard = c.World.Now()
+		s.responsiveSince = c.World.Now()
 	}
 }
 

@@ -16,10 +16,10 @@ import (
 // KV ignores contexts: the client's options bound each call, using its proc's clock.
 type KV struct {
 	c *kvclient.Client
-	// places holds the log positions of the last response.
-	places []workloads.LogPosition
-	// tried, if not nil, receives the statistics of each operation.
-	tried func(kvclient.OpStats)
+	// positions holds the log positions of the last response.
+	positions []workloads.LogPosition
+	// onStats, if not nil, receives the statistics of each operation.
+	onStats func(kvclient.OpStats)
 	// pageBytes, if not 0, is the size at which a store truncates a scan response.
 	pageBytes int
 }
@@ -37,28 +37,28 @@ func NewKV(c *kvclient.Client) *KV { return &KV{c: c} }
 
 // NewWatchedKV is like NewKV, and passes the statistics of each operation to tried.
 func NewWatchedKV(c *kvclient.Client, tried func(kvclient.OpStats)) *KV {
-	return &KV{c: c, tried: tried}
+	return &KV{c: c, onStats: tried}
 }
 
-// Places implements workloads.LogPositions.
-func (k *KV) Places() []workloads.LogPosition { return k.places }
+// Positions implements workloads.LogPositions.
+func (k *KV) Positions() []workloads.LogPosition { return k.positions }
 
-// answered records the log positions of a response and translates its error.
-func (k *KV) answered(err error, positions ...*ordealpb.ServedAt) error {
-	if k.tried != nil {
-		k.tried(k.c.LastOpStats())
+// recordResponse records the log positions of a response and translates its error.
+func (k *KV) recordResponse(err error, positions ...*ordealpb.ServedAt) error {
+	if k.onStats != nil {
+		k.onStats(k.c.LastOpStats())
 	}
-	k.places = k.places[:0]
+	k.positions = k.positions[:0]
 	for _, w := range positions {
 		// TiKV's protocol has no positions; each empty one stands for a separate point in time
 		e := w.GetRegionEpoch()
-		k.places = append(k.places, workloads.LogPosition{
+		k.positions = append(k.positions, workloads.LogPosition{
 			Region: w.GetRegionId(), Term: w.GetTerm(), Index: w.GetApplyIndex(),
 			Epoch: checker.Epoch{ConfVer: e.GetConfVer(), Version: e.GetVersion()},
 		})
 	}
-	if len(k.places) == 1 {
-		k.places[0].Store = k.c.AnsweredBy()
+	if len(k.positions) == 1 {
+		k.positions[0].Store = k.c.ServedBy()
 	}
 	if errors.Is(err, kvclient.ErrOutcomeUnknown) {
 		return err
@@ -69,31 +69,31 @@ func (k *KV) answered(err error, positions ...*ordealpb.ServedAt) error {
 // Get implements workloads.KV.
 func (k *KV) Get(_ context.Context, key string) (workloads.Value, error) {
 	value, found, w, err := k.c.Get([]byte(key))
-	return workloads.Value{Found: found, Value: string(value)}, k.answered(err, w)
+	return workloads.Value{Found: found, Value: string(value)}, k.recordResponse(err, w)
 }
 
 // Put implements workloads.KV.
 func (k *KV) Put(_ context.Context, key, value string) error {
 	w, err := k.c.Put([]byte(key), []byte(value))
-	return k.answered(err, w)
+	return k.recordResponse(err, w)
 }
 
 // Delete implements workloads.KV.
 func (k *KV) Delete(_ context.Context, key string) error {
 	w, err := k.c.Delete([]byte(key))
-	return k.answered(err, w)
+	return k.recordResponse(err, w)
 }
 
 // CompareAndSwap implements workloads.KV.
 func (k *KV) CompareAndSwap(_ context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndSwap([]byte(key), []byte(old.Value), !old.Found, []byte(value))
-	return swap(swapped, seen, found), k.answered(err, w)
+	return swap(swapped, seen, found), k.recordResponse(err, w)
 }
 
 // CompareAndDelete implements workloads.CompareAndDeleter.
 func (k *KV) CompareAndDelete(_ context.Context, key, old string) (workloads.Swap, error) {
 	swapped, seen, found, w, err := k.c.CompareAndDelete([]byte(key), []byte(old))
-	return swap(swapped, seen, found), k.answered(err, w)
+	return swap(swapped, seen, found), k.recordResponse(err, w)
 }
 
 func swap(swapped bool, seen []byte, found bool) workloads.Swap {
@@ -117,13 +117,13 @@ func (k *KV) Scan(_ context.Context, start, end string, limit int, reverse bool)
 		// the server may have assembled the response from several pages
 		positions = append(positions, nil)
 	}
-	return seen, k.answered(err, positions...)
+	return seen, k.recordResponse(err, positions...)
 }
 
 // DeleteRange implements workloads.Ranges.
 func (k *KV) DeleteRange(_ context.Context, start, end string) (string, error) {
 	done, positions, err := k.c.DeleteRange([]byte(start), []byte(end))
-	return string(done), k.answered(err, positions...)
+	return string(done), k.recordResponse(err, positions...)
 }
 
 // BatchGet implements workloads.Batches.
@@ -137,7 +137,7 @@ func (k *KV) BatchGet(_ context.Context, keys []string) ([]workloads.Value, erro
 	for i, v := range values {
 		seen[i] = workloads.Value{Found: v.Found, Value: string(v.Value)}
 	}
-	return seen, k.answered(err, positions...)
+	return seen, k.recordResponse(err, positions...)
 }
 
 // BatchPut implements workloads.Batches.
@@ -147,5 +147,5 @@ func (k *KV) BatchPut(_ context.Context, pairs []checker.KV) error {
 		raw[i] = &kvrpcpb.KvPair{Key: []byte(p.Key), Value: []byte(p.Value)}
 	}
 	w, err := k.c.BatchPut(raw)
-	return k.answered(err, w)
+	return k.recordResponse(err, w)
 }

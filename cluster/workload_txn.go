@@ -20,10 +20,10 @@ import (
 type TxnKV struct {
 	c    *kvclient.Client
 	rand *rand.Rand
-	// tried, if not nil, receives the statistics of each transaction.
-	tried func(kvclient.OpStats)
-	// dies is true if the client may crash.
-	dies bool
+	// onStats, if not nil, receives the statistics of each transaction.
+	onStats func(kvclient.OpStats)
+	// mayCrash is true if the client may crash.
+	mayCrash bool
 }
 
 var _ interface {
@@ -34,19 +34,19 @@ var _ interface {
 // NewTxnKV returns a TxnKV that uses c. If dies is true, the client may crash at any point in a
 // transaction. If tried is not nil, it receives the statistics of each transaction.
 func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclient.OpStats)) *TxnKV {
-	return &TxnKV{c: c, rand: rand, dies: dies, tried: tried}
+	return &TxnKV{c: c, rand: rand, mayCrash: dies, onStats: tried}
 }
 
 const (
 	// A client crashes before one in crashEvery calls.
-	diesEvery = 200
+	crashEvery = 200
 	// One in pessimisticEvery write transactions locks its keys before reading them.
 	pessimisticEvery = 3
 	// One in scansEvery reads uses a scan.
 	scansEvery = 4
-	// scanMost is the limit of such a scan. If the range holds more keys, the requested keys are
+	// scanLimit is the limit of such a scan. If the range holds more keys, the requested keys are
 	// read individually.
-	scanMost = 64
+	scanLimit = 64
 )
 
 // lockTTLs are the lock TTLs to choose from. Short ones expire while their owner is still alive.
@@ -56,8 +56,8 @@ var lockTTLs = []time.Duration{20 * time.Millisecond, 200 * time.Millisecond, ti
 func (k *TxnKV) Transact(
 	_ context.Context, keys []string, change func([]workloads.Value) []checker.KV,
 ) (seen []workloads.Value, err error) {
-	if k.tried != nil {
-		defer func() { k.tried(k.c.LastOpStats()) }()
+	if k.onStats != nil {
+		defer func() { k.onStats(k.c.LastOpStats()) }()
 	}
 	t, err := k.begin()
 	raw := make([][]byte, len(keys))
@@ -83,7 +83,7 @@ func (k *TxnKV) Transact(
 func (k *TxnKV) begin() (*kvclient.Txn, error) {
 	return k.c.Begin(kvclient.TxnOptions{
 		LockTTL: lockTTLs[k.rand.IntN(len(lockTTLs))],
-		Dies:    func() bool { return k.dies && k.rand.IntN(diesEvery) == 0 },
+		Crash:   func() bool { return k.mayCrash && k.rand.IntN(crashEvery) == 0 },
 	})
 }
 
@@ -100,14 +100,14 @@ func (k *TxnKV) read(t *kvclient.Txn, keys [][]byte) ([]workloads.Value, error) 
 	found := map[string]string{}
 	if k.rand.IntN(scansEvery) == 0 {
 		end := append(bytes.Clone(slices.MaxFunc(keys, bytes.Compare)), 0)
-		pairs, err := t.Scan(slices.MinFunc(keys, bytes.Compare), end, scanMost)
+		pairs, err := t.Scan(slices.MinFunc(keys, bytes.Compare), end, scanLimit)
 		if err != nil {
 			return nil, err
 		}
 		for _, p := range pairs {
 			found[string(p.GetKey())] = string(p.GetValue())
 		}
-		if len(pairs) < scanMost {
+		if len(pairs) < scanLimit {
 			return inOrder(keys, found), nil
 		}
 	}

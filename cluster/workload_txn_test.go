@@ -21,7 +21,7 @@ func inTxnCluster(t *testing.T, f func(world.Proc, *kvclient.Client)) {
 	w := sim.New(sim.Config{Seed: 1, Net: net, CheckPayloads: true})
 	cfg := DefaultConfig()
 	cfg.Clients, cfg.Stores, cfg.SplitKeys = 1, 3, [][]byte{[]byte("m")}
-	cfg.TakeTransactions()
+	cfg.EnableTransactions()
 	c, err := NewSim(w, cfg)
 	require.NoError(t, err)
 	require.NoError(t, c.Start())
@@ -87,15 +87,15 @@ func TestTransactions(t *testing.T) {
 	})
 }
 
-// TestLockOfASilentClient checks that reads bypass the lock of a crashed client, and that writes
+// TestLockOfCrashedClient checks that reads bypass the lock of a crashed client, and that writes
 // wait for it to expire.
-func TestLockOfASilentClient(t *testing.T) {
+func TestLockOfCrashedClient(t *testing.T) {
 	t.Parallel()
 	inTxnCluster(t, func(p world.Proc, c *kvclient.Client) {
 		left := 2 // allow the calls that begin the transaction and lock the key
-		x, err := c.Begin(kvclient.TxnOptions{Dies: func() bool { left--; return left < 0 }})
+		x, err := c.Begin(kvclient.TxnOptions{Crash: func() bool { left--; return left < 0 }})
 		require.NoError(t, err)
-		require.ErrorIs(t, x.Commit(puts("1", "a")), kvclient.ErrClientDied)
+		require.ErrorIs(t, x.Commit(puts("1", "a")), kvclient.ErrClientCrashed)
 		began := p.Now()
 		pairs, _, last, err := c.Txn().ScanPart([]byte("a"), []byte("b"), 10)
 		require.NoError(t, err)
@@ -116,7 +116,7 @@ func TestClientDies(t *testing.T) {
 			committed := 0
 			for calls, alive := 0, false; !alive; calls++ {
 				left, a, z := calls, fmt.Sprint("a", locks, calls), fmt.Sprint("z", locks, calls)
-				x, err := c.Begin(kvclient.TxnOptions{Dies: func() bool { left--; return left < 0 }})
+				x, err := c.Begin(kvclient.TxnOptions{Crash: func() bool { left--; return left < 0 }})
 				if err == nil && locks {
 					err = x.Lock([]byte(a), []byte(z))
 				}
@@ -129,7 +129,7 @@ func TestClientDies(t *testing.T) {
 				if alive = left >= 0; err == nil {
 					committed++
 				} else {
-					require.ErrorIs(t, err, kvclient.ErrClientDied)
+					require.ErrorIs(t, err, kvclient.ErrClientCrashed)
 				}
 			}
 			require.Equal(t, 2, committed, "one client must have crashed after committing the primary")

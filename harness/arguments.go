@@ -57,11 +57,11 @@ func flagError(fs *flag.FlagSet, err error) error {
 		fs.VisitAll(func(f *flag.Flag) { allowed = append(allowed, "-"+f.Name) })
 		return fmt.Errorf("unknown flag %s (valid: %s)", name, strings.Join(allowed, " "))
 	}
-	return errors.New(wrongValue.ReplaceAllString(text, "-$2=$1: "))
+	return errors.New(invalidValue.ReplaceAllString(text, "-$2=$1: "))
 }
 
-// wrongValue matches the prefix of package flag's error for an invalid value.
-var wrongValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
+// invalidValue matches the prefix of package flag's error for an invalid value.
+var invalidValue = regexp.MustCompile(`^invalid value "(.*?)" for flag -(\S+): `)
 
 // checkedFlag is a flag.Value that validates and stores its text by calling set.
 type checkedFlag struct {

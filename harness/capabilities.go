@@ -7,20 +7,20 @@ import (
 	"ordeal/nemesis"
 )
 
-// powers lists the optional capabilities that a System commonly implements. A method with the wrong
+// capabilities lists the optional capabilities that a System commonly implements. A method with the wrong
 // signature would silently disable its capability.
-var powers = []reflect.Type{
+var capabilities = []reflect.Type{
 	reflect.TypeFor[nemesis.Leaders](), reflect.TypeFor[nemesis.RegionMap](), reflect.TypeFor[nemesis.Transfers](),
 	reflect.TypeFor[nemesis.Members](), reflect.TypeFor[nemesis.JointMembers](), reflect.TypeFor[nemesis.Splits](),
 	reflect.TypeFor[nemesis.Merges](), reflect.TypeFor[nemesis.Links](), reflect.TypeFor[nemesis.Pauses](),
 	reflect.TypeFor[nemesis.Disks](), reflect.TypeFor[nemesis.Clocks](), reflect.TypeFor[nemesis.PDMembers](),
 }
 
-// checkPowers returns an error if s implements only part of a capability or has a capability's
+// checkCapabilities returns an error if s implements only part of a capability or has a capability's
 // method with the wrong signature.
-func checkPowers(s System) error {
+func checkCapabilities(s System) error {
 	is := reflect.TypeOf(s)
-	for _, power := range powers {
+	for _, power := range capabilities {
 		for i := 0; i < power.NumMethod() && !is.Implements(power); i++ {
 			want := power.Method(i)
 			have := reflect.ValueOf(s).MethodByName(want.Name)

@@ -19,9 +19,9 @@ type halfMember struct{ toy }
 
 func (halfMember) AddPeer(world.Proc, uint64, world.NodeID) error { return nil }
 
-// TestPowersOfAnotherForm checks that a nearly implemented capability is an error instead of
+// TestMismatchedCapabilities checks that a nearly implemented capability is an error instead of
 // silently disabling its faults.
-func TestPowersOfAnotherForm(t *testing.T) {
+func TestMismatchedCapabilities(t *testing.T) {
 	t.Parallel()
 	_, err := harness.Run(harness.Config{System: numbersLeader{}})
 	require.EqualError(t, err, "harness_test.numbersLeader: method Leader has type func() uint64, but nemesis.Leaders requires "+

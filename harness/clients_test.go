@@ -22,5 +22,5 @@ func TestReaders(t *testing.T) {
 		require.Equal(t, c.want, readers(c.asked, c.clients, c.nodes, system), "%+v", c)
 	}
 	require.Zero(t, readers(0, 64, 3, nil))
-	require.Equal(t, 2, AsksNode(5, 3))
+	require.Equal(t, 2, NodeOfClient(5, 3))
 }

@@ -142,7 +142,7 @@ func (c Config) checkSystem() error {
 	if _, ownNodes := c.System.(nemesis.Target); c.Wall && !ownNodes {
 		return errors.New("invalid config: Wall requires a System that implements nemesis.Target")
 	}
-	return checkPowers(c.System)
+	return checkCapabilities(c.System)
 }
 
 // WorldSeed returns the seed of a run's simulated world.

@@ -45,9 +45,9 @@ func IsTerminal(w io.Writer) bool {
 	return err == nil && info.Mode()&os.ModeCharDevice != 0
 }
 
-// Coloured returns the verdict as text, in bold red if it is FAIL and w is a terminal. Setting
+// Colored returns the verdict as text, in bold red if it is FAIL and w is a terminal. Setting
 // NO_COLOR disables the color.
-func Coloured(w io.Writer, v checker.Verdict) string {
+func Colored(w io.Writer, v checker.Verdict) string {
 	if v != checker.FAIL || !IsTerminal(w) || os.Getenv("NO_COLOR") != "" {
 		return string(v)
 	}

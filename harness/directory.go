@@ -144,8 +144,8 @@ func (s *Session) write(sum *Summary) (err error) {
 // Page returns the system-independent report data. A Reporter fills in the rest.
 func (s *Session) Page() report.Data {
 	d := report.Data{
-		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Looked: s.Looked(),
-		Virtual: s.Stage.Now().Sub(0), History: s.history,
+		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
+		Virtual: s.Runtime.Now().Sub(0), History: s.history,
 	}
 	if len(d.Violations) > 0 {
 		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])
@@ -163,5 +163,5 @@ func linkSmaller(dir, size string) error {
 	} else if err != nil {
 		return err
 	}
-	return os.WriteFile(name, report.LinkSmaller(page, SmallDir+"/"+ReportFile, size), 0o644)
+	return os.WriteFile(name, report.LinkShrunk(page, SmallDir+"/"+ReportFile, size), 0o644)
 }

@@ -14,9 +14,9 @@ import (
 	"ordeal/harness"
 )
 
-// TestFolderHasOneTrial checks that a passing run removes the files of an earlier failed run in the
+// TestDirectoryHoldsOneRun checks that a passing run removes the files of an earlier failed run in the
 // same directory, but keeps the user's files.
-func TestFolderHasOneTrial(t *testing.T) {
+func TestDirectoryHoldsOneRun(t *testing.T) {
 	t.Parallel()
 	out := t.TempDir()
 	cfg := harness.Config{System: toy{anyReads: true}, Nemesis: "partition", Duration: time.Second, Out: out}
@@ -35,9 +35,9 @@ func TestFolderHasOneTrial(t *testing.T) {
 	require.Equal(t, "notes.txt", left[0].Name())
 }
 
-// TestMainLeavesFolders checks that Main keeps the directories of the first run and of all runs
+// TestMainKeepsDirectories checks that Main keeps the directories of the first run and of all runs
 // that are not OK, under Config.Out by default.
-func TestMainLeavesFolders(t *testing.T) {
+func TestMainKeepsDirectories(t *testing.T) {
 	t.Parallel()
 	for _, bad := range []bool{false, true} {
 		out := t.TempDir()

@@ -156,7 +156,7 @@ func TestSearchStopsAtTheFirstFailure(t *testing.T) {
 	require.Contains(t, text, "1 run in 0s: 1 OK\n")
 }
 
-func TestErrorKeepsWhatIsDone(t *testing.T) {
+func TestErrorKeepsFinishedRuns(t *testing.T) {
 	t.Parallel()
 	code, text, dir := fake(func(_ context.Context, c harness.Config, _ *harness.Summary) error {
 		if c.Seed == 2 {

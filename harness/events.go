@@ -82,7 +82,7 @@ func readEvents(dir fs.FS) ([]nodelog.Line, error) {
 		if at == checker.Never {
 			at = o.Invoke
 		}
-		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, invoked at %s", o.Who(), o.Call(), o.Answer(), checker.Clock(o.Invoke))})
+		all = append(all, nodelog.Line{At: at, Text: fmt.Sprintf("%s %s → %s, invoked at %s", o.ClientName(), o.Call(), o.Response(), checker.Clock(o.Invoke))})
 	})
 	sortEvents(all)
 	return all, err

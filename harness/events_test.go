@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// folderOf returns a run directory with the given files.
-func folderOf(files map[string]string) fstest.MapFS {
+// runDirOf returns a run directory with the given files.
+func runDirOf(files map[string]string) fstest.MapFS {
 	dir := fstest.MapFS{SummaryFile: {Data: []byte(`{"faults":[{"fault":"kill s1","at_s":2}]}`)}}
 	for name, text := range files {
 		dir[name] = &fstest.MapFile{Data: []byte(text)}
@@ -23,7 +23,7 @@ func folderOf(files map[string]string) fstest.MapFS {
 func TestFirstDifference(t *testing.T) {
 	t.Parallel()
 	const get = `{"id":1,"client":3,"kind":"get","key":"x","invoke_ns":1000000000,"return_ns":%d,"outcome":"ok"}` + "\n"
-	one := folderOf(map[string]string{
+	one := runDirOf(map[string]string{
 		EventsFile: "   0.500000 s1   region 1     elected term=2\n   3.000000 s2   region 1     elected term=3\n",
 		"n1.log":   "     1.000 started\nwithout a time\n", HistoryFile: fmt.Sprintf(get, 2500000000),
 	})
@@ -31,7 +31,7 @@ func TestFirstDifference(t *testing.T) {
 	require.NoError(t, printDifference(&out, one, one))
 	require.Contains(t, out.String(), "are the same")
 
-	other := folderOf(map[string]string{
+	other := runDirOf(map[string]string{
 		EventsFile: "   0.500000 s1   region 1     elected term=2\n", "n1.log": "     1.000 started\n",
 		HistoryFile: fmt.Sprintf(get, 2600000000),
 	})

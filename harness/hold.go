@@ -18,12 +18,12 @@ func (h clientHolds) Hold(of world.NodeID) {
 	stores := nemesis.NodesOf(h.session.Target, nemesis.RoleStore)
 	at := slices.Index(stores, of)
 	h.turn(func() {
-		h.session.hold.Begin(func(client int) bool { return AsksNode(client, len(stores)) == at })
+		h.session.hold.Begin(func(client int) bool { return NodeOfClient(client, len(stores)) == at })
 	})
 }
 
 // Follow implements nemesis.Holds.
-func (h clientHolds) Follow() { h.turn(func() { h.session.hold.Follow(h.session.Stage.Now()) }) }
+func (h clientHolds) Follow() { h.turn(func() { h.session.hold.Follow(h.session.Runtime.Now()) }) }
 
 // Release implements nemesis.Holds.
 func (h clientHolds) Release() (reads uint64) {
@@ -31,6 +31,6 @@ func (h clientHolds) Release() (reads uint64) {
 	return reads
 }
 
-// AsksNode returns the index of the node that a client uses if clients are bound to nodes. Both
+// NodeOfClient returns the index of the node that a client uses if clients are bound to nodes. Both
 // writers and read-only clients are spread over all nodes.
-func AsksNode(client, nodes int) int { return client % nodes }
+func NodeOfClient(client, nodes int) int { return client % nodes }

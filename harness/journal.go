@@ -42,9 +42,9 @@ func (s *Session) openJournal() error {
 	return nil
 }
 
-// keep writes the operations recorded since the last call. The caller holds the scheduler's lock,
+// flush writes the operations recorded since the last call. The caller holds the scheduler's lock,
 // which is released during the write.
-func (j *journal) keep(s *Session, now world.Time) {
+func (j *journal) flush(s *Session, now world.Time) {
 	if j == nil || j.err != nil || now.Sub(j.at) < journalEvery {
 		return
 	}
@@ -58,7 +58,7 @@ func (j *journal) keep(s *Session, now world.Time) {
 		j.written[i] = r.Len()
 	}
 	write := func() { j.write(ops) }
-	if a, ok := s.Stage.(interface{ away(func()) }); ok {
+	if a, ok := s.Runtime.(interface{ away(func()) }); ok {
 		a.away(write)
 		return
 	}

@@ -10,9 +10,9 @@ import (
 	"ordeal/harness"
 )
 
-// TestLessIsDemandedOfReads checks that a system that reads from any replica violates
+// TestWeakerReadGuarantees checks that a system that reads from any replica violates
 // linearizability and the session guarantees, but passes if stale reads are allowed.
-func TestLessIsDemandedOfReads(t *testing.T) {
+func TestWeakerReadGuarantees(t *testing.T) {
 	t.Parallel()
 	for reads, want := range map[checker.Reads]checker.Verdict{
 		"linearizable": checker.FAIL, checker.OwnWrites: checker.FAIL, checker.MonotonicReads: checker.FAIL, checker.StaleReads: checker.OK,

@@ -12,8 +12,8 @@ func (r *Session) awaitReady() error {
 	if !ok {
 		return nil
 	}
-	err, given := errors.New("no response yet"), hopeless{}
-	r.Stage.GoBlocking(r.Places.Helper, "ready", func(p world.Proc, turn func(func())) {
+	err, given := errors.New("no response yet"), permanentError{}
+	r.Runtime.GoBlocking(r.NodeIDs.Helper, "ready", func(p world.Proc, turn func(func())) {
 		for again := true; again; {
 			now := s.Ready(p)
 			turn(func() { err, again = now, now != nil && !r.stop && !errors.As(now, &given) })

@@ -30,7 +30,7 @@ func (s *Session) supervise(system System) {
 	if s.supervised, ok = system.(Supervised); !ok {
 		return
 	}
-	s.Stage.GoBlocking(s.Places.Helper, "supervisor", func(p world.Proc, turn func(func())) {
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, "supervisor", func(p world.Proc, turn func(func())) {
 		for ; ; p.Sleep(superviseEvery) {
 			loops := s.supervised.Supervise()
 			turn(func() {

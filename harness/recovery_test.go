@@ -35,7 +35,7 @@ func TestCrashLoopFailsWithItsCause(t *testing.T) {
 
 func TestSystemThatDoesNotStartIsNotBlamed(t *testing.T) {
 	t.Parallel()
-	r, err := harness.Run(harness.Config{System: wild{start: func(*harness.Testbed) error { return errors.New("no program") }}})
+	r, err := harness.Run(harness.Config{System: configurable{start: func(*harness.Testbed) error { return errors.New("no program") }}})
 	require.NoError(t, err)
 	require.Equal(t, harness.ExitUnknown, harness.ExitCode(r.Verdict))
 	require.Equal(t, []string{"the system did not start: no program"}, r.Reasons)

@@ -113,7 +113,7 @@ func (d *Driver) printComparison(c Comparison) error {
 			fmt.Fprintln(w, line)
 		}
 	}
-	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, s.Verdict))
+	fmt.Fprintf(w, "verdict: %s\n", Colored(w, s.Verdict))
 	s.Replay = d.ReplayCommand(d.ReplayOf) // not a replay of the replay
 	var failures Failures
 	failures.Add(s)

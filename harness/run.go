@@ -49,7 +49,7 @@ func (s *Session) Prepare() (err error) {
 		return Usagef("%w", err)
 	}
 	s.Load, _ = workloads.ByName(s.Workload) // check has reported the error
-	if s.Level, err = s.promised(s.Load); err != nil {
+	if s.Level, err = s.resolveConsistency(s.Load); err != nil {
 		return Usagef("%w", err)
 	}
 	if s.Wall {
@@ -61,8 +61,8 @@ func (s *Session) Prepare() (err error) {
 		return err
 	}
 	defer s.recoverPanic()
-	s.room.Out, s.room.Workload = s.Out, s.Load
-	switch err := s.System.Start(s.room); {
+	s.testbed.Out, s.testbed.Workload = s.Out, s.Load
+	switch err := s.System.Start(s.testbed); {
 	case errors.Is(err, errors.ErrUnsupported) || IsUsage(err):
 		return Usagef("%w", err)
 	case err != nil:
@@ -70,7 +70,7 @@ func (s *Session) Prepare() (err error) {
 		return nil
 	}
 	if s.Target == nil {
-		s.Target = targetOf(s.System, s.room)
+		s.Target = targetOf(s.System, s.testbed)
 	}
 	if err := s.generateSchedule(); err != nil {
 		return Usagef("%w", err)
@@ -95,7 +95,7 @@ func (s *Session) openSimulation() error {
 		cfg.OnEvent, closeTrace = trace.Record, func() error { return errors.Join(trace.Flush(), f.Close()) }
 	}
 	s.Sim = sim.New(cfg)
-	s.Stage, s.room = Simulated(s.Sim), newRoom(s.Sim, s.Seed, s.Clients)
+	s.Runtime, s.testbed = Simulated(s.Sim), newTestbed(s.Sim, s.Seed, s.Clients)
 	s.close = func() error {
 		// errors of simulated disks do not matter, since nothing reads them again
 		defer s.Sim.Close()
@@ -115,8 +115,8 @@ func (s *Session) generateSchedule() (err error) {
 	} else {
 		err = s.generate(families)
 	}
-	if err == nil && s.More.Scheduled != nil {
-		return s.More.Scheduled(families)
+	if err == nil && s.Hooks.Scheduled != nil {
+		return s.Hooks.Scheduled(families)
 	}
 	return err
 }
@@ -136,7 +136,7 @@ func (s *Session) generate(families []nemesis.Family) error {
 	if len(families) > 0 && len(s.Unavailable) == len(families) && s.FaultOptions == nil {
 		return fmt.Errorf("the system supports none of the requested faults: %s", strings.Join(s.Unavailable, "; "))
 	}
-	s.Plan = nemesis.DrawPlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
+	s.Plan = nemesis.GeneratePlan(s.FaultRand, families, s.Duration, s.Stores, *opts)
 	s.Schedule = s.Plan.Schedule
 	return nil
 }
@@ -144,7 +144,7 @@ func (s *Session) generate(families []nemesis.Family) error {
 // NewSession returns a run that has not started.
 func NewSession(c Config) *Session {
 	return &Session{
-		Config: c, asked: c, Places: usual, Keys: workloads.NewKeySet(), verdict: checker.OK, began: startWall(),
+		Config: c, original: c, NodeIDs: defaultNodeIDs, Keys: workloads.NewKeySet(), verdict: checker.OK, began: startWall(),
 		FaultRand: rand.New(rand.NewPCG(c.Seed, scheduleStream)), close: func() error { return nil },
 	}
 }
@@ -187,7 +187,7 @@ func (s *Session) Play() {
 	}
 	s.StartClients()
 	s.reach(ClientsStarted)
-	s.cut = s.InjectFaults(func() bool { return s.unsupported != "" || s.More.Enough != nil && s.More.Enough() })
+	s.cut = s.InjectFaults(func() bool { return s.unsupported != "" || s.Hooks.Enough != nil && s.Hooks.Enough() })
 	if s.cut || s.Unhealed || !s.reach(FaultsEnded) {
 		s.stop = true
 		return
@@ -211,7 +211,7 @@ func (s *Session) Finish() (*Summary, error) {
 	if err := errors.Join(s.err, s.stopSystem()); err != nil {
 		return nil, fmt.Errorf("finish run: %w", err)
 	}
-	result, err := s.JudgeHistory()
+	result, err := s.CheckHistory()
 	if err != nil {
 		return nil, fmt.Errorf("check history: %w", err)
 	}
@@ -236,7 +236,7 @@ func (s *Session) Finish() (*Summary, error) {
 // stopSystem stops a Stopper, once.
 func (s *Session) stopSystem() error {
 	system, ok := s.System.(Stopper)
-	if !ok || s.stopped || s.room == nil {
+	if !ok || s.stopped || s.testbed == nil {
 		return nil
 	}
 	s.stopped = true

@@ -24,12 +24,12 @@ type Runtime interface {
 }
 
 // Simulated returns the Runtime of a simulated world.
-func Simulated(w *sim.World) Runtime { return simStage{w} }
+func Simulated(w *sim.World) Runtime { return simRuntime{w} }
 
-type simStage struct{ *sim.World }
+type simRuntime struct{ *sim.World }
 
 // GoBlocking implements Runtime. Nothing blocks in a simulated world.
-func (s simStage) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
+func (s simRuntime) GoBlocking(node world.NodeID, name string, f func(world.Proc, func(func()))) {
 	s.Go(node, name, func(p world.Proc) { f(p, func(do func()) { do() }) })
 }
 

@@ -47,29 +47,29 @@ func TestShrink(t *testing.T) {
 	}
 }
 
-func TestShrinkWantsAFailure(t *testing.T) {
+func TestShrinkRequiresFailure(t *testing.T) {
 	t.Parallel()
 	fine := &harness.Summary{Verdict: checker.OK}
 	_, err := new(harness.Driver).Shrink(t.Context(), fine, time.Second)
 	require.EqualError(t, err, "the run ended OK, and only a failed run can be shrunk")
 }
 
-// forgetful keeps state across runs: it fails in its first two runs and never again.
-type forgetful struct {
+// stateful keeps state across runs: it fails in its first two runs and never again.
+type stateful struct {
 	toy
 	runs *int
 }
 
-func (f forgetful) Start(testbed *harness.Testbed) error {
+func (f stateful) Start(testbed *harness.Testbed) error {
 	if *f.runs++; *f.runs > 2 {
 		return f.toy.Start(testbed)
 	}
 	panic(io.ErrUnexpectedEOF)
 }
 
-func TestShrinkSaysThatATrialDoesNotRepeat(t *testing.T) {
+func TestShrinkReportsNondeterminism(t *testing.T) {
 	t.Parallel()
-	cfg := harness.Config{System: forgetful{runs: new(int)}, Nemesis: "none", Duration: time.Second}
+	cfg := harness.Config{System: stateful{runs: new(int)}, Nemesis: "none", Duration: time.Second}
 	r, err := harness.Run(cfg)
 	require.NoError(t, err)
 	_, err = new(harness.Driver).Shrink(t.Context(), r, time.Second)
@@ -81,9 +81,9 @@ var (
 	again     = regexp.MustCompile(`replay: (.*)`)
 )
 
-// TestMainMakesTheFirstFailureSmaller checks that the printed command replays the shrunk run
+// TestMainShrinksFirstFailure checks that the printed command replays the shrunk run
 // exactly.
-func TestMainMakesTheFirstFailureSmaller(t *testing.T) {
+func TestMainShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	run := func(arguments ...string) string {
 		code, text := runMain(harness.Config{System: toy{}, Nemesis: "kill"}, arguments...)
@@ -115,7 +115,7 @@ func TestLosesData(t *testing.T) {
 	harness.Test(t, harness.Config{System: toy{}, Nemesis: "kill"}, 2)
 }
 
-func TestTestMakesTheFirstFailureSmaller(t *testing.T) {
+func TestTestShrinksFirstFailure(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	run := func(pattern, flags string) string {

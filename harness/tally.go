@@ -176,7 +176,7 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	for _, note := range notes {
 		fmt.Fprintln(w, note)
 	}
-	fmt.Fprintf(w, "verdict: %s\n", Coloured(w, verdict))
+	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
 }
 
 // Failure is a group of runs with the same verdict and kind. The summary is that of one of them.
@@ -209,7 +209,7 @@ func (all Failures) Print(w io.Writer) {
 			break
 		}
 		text := Wrap(Clip(fmt.Sprintf("%s %d× %s: %s", f.Verdict, f.Count, f.Title(), cmp.Or(f.Headline, f.Reason())), headlineMax), lineWidth, 0)
-		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Coloured(w, f.Verdict), 1))
+		fmt.Fprintln(w, strings.Replace(text, string(f.Verdict), Colored(w, f.Verdict), 1))
 		for _, reason := range f.Reasons {
 			if strings.HasPrefix(reason, documentedPrefix) {
 				fmt.Fprintln(w, Wrap(reason, lineWidth, 2))

@@ -8,8 +8,8 @@ import (
 
 var batchSplits = Family{
 	Name: "batch-split", About: "regions are split at several keys at once", Weight: 2,
-	storesMin: 1, needs: []Capability{needRegions, needBatchSplits}, draw: drawBatchSplit,
-	forms: []form{{text: "batch-split region({Region}) keys({Keys}) {Right:left|right}", is: BatchSplit{},
+	storesMin: 1, needs: []Capability{needRegions, needBatchSplits}, generate: randomBatchSplit,
+	forms: []form{{text: "batch-split region({Region}) keys({Keys}) {Right:left|right}", prototype: BatchSplit{},
 		about: "splits the region at KEYS keys at once; the part on the given side keeps its ID"}},
 }
 
@@ -45,7 +45,7 @@ func (f BatchSplit) Apply(p world.Proc, t Target) (Evidence, error) {
 // batchKeysMax is the maximum number of keys in a generated batch split.
 const batchKeysMax = 5
 
-func drawBatchSplit(d *generator) Fault {
+func randomBatchSplit(d *generator) Fault {
 	keys := batchSplitMin + d.rng.Uint64N(batchKeysMax-batchSplitMin+1)
 	return BatchSplit{Region: d.region(), Keys: keys, Right: d.rng.IntN(2) == 0}
 }

@@ -10,19 +10,19 @@ import (
 
 var bitRot = Family{
 	Name: "bit-rot", About: "a block of a store's data, or its log, is corrupted", Weight: 2,
-	storesMin: 3, takes: takesDisk | asksRoom, heal: healRot, needs: []Capability{needCorruption, needHealth}, draw: drawBitRot,
+	storesMin: 3, takes: takesDisk | needsSpareStore, heal: healRot, needs: []Capability{needCorruption, needHealth}, generate: randomBitRot,
 	forms: []form{
-		{text: "bit-rot {Nodes} block({Block})", is: BitRot{},
+		{text: "bit-rot {Nodes} block({Block})", prototype: BitRot{},
 			about: "cuts a store's power, corrupts a data block, and restarts the store. Healing runs a consistency check, so that the corruption is detected"},
-		{text: "bit-rot {Nodes} block({Block}) sent", is: BitRot{Sent: true}, needs: []Capability{needTransfers, needJointMembers},
+		{text: "bit-rot {Nodes} block({Block}) sent", prototype: BitRot{Sent: true}, needs: []Capability{needTransfers, needJointMembers},
 			about: "the store then becomes leader of a region in that block and must send it to a new learner"},
-		{text: "bit-rot {Nodes} block({Block}) merged", is: BitRot{Merged: true},
+		{text: "bit-rot {Nodes} block({Block}) merged", prototype: BitRot{Merged: true},
 			needs: []Capability{needRegions, needSplits, needMerges, needStates, needDisks},
 			about: "a region in that block is merged while the store detects the corruption"},
-		{text: "bit-rot {Nodes} last-block", is: BitRot{Last: true}, about: "corrupts the last eligible block"},
-		{text: "bit-rot {Nodes} last-record({Record})", is: RotLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
+		{text: "bit-rot {Nodes} last-block", prototype: BitRot{Last: true}, about: "corrupts the last eligible block"},
+		{text: "bit-rot {Nodes} last-record({Record})", prototype: RotLog{Last: true}, needs: []Capability{needDecommissions, needReplacements},
 			takes: takesStore, about: "corrupts the last record of the write-ahead log, which must not be mistaken for a torn write"},
-		{text: "bit-rot {Nodes} log({Record})", is: RotLog{}, needs: []Capability{needDecommissions, needReplacements},
+		{text: "bit-rot {Nodes} log({Record})", prototype: RotLog{}, needs: []Capability{needDecommissions, needReplacements},
 			takes: takesStore, about: "corrupts a record of the write-ahead log: the store must refuse to start, and is permanently lost"},
 	},
 }
@@ -66,7 +66,7 @@ func (f BitRot) Apply(p world.Proc, t Target) (Evidence, error) {
 	unhealthy := capability[Health](t).Unhealthy()
 	all := regionsOf(t)
 	for _, r := range all {
-		if _, _, ok := together(all, r.ID); f.Merged && !ok {
+		if _, _, ok := colocatedNeighbor(all, r.ID); f.Merged && !ok {
 			continue
 		}
 		if !r.Joint && len(r.voters()) >= rotVotersMin && slices.Contains(r.stores(), on) && unhealthy[r.ID] == "" {
@@ -104,7 +104,7 @@ func send(p world.Proc, t Target, on world.NodeID) Evidence {
 	regions := damages[len(damages)-1].Undetected
 	for end := p.Now().Add(sendWithin); len(regions) > 0 && p.Now() < end; p.Sleep(settleEvery) {
 		r, ok := regionByID(t, regions[0])
-		free := roomFor(t, r)
+		free := spareStores(t, r)
 		if !ok || len(free) == 0 {
 			break
 		}
@@ -132,7 +132,7 @@ const (
 // healRot runs consistency checks on stores with undetected corruption and waits briefly for the
 // repair. It also reports lost stores to PD.
 func healRot(_ Fault, p world.Proc, t Target) (Evidence, error) {
-	reported, err := giveUpLost(p, t, giveUpWithin)
+	reported, err := decommissionLost(p, t, giveUpWithin)
 	return repair(p, t, repairWithin).and(reported), err
 }
 
@@ -166,11 +166,11 @@ func repair(p world.Proc, t Target, within time.Duration) Evidence {
 	if len(all) == 0 {
 		return Evidence{}
 	}
-	return Evidence{Text: all[len(all)-1].fate()}
+	return Evidence{Text: all[len(all)-1].status()}
 }
 
-// fate describes the current state of the corruption.
-func (d Damage) fate() string {
+// status describes the current state of the corruption.
+func (d Damage) status() string {
 	switch {
 	case d.Lost && d.Repaired:
 		return fmt.Sprintf("s%d is lost, and all its replicas are replaced", d.Store)
@@ -197,12 +197,12 @@ func (d Damage) fate() string {
 // reading the block. Repair returns an error if some remains undetected.
 func Repair(p world.Proc, t Target) error {
 	repair(p, t, repairAllWithin)
-	return unnoticed(t)
+	return undetectedCorruption(t)
 }
 
-// unnoticed returns an error for each corruption that is still undetected after all replicas were
+// undetectedCorruption returns an error for each corruption that is still undetected after all replicas were
 // checked.
-func unnoticed(t Target) (err error) {
+func undetectedCorruption(t Target) (err error) {
 	for _, d := range unrepaired(t) {
 		if len(d.Undetected) > 0 && !d.Behind {
 			err = joinErrors(err, fmt.Errorf("s%d has not detected the corruption of regions %d (%s)", d.Store,
@@ -224,10 +224,10 @@ func ordinalOrLast(n uint64, last bool) uint64 {
 	return n
 }
 
-// drawBitRot targets logs a quarter of the time. Half of the remainder targets leaders, whose data
+// randomBitRot targets logs a quarter of the time. Half of the remainder targets leaders, whose data
 // is read most. Half of all corruptions hit the first or last record or block, where code has edge
 // cases.
-func drawBitRot(d *generator) Fault {
+func randomBitRot(d *generator) Fault {
 	end := d.aim()
 	if d.rng.IntN(4) == 0 {
 		f := RotLog{Nodes: d.store(), Last: end == lastEnd}
@@ -285,9 +285,9 @@ func (f RotLog) Apply(p world.Proc, t Target) (Evidence, error) {
 // the corruption before the merge commits.
 const slowAbsorb = 200 * time.Millisecond
 
-// together returns the region with the given ID and a neighbor whose replicas are on the same
+// colocatedNeighbor returns the region with the given ID and a neighbor whose replicas are on the same
 // stores, and reports whether there is such a neighbor.
-func together(regions []Region, id uint64) (source, target Region, ok bool) {
+func colocatedNeighbor(regions []Region, id uint64) (source, target Region, ok bool) {
 	at := slices.IndexFunc(regions, func(r Region) bool { return r.ID == id })
 	for _, i := range []int{at - 1, at + 1} {
 		if at >= 0 && i >= 0 && i < len(regions) && slices.Equal(regions[at].stores(), regions[i].stores()) {
@@ -317,7 +317,7 @@ func mergeDamaged(p world.Proc, t Target) Evidence {
 	defer capability[Disks](t).HealDisks()
 	defer forget()
 	for end := p.Now().Add(sendWithin); p.Now() < end; p.Sleep(settleEvery) {
-		source, target, ok := together(regionsOf(t), hit[0])
+		source, target, ok := colocatedNeighbor(regionsOf(t), hit[0])
 		if !ok {
 			break
 		}

@@ -26,9 +26,9 @@ func TestBitRot(t *testing.T) {
 	require.Equal(t, "s3 has no block that holds only data of healthy regions", records[0].Text)
 }
 
-// TestDamageThatNobodyNotices checks that healing retries consistency checks for a bounded time,
+// TestUndetectedCorruption checks that healing retries consistency checks for a bounded time,
 // and that HealAll fails if corruption stays undetected.
-func TestDamageThatNobodyNotices(t *testing.T) {
+func TestUndetectedCorruption(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.adminErr = errors.New("no leader")
@@ -38,7 +38,7 @@ func TestDamageThatNobodyNotices(t *testing.T) {
 	before := f.p.now
 	_, err := HealAll(f.p, f)
 	require.EqualError(t, err, "s3 has not detected the corruption of regions [1001] (block 7)")
-	require.Equal(t, repairAllWithin+leaveLook, f.p.now.Sub(before))
+	require.Equal(t, repairAllWithin+leavePoll, f.p.now.Sub(before))
 	f.damages[0].Undetected = nil
 	r, err := HealAll(f.p, f)
 	require.NoError(t, err, "the replica is quarantined and will be replaced")
@@ -47,7 +47,7 @@ func TestDamageThatNobodyNotices(t *testing.T) {
 	r, err = HealAll(f.p, f)
 	require.NoError(t, err)
 	require.Equal(t, "s3 quarantined 0 replicas: the corrupted data was deleted, and the block has not been read yet", r.Text)
-	require.Equal(t, before.Add(leaveLook), f.p.now, "HealAll does not wait for hidden corruption")
+	require.Equal(t, before.Add(leavePoll), f.p.now, "HealAll does not wait for hidden corruption")
 
 	f.damages[0].Hidden, f.damages[0].Undetected = false, []uint64{1001} // the block has become readable
 	require.EqualError(t, Repair(f.p, f), "s3 has not detected the corruption of regions [1001] (block 7)")
@@ -55,9 +55,9 @@ func TestDamageThatNobodyNotices(t *testing.T) {
 	require.NoError(t, Repair(f.p, f))
 }
 
-// TestDamageOfManyRegions checks that a heal overruns its timeout by at most one command when a
+// TestCorruptionOfManyRegions checks that a heal overruns its timeout by at most one command when a
 // block holds data of many unresponsive regions.
-func TestDamageOfManyRegions(t *testing.T) {
+func TestCorruptionOfManyRegions(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond

@@ -9,8 +9,8 @@ import (
 
 var clockStrobes = Family{
 	Name: "clock-strobe", About: "wall clocks alternate between two times", Weight: 1,
-	storesMin: 1, needs: []Capability{needWallClock}, draw: drawClockStrobe,
-	forms: []form{{text: fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax), is: ClockStrobe{},
+	storesMin: 1, needs: []Capability{needWallClock}, generate: randomClockStrobe,
+	forms: []form{{text: fmt.Sprintf("clock-strobe {Nodes} by {By:1ns..} times({Times:1..%d})", strobesMax), prototype: ClockStrobe{},
 		about: "moves the nodes' wall clocks forward by TIME and back again, several times in quick succession"}},
 }
 
@@ -53,6 +53,6 @@ func (f ClockStrobe) Apply(p world.Proc, t Target) (Evidence, error) {
 	return withEffect("clock of %s jumped by %s and back, %d times", f.Nodes.names(t, reached), seconds(f.By), f.Times), nil
 }
 
-func drawClockStrobe(d *generator) Fault {
+func randomClockStrobe(d *generator) Fault {
 	return ClockStrobe{Nodes: d.victims(4), By: d.logUniform(jumpMin, jumpMax), Times: 1 + d.rng.Uint64N(strobesMax)}
 }

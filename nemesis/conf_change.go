@@ -9,15 +9,15 @@ import (
 
 var confChanges = Family{
 	Name: "conf-change", About: "replicas are added, removed and replaced", Weight: 4,
-	storesMin: 2, needs: []Capability{needRegions, needMembers}, draw: drawConfChange,
+	storesMin: 2, needs: []Capability{needRegions, needMembers}, generate: randomConfChange,
 	forms: []form{
-		{text: "conf-change add region({Region}) on({To})", is: ConfChange{Kind: AddReplica},
-			takes: asksRoom, about: "adds a replica on the TO-th store that has none"},
-		{text: "conf-change remove region({Region}) from({From})", is: ConfChange{Kind: RemoveReplica},
+		{text: "conf-change add region({Region}) on({To})", prototype: ConfChange{Kind: AddReplica},
+			takes: needsSpareStore, about: "adds a replica on the TO-th store that has none"},
+		{text: "conf-change remove region({Region}) from({From})", prototype: ConfChange{Kind: RemoveReplica},
 			about: "removes the FROM-th replica"},
-		{text: "conf-change replace region({Region}) {From}->{To}", is: ConfChange{Kind: ReplaceReplica},
-			takes: asksRoom, about: "adds a replica, then removes another"},
-		{text: "conf-change shrink region({Region})", is: ConfChange{Kind: ShrinkRegion},
+		{text: "conf-change replace region({Region}) {From}->{To}", prototype: ConfChange{Kind: ReplaceReplica},
+			takes: needsSpareStore, about: "adds a replica, then removes another"},
+		{text: "conf-change shrink region({Region})", prototype: ConfChange{Kind: ShrinkRegion},
 			about: "removes all replicas except the leader's"},
 	},
 }
@@ -60,7 +60,7 @@ func (f ConfChange) Apply(p world.Proc, t Target) (Evidence, error) {
 		return shrink(p, t, before)
 	}
 	holders := before.stores()
-	free := roomFor(t, before)
+	free := spareStores(t, before)
 	if f.Kind != RemoveReplica && len(free) == 0 {
 		return skipped("every running store already has a replica of region %d", before.ID)
 	}
@@ -85,7 +85,7 @@ func (f ConfChange) change(p world.Proc, t Target, region uint64, holders, free 
 	}
 	if f.Kind != AddReplica {
 		from := pick(holders, f.From)
-		err := mayGo(t, region, from)
+		err := checkDemotion(t, region, from)
 		if err == nil {
 			err = capability[Members](t).RemovePeer(p, region, from)
 		}
@@ -138,7 +138,7 @@ func (f ConfChange) unsafe(t Target, before Region, holders, free []world.NodeID
 	return endangers(t, before, left)
 }
 
-func drawConfChange(d *generator) Fault {
+func randomConfChange(d *generator) Fault {
 	f := ConfChange{Kind: AddReplica + ConfChangeKind(d.rng.IntN(4)), Region: d.region()}
 	if f.Kind == RemoveReplica || f.Kind == ReplaceReplica {
 		f.From = d.ordinal()

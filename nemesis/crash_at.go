@@ -11,13 +11,13 @@ import (
 
 var failpointFaults = Family{
 	Name: "crash-at", About: "power loss, a stall or an error at a failpoint in the code", Weight: 3,
-	storesMin: 3, takes: takesPoint | asksRoom, heal: disarm, needs: []Capability{needFailpoints}, draw: drawCrashAt,
+	storesMin: 3, takes: takesPoint | needsSpareStore, heal: disarm, needs: []Capability{needFailpoints}, generate: randomCrashAt,
 	cause: func(_ *generator, f Fault) string { return leadsTo(f.(CrashAt).Point) },
 	forms: []form{
-		{text: "crash-at {Point} {Nodes}", is: CrashAt{}, about: "the store loses power when it next reaches the failpoint"},
-		{text: fmt.Sprintf("delay-at {Point} {Nodes} by {Act.By:1ns..%v}", delayMax), is: CrashAt{Act: Act{Kind: ActDelay}},
+		{text: "crash-at {Point} {Nodes}", prototype: CrashAt{}, about: "the store loses power when it next reaches the failpoint"},
+		{text: fmt.Sprintf("delay-at {Point} {Nodes} by {Act.By:1ns..%v}", delayMax), prototype: CrashAt{Act: Act{Kind: ActDelay}},
 			about: "the store stalls at the failpoint"},
-		{text: "error-at {Point} {Nodes}", is: CrashAt{Act: Act{Kind: ActError}},
+		{text: "error-at {Point} {Nodes}", prototype: CrashAt{Act: Act{Kind: ActError}},
 			about: "the operation fails at the failpoint, whose name must start with error"},
 	},
 	in:    func(o Options) bool { return len(o.CrashPoints) > 0 },
@@ -150,9 +150,9 @@ const (
 	stallMax = 500 * time.Millisecond
 )
 
-// drawAct chooses a failpoint's action. Power loss is the most frequent, because it finds the most
+// chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the most
 // bugs.
-func (d *generator) drawAct(f *CrashAt) {
+func (d *generator) chooseAct(f *CrashAt) {
 	switch d.weighted([]float64{4, 1, 1}) {
 	case 1:
 		f.Act = Act{Kind: ActDelay, By: min(delayMax, d.logUniform(d.spread(stallMin, stallMax)))}
@@ -163,9 +163,9 @@ func (d *generator) drawAct(f *CrashAt) {
 	}
 }
 
-func drawCrashAt(d *generator) Fault {
+func randomCrashAt(d *generator) Fault {
 	f := CrashAt{Point: d.opts.CrashPoints[d.rng.IntN(len(d.opts.CrashPoints))], Nodes: d.store()}
-	d.drawAct(&f)
+	d.chooseAct(&f)
 	switch d.rng.IntN(4) {
 	case 0:
 		f.Nodes = d.leader()

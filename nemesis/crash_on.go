@@ -8,9 +8,9 @@ import (
 
 var aimedCrashes = Family{
 	Name: "crash-on", About: "a store crashes repeatedly, each time at a sync, a rename, a snapshot or a leader change",
-	Weight: 3, storesMin: 1, takes: takesStore | waitsLong, needs: []Capability{needAimedCrashes}, draw: drawCrashOn,
+	Weight: 3, storesMin: 1, takes: takesStore | waitsLong, needs: []Capability{needAimedCrashes}, generate: randomCrashOn,
 	heal: endCrashOn,
-	forms: []form{{text: "crash-on {Event:sync|rename|snapshot|new-leader} {Nodes} [process]", is: CrashOn{},
+	forms: []form{{text: "crash-on {Event:sync|rename|snapshot|new-leader} {Nodes} [process]", prototype: CrashOn{},
 		about: "each of STORES repeatedly loses power at the event and restarts immediately; with `process`, only its process is killed"}},
 }
 
@@ -76,8 +76,8 @@ func endCrashOn(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return withEffect("crashed %s, last %s", Plural(crashes, "time"), last), nil
 }
 
-// drawCrashOn favors syncs, which every server performs constantly.
-func drawCrashOn(d *generator) Fault {
+// randomCrashOn favors syncs, which every server performs constantly.
+func randomCrashOn(d *generator) Fault {
 	f := CrashOn{Event: OnSync + CrashEvent(d.weighted([]float64{6, 1, 1, 1})), Process: d.rng.IntN(2) == 0}
 	if f.Nodes = d.store(); f.Event == OnNewLeader {
 		f.Nodes = Selector{Kind: SelectAll}
@@ -93,7 +93,7 @@ const crashOnSyncs, crashOnOthers, crashOnRest = 15 * time.Second, 3 * time.Seco
 // crashesOnly fills a run with targeted crashes, because few of them hit a bug. It starts with
 // syncs.
 func (d *generator) crashesOnly() (s Schedule) {
-	for at := min(crashOnRest, d.end/2); at < d.end && len(s) < drawnMax; at = s[len(s)-1].end() + crashOnRest {
+	for at := min(crashOnRest, d.end/2); at < d.end && len(s) < generatedMax; at = s[len(s)-1].end() + crashOnRest {
 		f, ok := d.fault(aimedCrashes).(CrashOn)
 		if !ok || len(s) == 0 {
 			f.Event, f.Nodes = OnSync, d.store()

@@ -28,13 +28,13 @@ func TestDecommission(t *testing.T) {
 	require.Equal(t, []string{"leave 2", "join 6"}, f.calls)
 
 	// Other faults do not place replicas on the departing store.
-	require.NotContains(t, roomFor(f, f.regions[2]), world.NodeID(2))
-	require.Contains(t, roomFor(f, f.regions[2]), world.NodeID(6))
+	require.NotContains(t, spareStores(f, f.regions[2]), world.NodeID(2))
+	require.Contains(t, spareStores(f, f.regions[2]), world.NodeID(6))
 }
 
-// TestDecommissionKeepsRoom checks that a replacement joins first if too few stores would remain,
+// TestDecommissionAddsReplacementFirst checks that a replacement joins first if too few stores would remain,
 // and that no second one joins when the fault ends.
-func TestDecommissionKeepsRoom(t *testing.T) {
+func TestDecommissionAddsReplacementFirst(t *testing.T) {
 	t.Parallel()
 	f := newFake(4)
 	f.down[4] = true
@@ -71,8 +71,8 @@ func TestHealAllReplenishes(t *testing.T) {
 	require.Equal(t, Evidence{Text: "s4 joined"}, r)
 }
 
-// TestDecommissionWithoutRoom checks that no store is decommissioned if no replacement can join.
-func TestDecommissionWithoutRoom(t *testing.T) {
+// TestDecommissionWithoutReplacement checks that no store is decommissioned if no replacement can join.
+func TestDecommissionWithoutReplacement(t *testing.T) {
 	t.Parallel()
 	f := newFake(fakeStoresMax)
 	r, err := Decommission{Store(1)}.Apply(f.p, f)
@@ -87,8 +87,8 @@ func TestDecommissionWithoutRoom(t *testing.T) {
 	require.Empty(t, f.calls)
 }
 
-// TestMergeTargets checks that selecting a discarded store resolves to its replacement.
-func TestMergeTargets(t *testing.T) {
+// TestSelectorFollowsReplacements checks that selecting a discarded store resolves to its replacement.
+func TestSelectorFollowsReplacements(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.stores, f.replacements = []world.NodeID{2, 4, 5, 7}, map[world.NodeID]world.NodeID{1: 6, 6: 7, 2: 4}

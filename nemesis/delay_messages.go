@@ -10,13 +10,13 @@ import (
 
 var delayedMessages = Family{
 	Name: "delay-messages", About: "some messages to a replica are delayed while its region changes", Weight: 4,
-	storesMin: 3, heal: releaseMessages, needs: []Capability{needRegions, needHeldMessages, needJointMembers}, draw: drawDelayMessages,
+	storesMin: 3, heal: releaseMessages, needs: []Capability{needRegions, needHeldMessages, needJointMembers}, generate: randomDelayMessages,
 	forms: []form{
-		{text: "delay-messages log region({Region}) on({On}): {Fault:instant}", is: DelayMessages{What: HeldLog},
+		{text: "delay-messages log region({Region}) on({On}): {Fault:instant}", prototype: DelayMessages{What: HeldLog},
 			about: "holds the log entries for one of the region's followers during FAULT, an instantaneous fault such as split region(0) whose ordinals count from this region"},
-		{text: "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}", is: DelayMessages{What: HeldSnapshot},
+		{text: "delay-messages snapshot region({Region}) on({On}) [renew]: {Fault:instant}", prototype: DelayMessages{What: HeldSnapshot},
 			about: "holds the snapshot for a new replica instead, and drops other snapshots to that store. With renew, the store's replicas of the regions that FAULT creates are replaced"},
-		{text: "delay-messages removal region({Region}) on({On})", is: DelayMessages{What: HeldVotes}, needs: []Capability{needStates, needMembers},
+		{text: "delay-messages removal region({Region}) on({On})", prototype: DelayMessages{What: HeldVotes}, needs: []Capability{needStates, needMembers},
 			about: "isolates and removes a replica. Its vote requests are delivered when the first other replica has applied the removal"},
 	},
 }
@@ -36,10 +36,10 @@ type DelayMessages struct {
 	Fault Fault
 }
 
-// heldMax is the time to wait for a message to be held, and heldLook is the polling interval.
+// heldMax is the time to wait for a message to be held, and heldPoll is the polling interval.
 const (
 	heldMax  = 2500 * time.Millisecond
-	heldLook = 5 * time.Millisecond
+	heldPoll = 5 * time.Millisecond
 )
 
 // Apply changes the region and returns with the messages still held.
@@ -79,7 +79,7 @@ func (f DelayMessages) move(p world.Proc, t Target, r Region, from world.NodeID)
 	if err := changePeer(p, t, r.ID, Drop, from); err != nil {
 		return 0, err
 	}
-	awaitCaught(p, t)
+	awaitHeld(p, t)
 	_, to = capability[HeldMessages](t).HeldCount()
 	return to, nil
 }
@@ -106,7 +106,7 @@ const removalApplied = "removal-applied"
 func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID) (Evidence, error) {
 	held := capability[HeldMessages](t)
 	held.HoldMessages(Held{f.What, r.ID, on})
-	awaitCaught(p, t)
+	awaitHeld(p, t)
 	caught, _ := held.HeldCount()
 	if caught == 0 {
 		held.ReleaseMessages()
@@ -114,7 +114,7 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 	}
 	_, err := capability[StateWatch](t).Await(Condition{State: removalApplied}, r.ID, func(world.Proc, Match) { held.ReleaseMessages() })
 	if err == nil {
-		err = mayGo(t, r.ID, on)
+		err = checkDemotion(t, r.ID, on)
 	}
 	if err == nil {
 		err = capability[Members](t).RemovePeer(p, r.ID, on)
@@ -123,9 +123,9 @@ func (f DelayMessages) remove(p world.Proc, t Target, r Region, on world.NodeID)
 		Text: fmt.Sprintf("region %d leaves s%d, whose %s late", r.ID, on, Plural(caught, "vote request")+" came")}, err
 }
 
-// awaitCaught waits up to heldMax for a message to be held.
-func awaitCaught(p world.Proc, t Target) {
-	waitUntil(p, heldMax, heldLook, func() bool {
+// awaitHeld waits up to heldMax for a message to be held.
+func awaitHeld(p world.Proc, t Target) {
+	waitUntil(p, heldMax, heldPoll, func() bool {
 		n, _ := capability[HeldMessages](t).HeldCount()
 		return n > 0
 	})
@@ -139,8 +139,8 @@ func releaseMessages(_ Fault, _ world.Proc, t Target) (Evidence, error) {
 	return Evidence{TookEffect: caught > 0, Text: Plural(caught, "packet") + " held back"}, nil
 }
 
-// drawDelayMessages omits the variants that are only useful in combination with other faults.
-func drawDelayMessages(d *generator) Fault {
+// randomDelayMessages omits the variants that are only useful in combination with other faults.
+func randomDelayMessages(d *generator) Fault {
 	f := DelayMessages{What: HeldKind(1 + d.weighted([]float64{2, 3, 1})), Region: d.region(), On: d.ordinal()}
 	switch f.What {
 	case HeldLog:

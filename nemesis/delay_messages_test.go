@@ -7,9 +7,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestHold checks that messages are held before the region changes, and released when the fault
+// TestDelayMessages checks that messages are held before the region changes, and released when the fault
 // ends.
-func TestHold(t *testing.T) {
+func TestDelayMessages(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string][]string{
 		"delay-messages log region(1) on(0): split region(0)":                      {"hold 1 of 1002 on 3", "split at bm", "release messages"},
@@ -26,8 +26,8 @@ func TestHold(t *testing.T) {
 	}
 }
 
-// TestHoldCatchesNothing checks that no replica is removed if no vote request was held.
-func TestHoldCatchesNothing(t *testing.T) {
+// TestDelayMessagesWithoutTraffic checks that no replica is removed if no vote request was held.
+func TestDelayMessagesWithoutTraffic(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.inert = true

@@ -9,10 +9,10 @@ import (
 
 var delayedLeaders = Family{
 	Name: "delayed-leader", About: "a leader is deposed while stale responses are still reaching it", Weight: 2,
-	storesMin: 3, takes: takesAll, needs: []Capability{needLatencies, needLeader}, draw: drawDelayedLeader,
+	storesMin: 3, takes: takesAll, needs: []Capability{needLatencies, needLeader}, generate: randomDelayedLeader,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endLate(t), nil },
 	forms: []form{{
-		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", lateTimesMax), is: DelayedLeader{},
+		text: fmt.Sprintf("delayed-leader first({First}) others({Others}) heard({Heard}) times({Times:1..%d})", lateTimesMax), prototype: DelayedLeader{},
 		about: "repeatedly delays one follower's messages to the leader, the other followers' by more, and the leader's own by enough that they elect a new one. The old leader receives stale responses and may believe that it still leads. Its clients wait until others have written, and then read those keys"}},
 }
 
@@ -54,8 +54,8 @@ const (
 	lateSettle = time.Second
 	// lateUsual is the time that the system usually needs to recover.
 	lateUsual = 1500 * time.Millisecond
-	// lateWhole is the maximum time to wait for recovery before the next round.
-	lateWhole = 5 * time.Second
+	// lateRecoveryMax is the maximum time to wait for recovery before the next round.
+	lateRecoveryMax = 5 * time.Second
 )
 
 // Apply runs all rounds and returns with the last leader still delayed.
@@ -95,9 +95,9 @@ func flushDelayed(p world.Proc, t Target, r Region) {
 }
 
 // awaitHealthy returns the region once it has a leader and all stores are serving, or after
-// lateWhole if all are at least up. Otherwise it returns the reason.
+// lateRecoveryMax if all are at least up. Otherwise it returns the reason.
 func awaitHealthy(p world.Proc, t Target) (r Region, why string) {
-	for end := p.Now().Add(lateWhole); ; p.Sleep(servesLook) {
+	for end := p.Now().Add(lateRecoveryMax); ; p.Sleep(servesPoll) {
 		r, led := ledRegion(t, 0)
 		down := notServing(p, t)
 		switch {
@@ -145,7 +145,7 @@ func (f DelayedLeader) delay(p world.Proc, t Target, r Region, k uint64) {
 // messages.
 func endLate(t Target) Evidence {
 	var r Evidence
-	if late := ask(t, Latencies.EndDelays); late > 0 {
+	if late := callOptional(t, Latencies.EndDelays); late > 0 {
 		r = withEffect("%s late", Plural(late, "message"))
 	}
 	return r.and(release(t))
@@ -153,7 +153,7 @@ func endLate(t Target) Evidence {
 
 // release resumes all clients.
 func release(t Target) Evidence {
-	if reads := ask(t, Holds.Release); reads > 0 {
+	if reads := callOptional(t, Holds.Release); reads > 0 {
 		return withoutEffect("%s of other clients' writes", Plural(reads, "read"))
 	}
 	return Evidence{}
@@ -179,13 +179,13 @@ const (
 	lateFirstMin, lateFirstMax = 850 * time.Millisecond, 980 * time.Millisecond
 	lateMoreMin, lateMoreMax   = 540 * time.Millisecond, 700 * time.Millisecond
 	lateHeardMin, lateHeardMax = 3600 * time.Millisecond, 4400 * time.Millisecond
-	lateTimesDrawn             = 4
+	lateTimesRandom            = 4
 	lateTimesAlone             = 10
 )
 
-func drawDelayedLeader(d *generator) Fault {
+func randomDelayedLeader(d *generator) Fault {
 	first := d.logUniform(lateFirstMin, lateFirstMax)
-	times := 1 + d.rng.Uint64N(lateTimesDrawn)
+	times := 1 + d.rng.Uint64N(lateTimesRandom)
 	if d.alone {
 		// no other fault is waiting, so avoid the gaps between separate faults
 		times = lateTimesAlone

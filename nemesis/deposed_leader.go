@@ -10,31 +10,31 @@ import (
 
 var deposedLeaders = Family{
 	Name: "deposed-leader", About: "a region elects a new leader without the old one noticing", Weight: 4,
-	storesMin: 3, takes: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, draw: drawDeposedLeader,
+	storesMin: 3, takes: takesLinks, heal: healCuts, needs: []Capability{needLinks, needLeader}, generate: randomDeposedLeader,
 	forms: []form{
-		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", is: DeposedLeader{},
+		{text: "deposed-leader restart region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
 			takes: hitsAlways, about: "cuts one replica off from the leader for TIME, then all stores, and restarts the other replicas. Only the clients in MASK can reach the leader"},
-		{text: "deposed-leader transfer region({Region})", is: DeposedLeader{Transfer: true},
+		{text: "deposed-leader transfer region({Region})", prototype: DeposedLeader{Transfer: true},
 			needs: []Capability{needTransfers},
 			about: "the leader accepts a transfer and then receives no more messages"},
-		{text: "deposed-leader merge region({Region}) {Right:left|right}", is: DeposedLeader{Merge: true},
+		{text: "deposed-leader merge region({Region}) {Right:left|right}", prototype: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
 			about: "merges the region; once it is frozen, its leader receives no more messages"},
-		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}", is: DeposedLeader{Merge: true},
+		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After:1ns..}", prototype: DeposedLeader{Merge: true},
 			needs: mergeByTransfer,
 			about: "merges the region after a follower has been isolated for TIME"},
 		{text: "deposed-leader merge region({Region}) {Right:left|right} after {After} long",
-			is: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
+			prototype: DeposedLeader{Merge: true, Long: true}, needs: append(mergeByTransfer, needHealth),
 			about: "then grows the log until that follower needs a snapshot"},
-		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", is: DeposedLeader{},
+		{text: "deposed-leader late({Late:1ns..}) region({Region}) clients={Clients:0x0..} after {After}", prototype: DeposedLeader{},
 			needs: []Capability{needLinkQuality},
 			takes: hitsAlways, about: "delays all of the leader's messages by up to the first TIME. After the second TIME its outgoing messages are dropped, while stale responses still arrive"},
-		{text: "deposed-leader newcomer region({Region})", is: IsolatedNewVoter{},
+		{text: "deposed-leader newcomer region({Region})", prototype: IsolatedNewVoter{},
 			needs: []Capability{needRegions, needJointMembers},
-			takes: asksRoom | waitsLong, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", is: Tail{},
+			takes: needsSpareStore | waitsLong, about: "isolates half of the followers while a new voter joins, then partitions them together with it"},
+		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After}", prototype: Tail{},
 			about: "isolates the leader with the clients in MASK until a new one is elected, reconnects it for TIME, and restarts it"},
-		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", is: Tail{Asks: true},
+		{text: "deposed-leader tail region({Region}) clients={Clients:0x0..} after {After} asks", prototype: Tail{Asks: true},
 			needs: []Capability{needHeldMessages, needHealth},
 			about: "reconnects it to all but the new leader instead, so that it campaigns with the longest log but the oldest last term"},
 	},
@@ -224,7 +224,7 @@ const (
 	deposedTailMin, deposedTailMax = 500 * time.Microsecond, 20 * time.Millisecond
 )
 
-func drawDeposedLeader(d *generator) Fault {
+func randomDeposedLeader(d *generator) Fault {
 	switch d.rng.IntN(12) {
 	case 0:
 		return DeposedLeader{Region: d.region(), Transfer: true}
@@ -268,7 +268,7 @@ func (f IsolatedNewVoter) Apply(p world.Proc, t Target) (Evidence, error) {
 	if !ok {
 		return skipped("no region has a known leader")
 	}
-	free := roomFor(t, r)
+	free := spareStores(t, r)
 	others := upOnly(t, without(r.voters(), []world.NodeID{r.Leader}))
 	quorum := len(r.voters())/2 + 1
 	if len(free) == 0 || r.Joint || len(others) < quorum {

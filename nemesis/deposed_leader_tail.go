@@ -25,16 +25,16 @@ type Tail struct {
 	Asks bool
 }
 
-// tailMax is the time to wait for a new leader, and tailLook is the polling interval.
+// tailMax is the time to wait for a new leader, and tailPoll is the polling interval.
 const (
 	tailMax  = 4 * time.Second
-	tailLook = 5 * time.Millisecond
-	// conflictMax is the time to wait for the old leader's log conflict, and conflictLook is the
+	tailPoll = 5 * time.Millisecond
+	// conflictMax is the time to wait for the old leader's log conflict, and conflictPoll is the
 	// polling interval.
 	conflictMax  = time.Second
-	conflictLook = 500 * time.Microsecond
-	// asksMax is the time to wait for the old leader to campaign.
-	asksMax = 2 * time.Second
+	conflictPoll = 500 * time.Microsecond
+	// campaignMax is the time to wait for the old leader to campaign.
+	campaignMax = 2 * time.Second
 )
 
 // Apply isolates, reconnects and restarts the leader.
@@ -60,7 +60,7 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 		}
 	}
 	next := world.NodeID(0)
-	for end := p.Now().Add(timeScaleOf(t).of(tailMax)); next == 0 && p.Now() < end; p.Sleep(tailLook) {
+	for end := p.Now().Add(timeScaleOf(t).of(tailMax)); next == 0 && p.Now() < end; p.Sleep(tailPoll) {
 		if now, ok := regionByID(t, r.ID); ok && now.Leader != old {
 			next = now.Leader
 		}
@@ -70,7 +70,7 @@ func (f Tail) Apply(p world.Proc, t Target) (Evidence, error) {
 		return withoutEffect("no other store became the leader of region %d, which s%d led", r.ID, old), nil
 	}
 	if f.Asks {
-		return f.ask(p, t, r.ID, old, next)
+		return f.campaign(p, t, r.ID, old, next)
 	}
 	awaitState(p, t, "log-conflict", r.ID, conflictMax, func() { healNetwork(t) })
 	p.Sleep(f.After)
@@ -95,11 +95,11 @@ func (f Tail) lengthen(p world.Proc, t Target, region uint64) {
 	capability[HeldMessages](t).ReleaseMessages() // the links are cut before anything is delivered
 }
 
-// ask leaves the region to the old leader and the remaining followers.
-func (f Tail) ask(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
+// campaign leaves the region to the old leader and the remaining followers.
+func (f Tail) campaign(p world.Proc, t Target, region uint64, old, next world.NodeID) (Evidence, error) {
 	p.Sleep(f.After)
 	others := without(storesOf(t), []world.NodeID{old, next})
-	awaitState(p, t, "long-old-log", region, asksMax, func() {
+	awaitState(p, t, "long-old-log", region, campaignMax, func() {
 		// clients still write only to the old leader
 		uncutAll(t, []world.NodeID{old}, others)
 	})
@@ -121,7 +121,7 @@ func awaitState(p world.Proc, t Target, state string, region uint64, within time
 	if err != nil {
 		return // the target does not report this state
 	}
-	if !waitUntil(p, within, conflictLook, func() bool { return seen }) {
+	if !waitUntil(p, within, conflictPoll, func() bool { return seen }) {
 		forget()
 	}
 }

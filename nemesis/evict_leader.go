@@ -9,9 +9,9 @@ import (
 
 var evictions = Family{
 	Name: "evict-leader", About: "all leaders are evicted from a store for a while", Weight: 1,
-	storesMin: 2, needs: []Capability{needEvictions}, draw: drawEvictLeader,
+	storesMin: 2, needs: []Capability{needEvictions}, generate: randomEvictLeader,
 	heal:  func(_ Fault, p world.Proc, t Target) (Evidence, error) { return allowLeaders(p, t, allowLeadersWithin) },
-	forms: []form{{text: "evict-leader {Nodes}", is: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
+	forms: []form{{text: "evict-leader {Nodes}", prototype: EvictLeader{}, about: "PD moves all leaders off the store and assigns it no new ones"}},
 }
 
 // EvictLeader instructs PD to move all leaders off a store, as operators do before an upgrade.
@@ -63,8 +63,8 @@ func allowLeaders(p world.Proc, t Target, within time.Duration) (Evidence, error
 	}
 }
 
-// drawEvictLeader usually selects a store that leads a region.
-func drawEvictLeader(d *generator) Fault {
+// randomEvictLeader usually selects a store that leads a region.
+func randomEvictLeader(d *generator) Fault {
 	if d.rng.IntN(3) == 0 {
 		return EvictLeader{d.store()}
 	}

@@ -40,7 +40,7 @@ func faultsList() string {
 			b.WriteString(" (real systems only)")
 		}
 		for _, m := range f.forms {
-			fmt.Fprintf(&b, "\n  - `%s`: %s", usage(reflect.TypeOf(m.is), m.parts), m.about)
+			fmt.Fprintf(&b, "\n  - `%s`: %s", usage(reflect.TypeOf(m.prototype), m.parts), m.about)
 		}
 		b.WriteByte('\n')
 	}
@@ -59,12 +59,12 @@ func usage(of reflect.Type, parts []part) (text string) {
 			text += "[" + usage(of, p.group) + "]"
 		case p.field == nil:
 			text += p.text
-		case strings.HasPrefix(p.may, "0x"):
+		case strings.HasPrefix(p.valid, "0x"):
 			text += "MASK"
 		case names[of.FieldByIndex(p.field).Type] != "":
 			text += names[of.FieldByIndex(p.field).Type]
-		case strings.ContainsAny(p.may, ".|"):
-			text += p.may
+		case strings.ContainsAny(p.valid, ".|"):
+			text += p.valid
 		default:
 			text += strings.ToUpper(of.FieldByIndex(p.field).Name)
 		}

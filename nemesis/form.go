@@ -20,8 +20,8 @@ import (
 // fields equal those of the prototype. A lone word in brackets names a boolean field.
 type form struct {
 	text string
-	// is supplies the fields that text does not mention.
-	is Fault
+	// prototype supplies the fields that text does not mention.
+	prototype Fault
 	// needs lists the capabilities that the form requires. Selectors and nested faults may require
 	// more.
 	needs []Capability
@@ -37,7 +37,7 @@ type form struct {
 type part struct {
 	text  string
 	field []int  // index of the field to print, or of the boolean that enables the group
-	may   string // valid values of the field
+	valid string // valid values of the field
 	group []part // contents of an optional group
 }
 
@@ -46,7 +46,7 @@ var partPattern = regexp.MustCompile(`\{([\w.]+):?([^}]*)\}|\[([^\]]+)\]|\w+(?:-
 // partsOf tokenizes a form's text for faults of the given type.
 func partsOf(text string, of reflect.Type) (parts []part) {
 	for _, m := range partPattern.FindAllStringSubmatch(text, -1) {
-		p := part{text: m[0], may: m[2]}
+		p := part{text: m[0], valid: m[2]}
 		switch {
 		case m[1] != "":
 			p.field = fieldOf(of, m[1])
@@ -80,7 +80,7 @@ func formOf(f Fault) *form {
 	var unfinished *form
 	for _, m := range formsOf[v.Type()] {
 		like := reflect.New(v.Type()).Elem()
-		like.Set(reflect.ValueOf(m.is))
+		like.Set(reflect.ValueOf(m.prototype))
 		complete := setFields(like, v, m.parts)
 		if like.Interface() != v.Interface() {
 			continue
@@ -117,7 +117,7 @@ func setFields(to, from reflect.Value, parts []part) bool {
 	for _, p := range parts {
 		if p.field != nil {
 			v := from.FieldByIndex(p.field)
-			if strings.Contains(p.may, "..") && !within(v.Convert(reflect.TypeFor[uint64]()).Uint(), p.may) {
+			if strings.Contains(p.valid, "..") && !within(v.Convert(reflect.TypeFor[uint64]()).Uint(), p.valid) {
 				complete = false
 			}
 			to.FieldByIndex(p.field).Set(v)
@@ -130,7 +130,7 @@ func setFields(to, from reflect.Value, parts []part) bool {
 // Text returns the text form of a fault. It is the inverse of [ParseFault].
 func Text(f Fault) string {
 	m := formOf(f)
-	return textOf(reflect.ValueOf(f), reflect.ValueOf(m.is), m.parts)
+	return textOf(reflect.ValueOf(f), reflect.ValueOf(m.prototype), m.parts)
 }
 
 // textOf formats the given parts of a fault, omitting optional groups that equal the prototype.
@@ -145,7 +145,7 @@ func textOf(f, is reflect.Value, parts []part) (text string) {
 			}
 			text += part
 		case p.field != nil:
-			text += fieldText(f.FieldByIndex(p.field), p.may)
+			text += fieldText(f.FieldByIndex(p.field), p.valid)
 		default:
 			text += p.text
 		}
@@ -199,8 +199,8 @@ func (s *scanner) fault() (Fault, bool) {
 				s.miss(start, m.parts[0].text)
 				continue
 			}
-			f := reflect.New(reflect.TypeOf(m.is)).Elem()
-			f.Set(reflect.ValueOf(m.is))
+			f := reflect.New(reflect.TypeOf(m.prototype)).Elem()
+			f.Set(reflect.ValueOf(m.prototype))
 			if s.read(f, m.parts[1:]) && s.end() {
 				return f.Interface().(Fault), true
 			}
@@ -223,7 +223,7 @@ func (s *scanner) read(f reflect.Value, parts []part) bool {
 				f.FieldByIndex(p.field).SetBool(true)
 			}
 		case p.field != nil:
-			if s.space(); !s.field(f.FieldByIndex(p.field), p.may) {
+			if s.space(); !s.field(f.FieldByIndex(p.field), p.valid) {
 				return false
 			}
 		case p.text == " ":

@@ -23,7 +23,7 @@ func TestFromBytes(t *testing.T) {
 		require.Len(t, s, 1, "%d", b)
 		seen[FamilyOf(s[0].Fault)] = true
 	}
-	require.Len(t, seen, len(slices.DeleteFunc(simulated(), apart)), "every family is reachable")
+	require.Len(t, seen, len(slices.DeleteFunc(simulated(), scenarioOnly)), "every family is reachable")
 
 	one := []byte{20, 50, 0, 1, 2, 3, 4, 5}
 	first := FromBytes(one, families, time.Second, 5, opts)
@@ -31,9 +31,9 @@ func TestFromBytes(t *testing.T) {
 	require.Equal(t, first[0], two[0], "later bytes do not affect earlier faults")
 }
 
-// TestFromBytesKeepsPromises checks that any input yields a schedule that round-trips through its
+// TestFromBytesIsValid checks that any input yields a schedule that round-trips through its
 // text and ends in time.
-func TestFromBytesKeepsPromises(t *testing.T) {
+func TestFromBytesIsValid(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		data := rapid.SliceOfN(rapid.Byte(), 0, 2*faultBytes*fromBytesMax).Draw(t, "data")

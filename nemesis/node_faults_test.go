@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// TestTroubles checks the commands and the evidence of single-node faults.
-func TestTroubles(t *testing.T) {
+// TestNodeFaults checks the commands and the evidence of single-node faults.
+func TestNodeFaults(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		text  string
@@ -39,13 +39,13 @@ func TestTroubles(t *testing.T) {
 		require.NoError(t, records[0].Err)
 		require.Empty(t, f.paused)
 		require.Empty(t, f.badLinks)
-		require.Zero(t, f.troubled)
+		require.Zero(t, f.diskFaultCount)
 	}
 }
 
-// TestBadLinksAreOfAFamily checks that a fault which temporarily delays a store's messages does not
+// TestLinkFaultsArePerFamily checks that a fault which temporarily delays a store's messages does not
 // clear another family's link faults.
-func TestBadLinksAreOfAFamily(t *testing.T) {
+func TestLinkFaultsArePerFamily(t *testing.T) {
 	t.Parallel()
 	for _, other := range []string{"+2s restart loop store(2) times(1) late(0.100s)", "+2s for 1s deposed-leader late(0.100s) region(0) clients=0x1 after 0.100s"} {
 		f := newFake(5)
@@ -56,9 +56,9 @@ func TestBadLinksAreOfAFamily(t *testing.T) {
 	}
 }
 
-// TestTroublesThatNobodyNotices checks that a fault which affected nothing does not count as having
+// TestNodeFaultsWithoutEffect checks that a fault which affected nothing does not count as having
 // taken effect.
-func TestTroublesThatNobodyNotices(t *testing.T) {
+func TestNodeFaultsWithoutEffect(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"+1s for 1s pause leader(1)", "+1s for 1s net all loss(5) duplicate(0) reorder(0) delay(0.000s)", "+1s for 1s disk store(2) stalls",
@@ -69,7 +69,7 @@ func TestTroublesThatNobodyNotices(t *testing.T) {
 	}
 }
 
-func TestTroublesFindTheirVictimsDown(t *testing.T) {
+func TestNodeFaultsSkipDownNodes(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		"+1s for 1s pause store(2)", "+1s for 1s net store(2) loss(5) duplicate(0) reorder(0) delay(0.000s)", "+1s for 1s disk store(2) fails",
@@ -81,9 +81,9 @@ func TestTroublesFindTheirVictimsDown(t *testing.T) {
 	}
 }
 
-// TestRestartSparesTheMajority checks that a restart never leaves less than a majority of the
+// TestRestartKeepsAMajority checks that a restart never leaves less than a majority of the
 // stores up.
-func TestRestartSparesTheMajority(t *testing.T) {
+func TestRestartKeepsAMajority(t *testing.T) {
 	t.Parallel()
 	f := newFake(5)
 	f.down[4], f.down[5] = true, true

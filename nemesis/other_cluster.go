@@ -5,8 +5,8 @@ import "ordeal/world"
 var otherClusters = Family{
 	Name: "other-cluster", About: "a node of another cluster, with the same region IDs and higher peer IDs, sends messages to this one", Weight: 1,
 	storesMin: 1, needs: []Capability{needLeader, needOtherClusters},
-	draw: func(d *generator) Fault { return OtherCluster{Region: d.region()} },
-	forms: []form{{text: "other-cluster region({Region})", is: OtherCluster{},
+	generate: func(d *generator) Fault { return OtherCluster{Region: d.region()} },
+	forms: []form{{text: "other-cluster region({Region})", prototype: OtherCluster{},
 		about: "sends the region's stores messages about newer peers and their own removal, and sends PD a newer epoch, all from another cluster"}},
 }
 

@@ -4,11 +4,11 @@ import "ordeal/world"
 
 var pdKills = Family{
 	Name: "pd-kill", About: "power loss of PD's leader, one member, or all members", Weight: 1,
-	storesMin: 1, needs: []Capability{needPD}, draw: drawKillPD,
+	storesMin: 1, needs: []Capability{needPD}, generate: randomKillPD,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return restartPDs(t) },
 	forms: []form{
-		{text: "kill pd [{Nodes}]", is: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
-		{text: "wipe pd {Nodes}", is: WipePD{}, needs: []Capability{needPDWipes},
+		{text: "kill pd [{Nodes}]", prototype: KillPD{}, about: "PD members lose power, and restart when the fault ends"},
+		{text: "wipe pd {Nodes}", prototype: WipePD{}, needs: []Capability{needPDWipes},
 			about: "wipes the disk of the first of MEMBERS, which must no longer participate"},
 	},
 }
@@ -28,8 +28,8 @@ func (f KillPD) Apply(_ world.Proc, t Target) (Evidence, error) {
 // restartPDs starts every member that is down.
 func restartPDs(t Target) (Evidence, error) { return restartAll(t, pdsOf(t), pdNames) }
 
-// drawKillPD also wipes the disk one time in wipePDOdds, if the other members can form a quorum.
-func drawKillPD(d *generator) Fault {
+// randomKillPD also wipes the disk one time in wipePDOdds, if the other members can form a quorum.
+func randomKillPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.rng.IntN(wipePDOdds) == 0 {
 		return WipePD{d.member(3, 2, 0)}
 	}

@@ -11,14 +11,14 @@ import (
 
 var pdTransfers = Family{
 	Name: "pd-leader-transfer", About: "PD's leadership is transferred, or its members are changed", Weight: 1,
-	storesMin: 1, needs: []Capability{needPD}, draw: drawTransferPD,
+	storesMin: 1, needs: []Capability{needPD}, generate: randomTransferPD,
 	forms: []form{
-		{text: "pd-leader-transfer to({To})", is: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
-		{text: "pd-leader-transfer to({To}) unheard", is: TransferPD{Unheard: true}, needs: []Capability{needPDMembers, needLinks},
+		{text: "pd-leader-transfer to({To})", prototype: TransferPD{}, needs: []Capability{needPDMembers}, about: "transfers PD's leadership to another member"},
+		{text: "pd-leader-transfer to({To}) unheard", prototype: TransferPD{Unheard: true}, needs: []Capability{needPDMembers, needLinks},
 			about: "the transferee does not receive the request, so the leader waits until it times out"},
-		{text: "replace-member pd {Nodes}", is: ReplacePDMember{}, needs: []Capability{needPDRenewals},
+		{text: "replace-member pd {Nodes}", prototype: ReplacePDMember{}, needs: []Capability{needPDRenewals},
 			about: "adds a new member, then permanently removes the first of MEMBERS"},
-		{text: "decommission pd {Nodes} [twice]", is: RemovePDMembers{}, needs: []Capability{needPDRemovals},
+		{text: "decommission pd {Nodes} [twice]", prototype: RemovePDMembers{}, needs: []Capability{needPDRemovals},
 			about: "requests the removal of the first of MEMBERS even if others are down, and adds no replacement until all faults are healed. With twice, also requests that of the next member"},
 	},
 	in:    func(o Options) bool { return o.PDs > 1 },
@@ -84,9 +84,9 @@ func transferUnheard(p world.Proc, t Target, from, to world.NodeID) (Evidence, e
 
 const renewPDOdds = 3
 
-// drawTransferPD replaces a member instead, one time in renewPDOdds, if the target supports it and
+// randomTransferPD replaces a member instead, one time in renewPDOdds, if the target supports it and
 // the other members can form a quorum.
-func drawTransferPD(d *generator) Fault {
+func randomTransferPD(d *generator) Fault {
 	if d.opts.PDs > 2 && d.opts.missing(ReplacePDMember{}) == "" && d.rng.IntN(renewPDOdds) == 0 {
 		return ReplacePDMember{d.member(1, 2, 0)}
 	}
@@ -175,8 +175,8 @@ func (d *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 	if d.rng.IntN(carelessOdds) > 0 {
 		return nil
 	}
-	gap := max(carelessGap, d.end/scenesUsual)
-	for at := d.gap(gap / 2); at < d.end && others+len(s)+entriesAtOnce <= drawnMax; at += d.gap(gap) {
+	gap := max(carelessGap, d.end/scenariosUsual)
+	for at := d.gap(gap / 2); at < d.end && others+len(s)+entriesAtOnce <= generatedMax; at += d.gap(gap) {
 		s = append(s, d.order(at)...)
 	}
 	return s

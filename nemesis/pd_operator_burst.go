@@ -8,8 +8,8 @@ import (
 
 var pdOperatorBursts = Family{
 	Name: "pd-operator-burst", About: "many operators are requested from PD at once", Weight: 1,
-	storesMin: 2, needs: []Capability{needPDOrders}, draw: drawPDOperatorBurst,
-	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), is: PDOperatorBurst{},
+	storesMin: 2, needs: []Capability{needPDOrders}, generate: randomPDOperatorBurst,
+	forms: []form{{text: fmt.Sprintf("pd-operator-burst orders({Orders:0..%d}) pick({Pick})", burstMax), prototype: PDOperatorBurst{},
 		about: "requests the given number of operators from PD at once; PICK seeds their choice"}},
 }
 
@@ -123,6 +123,6 @@ func (f PDOperatorBurst) order(t Target, i uint64) (o Order, ok bool) {
 // burstOrders is the maximum number of requests in a generated burst.
 const burstOrders = 32
 
-func drawPDOperatorBurst(d *generator) Fault {
+func randomPDOperatorBurst(d *generator) Fault {
 	return PDOperatorBurst{Orders: 1 + d.rng.Uint64N(burstOrders), Pick: uint64(d.rng.Uint32())}
 }

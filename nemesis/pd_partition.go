@@ -8,11 +8,11 @@ import (
 
 var pdPartitions = Family{
 	Name: "pd-partition", About: "PD members are partitioned from each other or from stores", Weight: 1,
-	storesMin: 1, takes: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, draw: drawPDPartition,
+	storesMin: 1, takes: takesLinks, heal: healCuts, needs: []Capability{needPD, needLinks}, generate: randomPDPartition,
 	forms: []form{
-		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", is: PDPartition{Members: true},
+		{text: "pd-partition {Nodes} members [stores={Stores:0x0..}] [oneway]", prototype: PDPartition{Members: true},
 			about: "separates MEMBERS from the other members (for all: each from each) and from the stores in MASK. With oneway, only messages from MEMBERS are dropped"},
-		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", is: PDPartition{}, about: "separates MEMBERS from the stores in MASK"},
+		{text: "pd-partition {Nodes} stores={Stores:0x1..} [oneway]", prototype: PDPartition{}, about: "separates MEMBERS from the stores in MASK"},
 	},
 }
 
@@ -57,9 +57,9 @@ func (f PDPartition) Apply(_ world.Proc, t Target) (Evidence, error) {
 	return Evidence{Text: text}, nil
 }
 
-// drawPDPartition usually separates the leader from the other members, so that it is deposed while
+// randomPDPartition usually separates the leader from the other members, so that it is deposed while
 // clients and some stores keep querying it.
-func drawPDPartition(d *generator) Fault {
+func randomPDPartition(d *generator) Fault {
 	f := PDPartition{Nodes: d.member(4, 2, 1)}
 	f.Members = d.opts.PDs > 1 && d.rng.IntN(4) > 0
 	if !f.Members || d.rng.IntN(2) == 0 {

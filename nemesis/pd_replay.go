@@ -8,9 +8,9 @@ import (
 
 var pdReplays = Family{
 	Name: "pd-replay", About: "messages between stores and PD are delayed, duplicated, reordered and replayed", Weight: 1,
-	storesMin: 1, needs: []Capability{needPDMessages}, draw: drawPDReplay, cause: restartHalf,
+	storesMin: 1, needs: []Capability{needPDMessages}, generate: randomPDReplay, cause: restartHalf,
 	heal: func(_ Fault, _ world.Proc, t Target) (Evidence, error) { return endTamper(t), nil },
-	forms: []form{{text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) within {Delay:1ns..}", is: PDReplay{},
+	forms: []form{{text: "pd-replay late({Reorder:0..100}) duplicate({Duplicate:0..100}) replay({Replay:0..100}) within {Delay:1ns..}", prototype: PDReplay{},
 		about: "reorders, duplicates or replays the given percentages of the messages between stores and PD, with delays of up to TIME"}},
 }
 
@@ -26,7 +26,7 @@ func (f PDReplay) Apply(_ world.Proc, t Target) (Evidence, error) {
 
 // endTamper stops tampering. HealAll also calls it, so the target may lack the capability.
 func endTamper(t Target) Evidence {
-	done := ask(t, PDMessages.EndTamper)
+	done := callOptional(t, PDMessages.EndTamper)
 	if done == (LinkEffects{}) {
 		return Evidence{}
 	}
@@ -37,7 +37,7 @@ func endTamper(t Target) Evidence {
 // replayMin and replayMax bound the generated message delay.
 const replayMin, replayMax = 10 * time.Millisecond, 3 * time.Second
 
-func drawPDReplay(d *generator) Fault {
+func randomPDReplay(d *generator) Fault {
 	percent := func() uint64 { return d.rng.Uint64N(51) }
 	t := LinkFault{Reorder: percent(), Duplicate: percent(), Replay: percent()}
 	t.Delay = d.logUniform(replayMin, replayMax)

@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestBytesDecide(t *testing.T) {
+func TestRandFromBytes(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		b         byte
@@ -23,8 +23,8 @@ func TestBytesDecide(t *testing.T) {
 	require.Greater(t, high, 0.99)
 }
 
-// TestEnds checks that rejection sampling terminates for any input.
-func TestEnds(t *testing.T) {
+// TestRandFromBytesTerminates checks that rejection sampling terminates for any input.
+func TestRandFromBytesTerminates(t *testing.T) {
 	t.Parallel()
 	r := RandFromBytes(make([]byte, 100))
 	n := 0

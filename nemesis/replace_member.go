@@ -8,8 +8,8 @@ import (
 
 var memberReplacements = Family{
 	Name: "replace-member", About: "a member is removed, wiped, and added back as a new one", Weight: 1,
-	storesMin: replaceMemberMin, needs: []Capability{needRenewals}, draw: drawReplaceMember,
-	forms: []form{{text: "replace-member {Nodes}", is: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
+	storesMin: replaceMemberMin, needs: []Capability{needRenewals}, generate: randomReplaceMember,
+	forms: []form{{text: "replace-member {Nodes}", prototype: ReplaceMember{}, about: "replaces the first of STORES that is up"}},
 }
 
 // ReplaceMember removes a member, wipes its disk, and adds it back as a new member. No system
@@ -46,7 +46,7 @@ func (f ReplaceMember) Apply(p world.Proc, t Target) (Evidence, error) {
 	return r, nil
 }
 
-func drawReplaceMember(d *generator) Fault {
+func randomReplaceMember(d *generator) Fault {
 	if d.rng.IntN(2) == 0 {
 		return ReplaceMember{d.leader()}
 	}

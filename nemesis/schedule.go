@@ -9,8 +9,8 @@ import (
 // entriesMax is the maximum number of entries in a schedule. A generated schedule has at most half
 // as many, so that two can be combined.
 const (
-	entriesMax = 20_000
-	drawnMax   = entriesMax / 2
+	entriesMax   = 20_000
+	generatedMax = entriesMax / 2
 )
 
 // Entry is a fault with its start time and duration.

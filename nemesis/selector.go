@@ -58,7 +58,7 @@ var selectorWords = []struct {
 // The selectors that parse errors suggest, and the additional ones in a conditional fault.
 var (
 	selectorAllowed = []string{"store(ID)", "any(K)", "leader(K)", "majority(K)", "stores(MASK)", "all"}
-	selectorSeen    = []string{"matched-store", "its-leader", "other-leader"}
+	selectorMatched = []string{"matched-store", "its-leader", "other-leader"}
 )
 
 // Selector selects the stores that a fault affects. It is resolved when the fault is injected.
@@ -106,7 +106,7 @@ func (w *Selector) read(s *scanner) bool {
 	}
 	s.pos = start
 	if s.nested {
-		s.miss(start, selectorSeen...)
+		s.miss(start, selectorMatched...)
 	}
 	return s.miss(start, selectorAllowed...)
 }
@@ -171,7 +171,7 @@ func (w Selector) resolve(t Target) (nodes []world.NodeID, why string) {
 		}
 		return nodes, ""
 	case SelectMatchedStore, SelectItsLeader, SelectOtherLeader:
-		return w.resolveSeen(t)
+		return w.resolveMatch(t)
 	default:
 		return nil, fmt.Sprintf("%v selects no store here", w)
 	}

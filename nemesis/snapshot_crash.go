@@ -11,8 +11,8 @@ import (
 
 var snapshotCrashes = Family{
 	Name: "snapshot-crash", About: "a store falls behind, and loses power while receiving a snapshot", Weight: 2,
-	storesMin: 3, takes: takesLinks | takesPoint | asksRoom, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, draw: drawSnapshotCrash,
-	forms: []form{{text: "snapshot-crash {Nodes} {Point}", is: SnapshotCrash{},
+	storesMin: 3, takes: takesLinks | takesPoint | needsSpareStore, heal: healSnapshotCrash, needs: []Capability{needLinks, needFailpoints}, generate: randomSnapshotCrash,
+	forms: []form{{text: "snapshot-crash {Nodes} {Point}", prototype: SnapshotCrash{},
 		about: "isolates the store from the others. When the fault ends it is reconnected, and the first store to reach the failpoint loses power"}},
 	in:    func(o Options) bool { return len(snapshotPoints(o.CrashPoints)) > 0 },
 	lacks: "crash points in the snapshot path",
@@ -30,8 +30,8 @@ type SnapshotCrash struct {
 // While the store catches up, it is polled for the crash up to lagPolls times at intervals of
 // lagPoll, which bounds the delay of the next fault. It then stays down for lagDown.
 const (
-	lagLook  = 20 * time.Millisecond
-	lagLooks = 75
+	lagPoll  = 20 * time.Millisecond
+	lagPolls = 75
 	lagDown  = 100 * time.Millisecond
 )
 
@@ -62,14 +62,14 @@ func healSnapshotCrash(fault Fault, p world.Proc, t Target) (Evidence, error) {
 	}
 	were := len(upOnly(t, storesOf(t)))
 	healNetwork(t)
-	for look := 0; look < lagLooks && len(upOnly(t, storesOf(t))) >= were; look++ {
-		p.Sleep(lagLook)
+	for look := 0; look < lagPolls && len(upOnly(t, storesOf(t))) >= were; look++ {
+		p.Sleep(lagPoll)
 	}
 	p.Sleep(lagDown)
 	return disarm(CrashAt{Point: f.Point}, p, t)
 }
 
-func drawSnapshotCrash(d *generator) Fault {
+func randomSnapshotCrash(d *generator) Fault {
 	points := snapshotPoints(d.opts.CrashPoints)
 	return SnapshotCrash{Nodes: d.store(), Point: points[d.rng.IntN(len(points))]}
 }

@@ -25,7 +25,7 @@ func TestSchedulesFollowThePace(t *testing.T) {
 	measure := func(election time.Duration) (faults int, lasts time.Duration) {
 		for seed := range uint64(50) {
 			rng := rand.New(rand.NewPCG(seed, 1))
-			s := DrawFor(rng, Families(), length, slow{newFake(5), election})
+			s := GenerateFor(rng, Families(), length, slow{newFake(5), election})
 			require.NotEmpty(t, s)
 			require.LessOrEqual(t, s.Duration(), length-quietMax)
 			for _, e := range s {

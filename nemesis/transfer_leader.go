@@ -8,8 +8,8 @@ import (
 
 var leaderTransfers = Family{
 	Name: "transfer-leader", About: "leadership is transferred to another replica", Weight: 4,
-	storesMin: 2, needs: []Capability{needLeader, needTransfers}, draw: drawTransferLeader,
-	forms: []form{{text: "transfer-leader region({Region}) to({To})", is: TransferLeader{},
+	storesMin: 2, needs: []Capability{needLeader, needTransfers}, generate: randomTransferLeader,
+	forms: []form{{text: "transfer-leader region({Region}) to({To})", prototype: TransferLeader{},
 		about: "transfers leadership to the TO-th running follower"}},
 }
 
@@ -44,6 +44,6 @@ func (f TransferLeader) Apply(p world.Proc, t Target) (Evidence, error) {
 		before.ID, nameOf(t, before.Leader), nameOf(t, now.Leader), before.Term, now.Term), err
 }
 
-func drawTransferLeader(d *generator) Fault {
+func randomTransferLeader(d *generator) Fault {
 	return TransferLeader{Region: d.region(), To: d.ordinal()}
 }

@@ -11,8 +11,8 @@ import (
 
 var awaitingFaults = Family{
 	Name: "when", About: "faults triggered by a region's state or by a failpoint", Weight: 4,
-	storesMin: 3, takes: asksRoom, needs: []Capability{needStates}, draw: drawWhen, cause: causeOfState,
-	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), is: When{},
+	storesMin: 3, takes: needsSpareStore, needs: []Capability{needStates}, generate: randomWhen, cause: causeOfState,
+	forms: []form{{text: fmt.Sprintf("when {Cond} within {Within:1ns..%v}: {Fault}", whenMax), prototype: When{},
 		about: "injects FAULT when a store reaches a state in some region, such as merging, or with at, a failpoint. Appending region(N) to the state restricts it to that region"}},
 	in:    func(o Options) bool { return len(o.States) > 0 },
 	lacks: "observable states, but there are none",
@@ -149,8 +149,8 @@ func (t matchTarget) Regions() []Region {
 	return append(slices.Clone(regions[i:]), regions[:i]...)
 }
 
-// resolveSeen resolves a selector that refers to the match.
-func (w Selector) resolveSeen(t Target) (nodes []world.NodeID, why string) {
+// resolveMatch resolves a selector that refers to the match.
+func (w Selector) resolveMatch(t Target) (nodes []world.NodeID, why string) {
 	s, ok := As[matchTarget](t)
 	if !ok {
 		return nil, fmt.Sprintf("%v selects no store: the fault has no condition", w)
@@ -182,10 +182,10 @@ const (
 	withinMax = 5 * time.Second
 )
 
-// drawWhen does not restrict the region, because a particular one would rarely reach the state in
+// randomWhen does not restrict the region, because a particular one would rarely reach the state in
 // time.
-func drawWhen(d *generator) Fault {
-	f := When{Fault: d.strike()}
+func randomWhen(d *generator) Fault {
+	f := When{Fault: d.triggeredFault()}
 	points := len(d.opts.CrashPoints)
 	if points > 0 && d.rng.IntN(4) == 0 && !arms(f.Fault) {
 		f.Cond = Condition{State: d.opts.CrashPoints[d.rng.IntN(points)], At: true}
@@ -223,9 +223,9 @@ func causeOfState(d *generator, fault Fault) string {
 	return d.opts.States[slices.IndexFunc(d.opts.States, func(a Awaited) bool { return a.State == f.Cond.State })].By
 }
 
-// strike generates the fault to inject when a condition becomes true, usually on a store involved
+// triggeredFault generates the fault to inject when a condition becomes true, usually on a store involved
 // in the match.
-func (d *generator) strike() Fault {
+func (d *generator) triggeredFault() Fault {
 	near := d.rng.Uint64N(2) // the matched region or the next one, which may be involved
 	switch d.weighted([]float64{5, 3, 2, 2, 2, 1, 1}) {
 	case 0:
@@ -243,7 +243,7 @@ func (d *generator) strike() Fault {
 			return Kill{d.relatedStore()}
 		}
 		f := CrashAt{Point: d.opts.CrashPoints[d.rng.IntN(len(d.opts.CrashPoints))], Nodes: d.relatedStore()}
-		d.drawAct(&f)
+		d.chooseAct(&f)
 		return f
 	case 3:
 		return TransferLeader{Region: near, To: d.ordinal()}

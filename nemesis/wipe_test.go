@@ -87,20 +87,20 @@ func TestRotLog(t *testing.T) {
 	require.ErrorContains(t, records[0].Err, "corrupt the log of s3: no power")
 }
 
-// TestPDHearsOfLostStores checks that reporting a lost store to an unresponsive PD is retried for a
+// TestLostStoresAreReportedToPD checks that reporting a lost store to an unresponsive PD is retried for a
 // bounded time.
-func TestPDHearsOfLostStores(t *testing.T) {
+func TestLostStoresAreReportedToPD(t *testing.T) {
 	t.Parallel()
 	f := newFake(3)
 	f.lose(3)
 	f.adminErr, f.adminTime = errors.New("no leader"), 300*time.Millisecond
 	before := f.p.now
-	_, err := giveUpLost(f.p, f, giveUpWithin)
+	_, err := decommissionLost(f.p, f, giveUpWithin)
 	require.EqualError(t, err, "report lost store s3 to the placement driver: no leader")
 	require.Less(t, f.p.now.Sub(before), giveUpWithin+2*f.adminTime)
 	require.Equal(t, []string{"join 4", "leave 3", "leave 3", "leave 3"}, f.calls)
 	f.adminErr = nil
-	r, err := giveUpLost(f.p, f, giveUpWithin)
+	r, err := decommissionLost(f.p, f, giveUpWithin)
 	require.NoError(t, err)
 	require.Equal(t, "decommissioning lost store s3 with 3 replicas", r.Text)
 }

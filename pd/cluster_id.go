@@ -18,8 +18,8 @@ import (
 // persist the ID and reject peers that present a different one, so two clusters cannot corrupt each
 // other even if a node is started with an address of the wrong cluster.
 
-// differ reports whether a and b identify different clusters. A zero ID matches any cluster.
-func differ(a, b uint64) bool { return a != 0 && b != 0 && a != b }
+// clusterIDsDiffer reports whether a and b identify different clusters. A zero ID matches any cluster.
+func clusterIDsDiffer(a, b uint64) bool { return a != 0 && b != 0 && a != b }
 
 // ClusterID returns the cluster ID. Until the member has learned the ID, it returns the part
 // derived from the configuration (Config.InitialCluster).

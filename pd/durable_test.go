@@ -30,8 +30,8 @@ func TestIDs(t *testing.T) {
 	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, allocID(allocCountMax+1))
 }
 
-// TestIDsOfTheBootstrap checks that IDs chosen by the bootstrapping store are never allocated.
-func TestIDsOfTheBootstrap(t *testing.T) {
+// TestBootstrapIDsAreNotReused checks that IDs chosen by the bootstrapping store are never allocated.
+func TestBootstrapIDsAreNotReused(t *testing.T) {
 	t.Parallel()
 	for _, ids := range [][2]uint64{{50_000, 60_000}, {60_000, 50_000}, {1, 2}} {
 		h := newHost(t)
@@ -46,35 +46,35 @@ func TestIDsOfTheBootstrap(t *testing.T) {
 	}
 }
 
-// TestAnswersWaitForEarlierTurns checks that a response waits for the writes of earlier steps. The
+// TestResponsesWaitForEarlierWrites checks that a response waits for the writes of earlier steps. The
 // second step writes nothing, but allocates from a batch that the first step has not yet synced.
-func TestAnswersWaitForEarlierTurns(t *testing.T) {
+func TestResponsesWaitForEarlierWrites(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	first := h.ask(allocID(1))
-	second := h.ask(allocID(1))
-	third := h.ask(isBootstrapped())
+	first := h.startCall(allocID(1))
+	second := h.startCall(allocID(1))
+	third := h.startCall(isBootstrapped())
 	require.Empty(t, h.replies)
 	require.Len(t, h.barriers, 1)
 	h.sync()
 	require.Contains(t, h.replies, first)
 	require.Contains(t, h.replies, second)
 	require.Contains(t, h.replies, third)
-	require.Contains(t, h.replies, h.ask(allocID(1)), "the response must be immediate after the sync")
+	require.Contains(t, h.replies, h.startCall(allocID(1)), "the response must be immediate after the sync")
 
 	// With two pending barriers, the first releases only the responses that depend on it.
-	fourth, fifth := h.ask(putStore(1)), h.ask(putStore(2))
+	fourth, fifth := h.startCall(putStore(1)), h.startCall(putStore(2))
 	require.Len(t, h.barriers, 2)
 	h.step(world.Event{Kind: world.EventSynced, Token: h.barriers[0]})
 	require.Contains(t, h.replies, fourth)
 	require.NotContains(t, h.replies, fifth)
-	sixth := h.ask(isBootstrapped())
+	sixth := h.startCall(isBootstrapped())
 	require.NotContains(t, h.replies, sixth)
 	h.sync()
 	require.Contains(t, h.replies, sixth)
 }
 
-func TestOneBarrierForATurn(t *testing.T) {
+func TestOneBarrierPerStep(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	var in []world.Event
@@ -91,19 +91,19 @@ func TestOneBarrierForATurn(t *testing.T) {
 	require.Len(t, h.replies, 20)
 }
 
-func TestHeldAnswersAreBounded(t *testing.T) {
+func TestHeldResponsesAreBounded(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.ask(allocID(1))
+	h.startCall(allocID(1))
 	h.m.outbox.held = append(h.m.outbox.held, make([]outgoing, heldMax-1)...)
-	h.ask(isBootstrapped())
+	h.startCall(isBootstrapped())
 	require.Equal(t, uint64(1), h.m.Counters().Dropped)
 	require.Len(t, h.m.outbox.held, heldMax)
 }
 
-// TestPromisesSurviveCrashes checks that acknowledged ID allocations, store registrations and
+// TestAcknowledgedStateSurvivesCrashes checks that acknowledged ID allocations, store registrations and
 // bootstraps survive any crash, and that no ID is allocated twice.
-func TestPromisesSurviveCrashes(t *testing.T) {
+func TestAcknowledgedStateSurvivesCrashes(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHost(t, func(c *Config) { c.IDBatch = 5 })
@@ -127,12 +127,12 @@ func TestPromisesSurviveCrashes(t *testing.T) {
 		for range rapid.IntRange(1, 40).Draw(t, "steps") {
 			switch rapid.IntRange(0, 5).Draw(t, "step") {
 			case 0, 1:
-				h.ask(allocID(rapid.Uint32Range(1, 9).Draw(t, "ids")))
+				h.startCall(allocID(rapid.Uint32Range(1, 9).Draw(t, "ids")))
 			case 2:
 				store := rapid.Uint64Range(1, 9).Draw(t, "store")
-				stores[store] = h.ask(putStore(store))
+				stores[store] = h.startCall(putStore(store))
 			case 3:
-				h.ask(bootstrap(1))
+				h.startCall(bootstrap(1))
 			case 4:
 				h.sync()
 			case 5:
@@ -156,10 +156,10 @@ func TestPromisesSurviveCrashes(t *testing.T) {
 	})
 }
 
-func TestRegionsComeBack(t *testing.T) {
+func TestRegionsSurviveRestart(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
-	h.found(1)
+	h.bootstrapCluster(1)
 	h.report("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
 	h.report("r2 [m,) v2 c1 {s1:3} leader=1 term=5")
 	h.advance(h.cfg.ScheduleEvery, 1)
@@ -180,12 +180,12 @@ func TestRegionsComeBack(t *testing.T) {
 	require.Nil(t, h.call(scanRegions("", "", 0)).GetScanRegions().GetRegions()[0].GetLeader())
 }
 
-// TestEvictedRegionsStayAway checks that evicted regions are deleted from disk. Otherwise they
+// TestEvictedRegionsAreDeleted checks that evicted regions are deleted from disk. Otherwise they
 // would reappear once nothing overlaps them.
-func TestEvictedRegionsStayAway(t *testing.T) {
+func TestEvictedRegionsAreDeleted(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
-	h.found(1)
+	h.bootstrapCluster(1)
 	h.report("r1 [,m) v2 c1 {s1:2} leader=1 term=5")
 	h.advance(h.cfg.ScheduleEvery, 1)
 	h.report("r3 [k,) v3 c1 {s1:4} leader=1 term=1")
@@ -196,12 +196,12 @@ func TestEvictedRegionsStayAway(t *testing.T) {
 	require.Equal(t, uint64(3), h.m.Regions()[0].ID())
 }
 
-// TestRegionsOfDifferentMoments checks that the newest regions win on load. Regions are flushed in
+// TestLoadOverlappingRegions checks that the newest regions win on load. Regions are flushed in
 // batches, so the disk may hold overlapping states from different times.
-func TestRegionsOfDifferentMoments(t *testing.T) {
+func TestLoadOverlappingRegions(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
-	h.found(1)
+	h.bootstrapCluster(1)
 	batch := h.m.rep.eng.NewBatch()
 	for _, line := range []string{"r5 [m,) v2 c1 {s1:6} leader=1 term=1", "r6 [a,f) v3 c1 {s1:7} leader=1 term=1"} {
 		r := heartbeat(line).GetRegionHeartbeat().GetRegion()

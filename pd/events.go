@@ -59,41 +59,41 @@ func groupRegion(list *ordealpb.PDMembers) *metapb.Region {
 	return r
 }
 
-// tellStart publishes the member's initial state. The most recent member lists may have been lost
+// publishStart publishes the member's initial state. The most recent member lists may have been lost
 // in a crash.
-func (r *replica) tellStart() {
+func (r *replica) publishStart() {
 	if r.fenced {
-		r.cfg.Events.Fenced.Tell(event.Fenced{Store: r.id()})
+		r.cfg.Events.Fenced.Publish(event.Fenced{Store: r.id()})
 		return
 	}
 	h := r.group.HardState()
-	r.cfg.Events.Started.Tell(event.Started{
+	r.cfg.Events.Started.Publish(event.Started{
 		Store: r.id(), Region: &metapb.Region{Id: GroupID}, Applied: r.applied.Index, Term: h.Term, Vote: h.Vote, Commit: h.Commit,
 	})
 	if len(r.members.GetMembers()) > 0 {
-		r.cfg.Events.RegionChanged.Tell(event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
+		r.cfg.Events.RegionChanged.Publish(event.RegionChanged{Store: r.id(), Region: groupRegion(r.members)})
 	}
 }
 
-// tell publishes the events for a Ready: the group's writes and this member's election.
-func (r *replica) tell(rd *raft.Ready) {
+// publishReady publishes the events for a Ready: the group's writes and this member's election.
+func (r *replica) publishReady(rd *raft.Ready) {
 	all := r.cfg.Events
 	if rd.Snapshot != nil {
-		all.SnapshotApplied.Tell(event.SnapshotApplied{
+		all.SnapshotApplied.Publish(event.SnapshotApplied{
 			Store: r.id(), Region: groupRegion(r.members), Index: r.applied.Index, Term: r.applied.Term,
 		})
 	}
-	if all.Appended.Heard() {
+	if all.Appended.HasSubscribers() {
 		for _, e := range rd.Appended {
-			all.Appended.Tell(event.Appended{
+			all.Appended.Publish(event.Appended{
 				Store: r.id(), Region: GroupID, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
 			})
 		}
 	}
 	for _, e := range rd.Appended {
-		if all.ConfChangeProposed.Heard() && raft.IsConfChange(e) && r.group.IsLeader() {
+		if all.ConfChangeProposed.HasSubscribers() && raft.IsConfChange(e) && r.group.IsLeader() {
 			w, _ := r.decode(e)
-			all.ConfChangeProposed.Tell(event.ConfChangeProposed{
+			all.ConfChangeProposed.Publish(event.ConfChangeProposed{
 				Store: r.id(), Before: groupRegion(r.members), After: groupRegion(r.membersIn(w)),
 				Index: e.GetIndex(), Term: e.GetTerm(), Applied: r.applied.Index, PromoteLagMax: promoteLagMax,
 			})
@@ -101,18 +101,18 @@ func (r *replica) tell(rd *raft.Ready) {
 	}
 	if rd.HardStateChanged {
 		h := r.group.HardState()
-		all.HardState.Tell(event.HardState{Store: r.id(), Region: GroupID, Term: h.Term, Vote: h.Vote, Commit: h.Commit})
+		all.HardState.Publish(event.HardState{Store: r.id(), Region: GroupID, Term: h.Term, Vote: h.Vote, Commit: h.Commit})
 	}
 	if rd.LeaderChanged && r.group.IsLeader() {
-		all.Elected.Tell(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
+		all.Elected.Publish(event.Elected{Store: r.id(), Region: GroupID, Term: r.group.Term()})
 	}
 }
 
-// tellFollowed publishes an event if m, which the member is about to step, comes from a current
+// publishLeaderMessage publishes an event if m, which the member is about to step, comes from a current
 // leader.
-func (r *replica) tellFollowed(m *raft.Message) {
+func (r *replica) publishLeaderMessage(m *raft.Message) {
 	kind := raft.KindOf(m)
 	if kind != raft.KindOther && kind != raft.KindVote && m.GetTerm() >= r.group.Term() {
-		r.cfg.Events.LeaderMessage.Tell(event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
+		r.cfg.Events.LeaderMessage.Publish(event.LeaderMessage{Store: r.id(), Region: GroupID, Term: m.GetTerm()})
 	}
 }

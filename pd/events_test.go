@@ -37,7 +37,7 @@ func TestMemberEvents(t *testing.T) {
 	d.start(true)
 	d.change(addMember(3))
 	require.True(t, d.w.RunWhile(func() bool { return len(changes) < 2 }, d.w.Now().Add(5*time.Second)))
-	leader := d.await(-1)
+	leader := d.awaitLeader(-1)
 	term := d.members[leader].Term()
 	d.change(removeMember(leader))
 	require.Len(t, changes, 3, "want three changes: add learner, promote, remove")
@@ -55,7 +55,7 @@ func TestHeartbeatEvents(t *testing.T) {
 	all.RegionHeartbeat.On(func(e event.RegionReported) { heard++ })
 	all.RegionReported.On(func(e event.RegionReported) { t.Errorf("published as an event of PD's group: %v", e.Region) })
 	h := newHost(t, func(c *Config) { c.Events = all })
-	h.found(1)
+	h.bootstrapCluster(1)
 	h.call(heartbeat("r5000 [,) v2 c1 {s1:9000} leader=1 term=5"))
 	require.Equal(t, 1, heard)
 }

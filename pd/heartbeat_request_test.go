@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// asked returns, by store, the regions whose heartbeats were requested since the last call.
-func (h *host) asked(stores ...uint64) map[uint64][]uint64 {
+// requestedHeartbeats returns, by store, the regions whose heartbeats were requested since the last call.
+func (h *host) requestedHeartbeats(stores ...uint64) map[uint64][]uint64 {
 	regions := map[uint64][]uint64{}
 	for _, id := range stores {
 		for _, m := range h.messages[storeAddr(id)] {
@@ -25,49 +25,49 @@ func (h *host) asked(stores ...uint64) map[uint64][]uint64 {
 	return regions
 }
 
-func TestLeadersThatSleepAreAsked(t *testing.T) {
+func TestHeartbeatRequestedFromHibernatingRegion(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(4)
+	h.bootstrapCluster(4)
 	const line = "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
 	h.advance(9*time.Second, 1, 2, 4)
-	require.Empty(t, h.asked(1, 2, 3, 4), "a region without an operator may stay hibernated")
+	require.Empty(t, h.requestedHeartbeats(1, 2, 3, 4), "a region without an operator may stay hibernated")
 
 	// Store 3 is now down. The region's operator must not wait for the next regular heartbeat.
 	h.advance(2*time.Second, 1, 2, 4)
 	require.Len(t, h.m.Operators(), 1)
-	asked := h.asked(1, 2, 3, 4)
+	asked := h.requestedHeartbeats(1, 2, 3, 4)
 	require.Subset(t, []uint64{1}, asked[1])
 	require.NotEmpty(t, asked[1])
 	require.Len(t, asked, 1)
 	require.Equal(t, "r1 v1 c3 to s1:2: AddLearnerNode s4:1001", schedule.FormatCommand(h.report(line)))
 }
 
-func TestNobodyKnowsTheLeaderAfterARestart(t *testing.T) {
+func TestHeartbeatRequestedAfterRestart(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	const line = "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=2 term=5"
 	require.Nil(t, h.report(line))
 	h.advance(time.Second, 1, 2, 3)
 	h.crash(0)
 	h.advance(time.Second, 1, 3)
-	asked := h.asked(1, 2, 3)
+	asked := h.requestedHeartbeats(1, 2, 3)
 	require.NotEmpty(t, asked[1])
 	require.NotEmpty(t, asked[3])
 	require.Empty(t, asked[2], "the address of store 2 is not known yet")
 	h.advance(time.Second, 2)
-	require.NotEmpty(t, h.asked(1, 2, 3)[2])
+	require.NotEmpty(t, h.requestedHeartbeats(1, 2, 3)[2])
 	require.Nil(t, h.report(line))
 	h.advance(time.Second, 1, 2, 3)
-	require.Empty(t, h.asked(1, 2, 3))
+	require.Empty(t, h.requestedHeartbeats(1, 2, 3))
 }
 
-func TestSilentStoresGetTheListOfMembers(t *testing.T) {
+func TestDisconnectedStoresGetMemberList(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	told := func(id uint64) (version uint64) {
 		for _, m := range h.messages[storeAddr(id)] {
 			version = max(version, m.GetPdMembers().GetVersion())

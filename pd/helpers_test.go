@@ -24,8 +24,8 @@ type host struct {
 	disk *engine.SimDisk
 	m    *Member
 	now  world.Time
-	// life is the number of boots.
-	life uint64
+	// boots is the number of boots.
+	boots uint64
 	// durable is the disk position of the last sync. barriers are the tokens of the pending
 	// barriers.
 	durable  uint64
@@ -61,9 +61,9 @@ func newHost(t require.TestingT, change ...func(*Config)) *host {
 func (h *host) boot() {
 	eng, err := h.disk.Open()
 	require.NoError(h.t, err)
-	h.life++
+	h.boots++
 	h.m, err = New(h.cfg, world.Env{
-		Addr: memberAddr(0), Rand: rand.New(rand.NewPCG(h.life, 7)), Nonce: h.life << 32,
+		Addr: memberAddr(0), Rand: rand.New(rand.NewPCG(h.boots, 7)), Nonce: h.boots << 32,
 	}, eng)
 	require.NoError(h.t, err)
 	h.barriers = nil
@@ -118,15 +118,15 @@ func (h *host) advance(d time.Duration, alive ...uint64) {
 	for ; d > 0; d -= h.cfg.ScheduleEvery {
 		h.now = h.now.Add(h.cfg.ScheduleEvery)
 		for _, id := range alive {
-			h.tell(id, storeHeartbeat(id))
+			h.send(id, storeHeartbeat(id))
 		}
 		h.step(world.Event{Kind: world.EventTimer, Token: tickToken})
 		h.sync()
 	}
 }
 
-// ask sends a request and returns its call ID without waiting for the response.
-func (h *host) ask(req *ordealpb.PDRequest) world.CallID {
+// startCall sends a request and returns its call ID without waiting for the response.
+func (h *host) startCall(req *ordealpb.PDRequest) world.CallID {
 	h.calls++
 	h.step(world.Event{Kind: world.EventRequest, From: client, Call: h.calls, Payload: marshal(req)})
 	return h.calls
@@ -135,15 +135,15 @@ func (h *host) ask(req *ordealpb.PDRequest) world.CallID {
 // call sends a request, syncs the disk and returns the response.
 func (h *host) call(req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	req.Id = 77
-	id := h.ask(req)
+	id := h.startCall(req)
 	h.sync()
 	require.Contains(h.t, h.replies, id, "no response to %v", req)
 	require.Equal(h.t, uint64(77), h.replies[id].GetId())
 	return h.replies[id]
 }
 
-// tell sends a message from a store.
-func (h *host) tell(store uint64, req *ordealpb.PDRequest) {
+// send sends a message from a store.
+func (h *host) send(store uint64, req *ordealpb.PDRequest) {
 	h.step(world.Event{Kind: world.EventMessage, From: storeAddr(store), Payload: marshal(req)})
 }
 
@@ -153,7 +153,7 @@ func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
 	req := heartbeat(line)
 	from := req.GetRegionHeartbeat().GetLeader().GetStoreId()
 	delete(h.messages, storeAddr(from))
-	h.tell(from, req)
+	h.send(from, req)
 	h.sync()
 	got := h.messages[storeAddr(from)]
 	if len(got) == 0 {
@@ -164,8 +164,8 @@ func (h *host) report(line string) *pdpb.RegionHeartbeatResponse {
 	return got[0].GetRegionHeartbeat()
 }
 
-// found bootstraps a cluster of n live stores, with the first region on store 1.
-func (h *host) found(n uint64) {
+// bootstrapCluster bootstraps a cluster of n live stores, with the first region on store 1.
+func (h *host) bootstrapCluster(n uint64) {
 	h.call(bootstrap(1))
 	for id := uint64(1); id <= n; id++ {
 		h.call(putStore(id))

@@ -11,9 +11,9 @@ type allocator struct {
 	next, bound, batch uint64
 }
 
-// take allocates n consecutive IDs and returns the first. It calls save with a new bound if the
+// allocate allocates n consecutive IDs and returns the first. It calls save with a new bound if the
 // current one is too low.
-func (a *allocator) take(n uint64, save func(bound uint64)) uint64 {
+func (a *allocator) allocate(n uint64, save func(bound uint64)) uint64 {
 	first := a.next
 	a.next += n
 	a.cover(save)

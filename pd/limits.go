@@ -32,9 +32,9 @@ const (
 	// electionTicks is the minimum election timeout in ticks; the maximum is twice that. A leader
 	// that has no contact with a quorum for that long steps down.
 	electionTicks, heartbeatTicks = 10, 2
-	// loneTicks is the number of ticks per timer event for a single member. It is well below
+	// singleMemberTicks is the number of ticks per timer event for a single member. It is well below
 	// electionTicks, the gap at which a member detects that its process was paused.
-	loneTicks = 5
+	singleMemberTicks = 5
 	// diskStallElections is the number of election timeouts that a write may wait for the disk
 	// before the member counts as stalled.
 	diskStallElections = 4

@@ -67,7 +67,7 @@ func TestBootstrap(t *testing.T) {
 func TestBootstrapIsAllOrNothing(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	id := h.ask(bootstrap(1))
+	id := h.startCall(bootstrap(1))
 	require.NotContains(t, h.replies, id, "replied before the bootstrap was durable")
 	h.crash(0)
 	require.NotContains(t, h.replies, id)
@@ -122,10 +122,10 @@ func TestTombstones(t *testing.T) {
 	require.Empty(t, h.call(req).GetGetAllStores().GetStores())
 }
 
-func TestRestartHoldsNoSilenceAgainstStores(t *testing.T) {
+func TestRestartResetsStoreLiveness(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(2)
+	h.bootstrapCluster(2)
 	state := func() []core.StoreState { return []core.StoreState{h.m.Stores()[0].State, h.m.Stores()[1].State} }
 	h.advance(time.Second, 1)
 	require.Equal(t, []core.StoreState{core.StoreUp, core.StoreUp}, state())
@@ -146,7 +146,7 @@ func TestRestartHoldsNoSilenceAgainstStores(t *testing.T) {
 func TestLookups(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
-	h.found(1)
+	h.bootstrapCluster(1)
 	require.Nil(t, h.report("r1001 [m,) v2 c1 {s1:1002} leader=1 term=5"))
 
 	got := h.call(getRegion("z")).GetGetRegion()
@@ -167,10 +167,10 @@ func TestLookups(t *testing.T) {
 	require.Len(t, h.m.Regions(), 2)
 }
 
-func TestHeartbeatsThatAreNotBelieved(t *testing.T) {
+func TestRejectedHeartbeats(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Replicas = 1 })
-	h.found(1)
+	h.bootstrapCluster(1)
 	require.Nil(t, h.report("r1 [,) v3 c3 {s1:2} leader=1 term=5"))
 	for _, line := range []string{"r1 [,) v2 c3 {s1:2} leader=1 term=5", "r1 [,) v3 c3 {s1:2} leader=1 term=4"} {
 		require.Nil(t, h.report(line), "a stale one-way heartbeat must get no response")
@@ -193,7 +193,7 @@ func TestHeartbeatsThatAreNotBelieved(t *testing.T) {
 func TestSplitIDs(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	const line = "r1 [,) v2 c3 {s1:2,s2:3,s3:4}"
 	h.report(line + " leader=1 term=5")
 
@@ -216,7 +216,7 @@ func TestSplitIDs(t *testing.T) {
 func TestReplicasAreAdded(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	cmd := h.report("r1 [,) v1 c1 {s1:2} leader=1 term=5")
 	require.Equal(t, "r1 v1 c1 to s1:2: AddLearnerNode s2:1001", schedule.FormatCommand(cmd))
 	require.Len(t, h.m.Operators(), 1)
@@ -236,10 +236,10 @@ func TestReplicasAreAdded(t *testing.T) {
 	require.Equal(t, [2]uint64{2, 2}, [2]uint64{c.OperatorsStarted, c.OperatorsFinished})
 }
 
-func TestOnlyTheLastReportOfATurnCounts(t *testing.T) {
+func TestOnlyLastHeartbeatOfStepIsDispatched(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	var in []world.Event
 	for _, line := range []string{"r1 [,) v1 c1 {s1:2} leader=1 term=5", "r1 [,) v1 c2 {s1:2,s2:3} leader=1 term=5"} {
 		in = append(in, world.Event{Kind: world.EventMessage, From: storeAddr(1), Payload: marshal(heartbeat(line))})
@@ -251,13 +251,13 @@ func TestOnlyTheLastReportOfATurnCounts(t *testing.T) {
 	require.Equal(t, "r1 v1 c2 to s1:2: AddLearnerNode s3:1001", schedule.FormatCommand(cmd))
 }
 
-// TestManyReportsInOneTurn checks a single step in which thousands of regions send duplicated
+// TestManyHeartbeatsInOneStep checks a single step in which thousands of regions send duplicated
 // heartbeats and all stores report.
-func TestManyReportsInOneTurn(t *testing.T) {
+func TestManyHeartbeatsInOneStep(t *testing.T) {
 	t.Parallel()
 	const regions, stores = 2000, 4
 	h := newHost(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
-	h.found(stores)
+	h.bootstrapCluster(stores)
 	var in []world.Event
 	for i := range regions {
 		from := uint64(i%stores + 1)
@@ -288,7 +288,7 @@ func TestManyReportsInOneTurn(t *testing.T) {
 func TestDownStoreIsReplaced(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(4)
+	h.bootstrapCluster(4)
 	const line = "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	h.advance(9*time.Second, 1, 2, 4)
 	require.Nil(t, h.report(line))
@@ -303,13 +303,13 @@ func TestDownStoreIsReplaced(t *testing.T) {
 	cmd = h.report("r1 [,) v1 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
 	require.Equal(t, "r1 v1 c5 to s1:2: RemoveNode s3:4", schedule.FormatCommand(cmd), "a new operator must replace the expired one")
 	h.report("r1 [m,) v2 c5 {s1:2,s2:3,s3:4,s4:1001} leader=1 term=5")
-	require.Equal(t, uint64(1), h.m.Counters().OperatorsCancelled)
+	require.Equal(t, uint64(1), h.m.Counters().OperatorsCanceled)
 }
 
-func TestTickLooksAtAllRegionsInTurn(t *testing.T) {
+func TestTicksCheckRegionsRoundRobin(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.RegionsPerTick, c.Schedulers = 2, nil })
-	h.found(3)
+	h.bootstrapCluster(3)
 	// Insert the regions directly, bypassing heartbeat handling, so that only ticks find the
 	// missing replicas.
 	for _, line := range []string{
@@ -384,7 +384,7 @@ func FuzzStep(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, payload []byte, request bool) {
 		h := newHost(t)
-		h.found(2)
+		h.bootstrapCluster(2)
 		kind := world.EventMessage
 		if request {
 			kind = world.EventRequest

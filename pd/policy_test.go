@@ -29,7 +29,7 @@ func pause(name string, d time.Duration) *ordealpb.PDRequest {
 	}})
 }
 
-func order(req *ordealpb.OperatorRequest) *ordealpb.PDRequest {
+func adminOperator(req *ordealpb.OperatorRequest) *ordealpb.PDRequest {
 	req.RegionId = 1
 	return &ordealpb.PDRequest{Body: &ordealpb.PDRequest_Operator{Operator: req}}
 }
@@ -37,7 +37,7 @@ func order(req *ordealpb.OperatorRequest) *ordealpb.PDRequest {
 func TestPolicyChangesAndIsKept(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	rules := &ordealpb.PlacementRules{LocationLabels: []string{"zone"}, TolerancePercent: 5, SplitBytes: 1 << 20, HotBytes: 100}
 	h.call(add("hot-region"))
 	h.call(add("scatter"))
@@ -72,22 +72,22 @@ func TestPolicyChangesAndIsKept(t *testing.T) {
 	require.Empty(t, h.call(policy(&ordealpb.PolicyRequest{})).GetPolicy().GetPolicy().GetPauses())
 }
 
-// TestPolicyIsDurableBeforeItIsTold checks that a policy change is not acknowledged while a crash
+// TestPolicyIsDurableBeforeResponse checks that a policy change is not acknowledged while a crash
 // can still undo it.
-func TestPolicyIsDurableBeforeItIsTold(t *testing.T) {
+func TestPolicyIsDurableBeforeResponse(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
-	call := h.ask(add("hot-region"))
+	h.bootstrapCluster(3)
+	call := h.startCall(add("hot-region"))
 	require.NotContains(t, h.replies, call)
 	h.crash(0)
 	require.False(t, h.m.plan.Has("hot-region"))
 }
 
-func TestPolicyThatIsRefused(t *testing.T) {
+func TestInvalidPolicyChanges(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(3)
+	h.bootstrapCluster(3)
 	for _, req := range []*ordealpb.PDRequest{
 		add("shuffle"), remove("replica"), pause("hot-region", time.Second), pause("replica", 2*time.Hour),
 		policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Rules{Rules: &ordealpb.PlacementRules{TolerancePercent: 101}}}),
@@ -98,10 +98,10 @@ func TestPolicyThatIsRefused(t *testing.T) {
 	require.Equal(t, []string{"replica", "balance-region", "balance-leader"}, h.m.plan.Names())
 }
 
-func TestOrders(t *testing.T) {
+func TestAdminOperators(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Schedulers = nil })
-	h.found(4)
+	h.bootstrapCluster(4)
 	const healthy = "r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5"
 	h.report(healthy)
 	for _, c := range []struct {
@@ -112,10 +112,10 @@ func TestOrders(t *testing.T) {
 		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}}}, "r1 ordered (admin request): add s4:1001, then remove s3:4"},
 		{&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}, "r1 ordered (admin request): split in the middle"},
 	} {
-		require.Equal(t, c.want, h.call(order(c.req)).GetOperator().GetOperator())
+		require.Equal(t, c.want, h.call(adminOperator(c.req)).GetOperator().GetOperator())
 		require.NotNil(t, h.report(healthy), "the operator must be dispatched")
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, order(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
-		cancel := order(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Cancel{Cancel: true}})
+		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Split{Split: true}}))
+		cancel := adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Cancel{Cancel: true}})
 		require.Equal(t, c.want, h.call(cancel).GetOperator().GetOperator())
 		require.Empty(t, h.call(cancel).GetOperator().GetOperator())
 	}
@@ -129,13 +129,13 @@ func TestOrders(t *testing.T) {
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 7}},
 		{What: &ordealpb.OperatorRequest_MergeInto{MergeInto: 1}},
 	} {
-		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, order(req))
+		requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(req))
 	}
 	h.report("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5 pending=2")
-	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, order(&ordealpb.OperatorRequest{
+	requireRefused(t, h, pdpb.ErrorType_INVALID_VALUE, adminOperator(&ordealpb.OperatorRequest{
 		What: &ordealpb.OperatorRequest_Move{Move: &ordealpb.PeerMove{FromStore: 3, ToStore: 4}},
 	}))
-	unknown := order(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Scatter{Scatter: true}})
+	unknown := adminOperator(&ordealpb.OperatorRequest{What: &ordealpb.OperatorRequest_Scatter{Scatter: true}})
 	unknown.GetOperator().RegionId = 9
 	requireRefused(t, h, pdpb.ErrorType_REGION_NOT_FOUND, unknown)
 }

@@ -22,35 +22,35 @@ import (
 // docs/decisions/0032-pd-quorum.md explains why a majority that has kept its disks always elects a
 // leader.
 
-// askElections is the number of election timeouts without a leader after which a member queries the
+// queryAfterElections is the number of election timeouts without a leader after which a member queries the
 // others.
-const askElections = 2
+const queryAfterElections = 2
 
 // quorum tracks the member list versions of the other members.
 type quorum struct {
 	// first is the number that precedes this incarnation's first query, and asked is the number of
 	// the latest query.
-	first, asked uint64
-	// answers holds each other member's latest response since the list last changed.
-	answers map[uint64]answer
+	first, lastQuery uint64
+	// responses holds each other member's latest response since the list last changed.
+	responses map[uint64]queryResponse
 	// durable is the version of the list on this member's disk.
 	durable uint64
-	// heard is a newer list received in this step. adopted is a list that the Raft group already
+	// received is a newer list received in this step. adopted is a list that the Raft group already
 	// uses although this member has not applied it. Both are normally nil.
-	heard, adopted *ordealpb.PDMembers
+	received, adopted *ordealpb.PDMembers
 	// ledAt is the last tick at which this member had a leader or queried the others.
 	ledAt uint64
 }
 
-// answer is a response to a quorum query: the query's number, the list version on the sender's
+// queryResponse is a response to a quorum query: the query's number, the list version on the sender's
 // disk, and the arrival tick.
-type answer struct{ question, version, at uint64 }
+type queryResponse struct{ query, version, at uint64 }
 
 // newQuorum numbers queries from a random start, so that delayed responses to an earlier
 // incarnation are ignored.
 func newQuorum(nonce, durable uint64) quorum {
 	first := nonce >> 1
-	return quorum{first: first, asked: first, answers: map[uint64]answer{}, durable: durable}
+	return quorum{first: first, lastQuery: first, responses: map[uint64]queryResponse{}, durable: durable}
 }
 
 // newestMembers returns the newest member list that is known to be committed.
@@ -71,22 +71,22 @@ func (r *replica) contacts() *ordealpb.PDMembers {
 	return list
 }
 
-// ask sends a quorum query to all other members.
-func (r *replica) ask() {
+// sendQuery sends a quorum query to all other members.
+func (r *replica) sendQuery() {
 	list := r.contacts()
-	r.quorum.asked++
+	r.quorum.lastQuery++
 	for _, one := range list.GetMembers() {
 		if one.GetId() != r.self {
 			p := r.now.of(one.GetId())
-			p.Question, p.MembersVersion = r.quorum.asked, list.GetVersion()
+			p.Question, p.MembersVersion = r.quorum.lastQuery, list.GetVersion()
 		}
 	}
 }
 
-// answer responds to the query in p, if any. A removed member that still sends Raft messages gets
+// respondToQuery responds to the query in p, if any. A removed member that still sends Raft messages gets
 // the newest list without a query. A member with an empty disk does not respond, since it may be a
 // voter that has lost its disk.
-func (r *replica) answer(from uint64, p *ordealpb.PDPacket) {
+func (r *replica) respondToQuery(from uint64, p *ordealpb.PDPacket) {
 	if r.isEmpty() || p.GetQuestion() == 0 && (len(p.GetRaft()) == 0 || !r.wasRemoved(from)) {
 		return
 	}
@@ -106,13 +106,13 @@ func (r *replica) redirect(from uint64, p *ordealpb.PDPacket) {
 	}
 }
 
-// learn records the query response in p.
-func (r *replica) learn(from uint64, p *ordealpb.PDPacket) {
-	if n := p.GetAnswer(); n > r.quorum.first && n <= r.quorum.asked {
-		r.quorum.answers[from] = answer{question: max(n, r.quorum.answers[from].question), version: p.GetMembersVersion(), at: r.ticks}
+// recordResponse records the query response in p.
+func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
+	if n := p.GetAnswer(); n > r.quorum.first && n <= r.quorum.lastQuery {
+		r.quorum.responses[from] = queryResponse{query: max(n, r.quorum.responses[from].query), version: p.GetMembersVersion(), at: r.ticks}
 	}
-	if p.GetMembers().GetVersion() > r.quorum.heard.GetVersion() {
-		r.quorum.heard = p.GetMembers()
+	if p.GetMembers().GetVersion() > r.quorum.received.GetVersion() {
+		r.quorum.received = p.GetMembers()
 	}
 }
 
@@ -126,8 +126,8 @@ func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
 func (r *replica) confirmations(list *ordealpb.PDMembers, since uint64) (has, voters int) {
 	version := r.newestMembers().GetVersion()
 	for _, id := range confState(list).GetVoters() {
-		a, ok := r.quorum.answers[id]
-		if id == r.self && r.quorum.durable >= version || ok && a.question >= since && a.version >= version {
+		a, ok := r.quorum.responses[id]
+		if id == r.self && r.quorum.durable >= version || ok && a.query >= since && a.version >= version {
 			has++
 		}
 		voters++
@@ -135,35 +135,35 @@ func (r *replica) confirmations(list *ordealpb.PDMembers, since uint64) (has, vo
 	return has, voters
 }
 
-// askWithoutLeader queries the other members if this member has had no leader for a while or was
+// queryWithoutLeader queries the other members if this member has had no leader for a while or was
 // removed. A removed member stops permanently once a majority has the removal on disk. Learners
 // always query, because they never campaign and so never forget a leader that has removed them.
-func (r *replica) askWithoutLeader() {
+func (r *replica) queryWithoutLeader() {
 	switch {
 	case r.wasRemoved(r.self):
 		if r.hasQuorum(r.newestMembers(), 0) {
 			r.markRemoved()
 		} else if r.ticks%heartbeatTicks == 0 {
-			r.ask()
+			r.sendQuery()
 		}
 	case r.group.Leader() != 0 && !findMember(r.newestMembers(), r.self).GetLearner():
 		r.quorum.ledAt = r.ticks
-	case r.ticks-r.quorum.ledAt >= askElections*electionTicks:
+	case r.ticks-r.quorum.ledAt >= queryAfterElections*electionTicks:
 		r.quorum.ledAt = r.ticks
-		r.ask()
+		r.sendQuery()
 	}
 }
 
 // adoptMembers makes the Raft group use a newer list than this member has applied. The list is
 // committed, so any member elected under it has the change in its log.
 func (r *replica) adoptMembers() {
-	list, old := r.quorum.heard, r.newestMembers()
-	r.quorum.heard = nil
+	list, old := r.quorum.received, r.newestMembers()
+	r.quorum.received = nil
 	if list.GetVersion() <= old.GetVersion() || r.group.IsLeader() {
 		return
 	}
 	r.quorum.adopted = list
-	clear(r.quorum.answers)
+	clear(r.quorum.responses)
 	if r.isEmpty() {
 		return // the configuration will arrive with a snapshot
 	}
@@ -188,7 +188,7 @@ func (r *replica) adoptMembers() {
 func (r *replica) applyConfChange(change raft.ConfChange) {
 	if r.quorum.adopted.GetVersion() < r.members.GetVersion() {
 		r.group.ApplyConfChange(change)
-		clear(r.quorum.answers)
+		clear(r.quorum.responses)
 	}
 	if r.quorum.adopted.GetVersion() <= r.members.GetVersion() {
 		r.quorum.adopted = nil

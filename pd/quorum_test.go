@@ -39,8 +39,8 @@ type quorumScript struct {
 	// lost is the set of members that have lost their disks. off is the set of removed members
 	// whose machines were shut down.
 	lost, off map[uint64]bool
-	// doubt is the time until which a leader may still handle an unacknowledged request.
-	doubt time.Duration
+	// inDoubtUntil is the time until which a leader may still handle an unacknowledged request.
+	inDoubtUntil time.Duration
 }
 
 // lateMax is the maximum message delay.
@@ -94,13 +94,13 @@ func membersOf(r *metapb.Region) *ordealpb.PDMembers {
 	return list
 }
 
-func (s *quorumScript) tell(format string, args ...any) {
+func (s *quorumScript) logf(format string, args ...any) {
 	s.lines = append(s.lines, fmt.Sprintf("%8.3fs  ", time.Duration(s.w.Now()).Seconds())+fmt.Sprintf(format, args...))
 }
 
 // settle records that the leader's member list is in effect.
 func (s *quorumScript) settle() {
-	now := s.members[s.await(-1)].Members()
+	now := s.members[s.awaitLeader(-1)].Members()
 	s.lists = slices.DeleteFunc(s.lists, func(l *ordealpb.PDMembers) bool { return l.GetVersion() <= now.GetVersion() })
 	s.lists = append(s.lists, now)
 }
@@ -123,7 +123,7 @@ func (s *quorumScript) step() {
 		s.wipe(i)
 	case 3:
 		if s.w.Up(memberAddr(i).Node) {
-			s.tell("crash %d", i)
+			s.logf("crash %d", i)
 			s.crash(i)
 		} else {
 			s.boot(i)
@@ -133,7 +133,7 @@ func (s *quorumScript) step() {
 		if s.rng.IntN(3) > 0 {
 			q = world.LinkFault{Loss: 10, Duplicate: 30, Reorder: 30, Replay: 30, Delay: time.Duration(s.rng.Int64N(int64(lateMax)))}
 		}
-		s.tell("links of %d %+v", i, q)
+		s.logf("links of %d %+v", i, q)
 		require.NoError(s.t, s.w.DegradeLinks("script", memberAddr(i).Node, q))
 	case 5:
 		if len(s.members) < 8 {
@@ -142,7 +142,7 @@ func (s *quorumScript) step() {
 			s.change("add", i, addMember(i))
 		}
 	case 6:
-		s.tell("restart all")
+		s.logf("restart all")
 		for i := range s.members {
 			if s.w.Up(memberAddr(i).Node) {
 				s.crash(i)
@@ -152,7 +152,7 @@ func (s *quorumScript) step() {
 			s.boot(i)
 		}
 	case 7:
-		s.pass(time.Duration(s.rng.IntN(2000)) * time.Millisecond)
+		s.runFor(time.Duration(s.rng.IntN(2000)) * time.Millisecond)
 	}
 }
 
@@ -163,11 +163,11 @@ func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 	if leader < 0 {
 		return
 	}
-	resp := s.ask(leader, req, time.Duration(1+s.rng.IntN(1000))*time.Millisecond)
+	resp := s.call(leader, req, time.Duration(1+s.rng.IntN(1000))*time.Millisecond)
 	done := resp.GetChangePdMember() != nil && refusedChange(resp) == ""
-	s.tell("%s %d, by %d: %v", what, i, leader, resp)
+	s.logf("%s %d, by %d: %v", what, i, leader, resp)
 	if !done {
-		s.doubt = time.Duration(s.w.Now()) + lateMax + time.Second
+		s.inDoubtUntil = time.Duration(s.w.Now()) + lateMax + time.Second
 		return
 	}
 	if what != "remove" {
@@ -177,7 +177,7 @@ func (s *quorumScript) change(what string, i int, req *ordealpb.PDRequest) {
 		return l.GetVersion() < s.members[leader].Members().GetVersion()
 	})
 	if id := memberID(memberAddr(i)); s.rng.IntN(2) == 0 {
-		s.tell("shut down %d", i)
+		s.logf("shut down %d", i)
 		s.off[id] = true
 		if s.w.Up(memberAddr(i).Node) {
 			s.crash(i)
@@ -203,7 +203,7 @@ func (s *quorumScript) possible() []*ordealpb.PDMembers {
 // may be in effect.
 func (s *quorumScript) wipe(i int) {
 	id := memberID(memberAddr(i))
-	if s.lost[id] || time.Duration(s.w.Now()) < s.doubt {
+	if s.lost[id] || time.Duration(s.w.Now()) < s.inDoubtUntil {
 		return
 	}
 	for _, list := range s.possible() {
@@ -217,7 +217,7 @@ func (s *quorumScript) wipe(i int) {
 			return
 		}
 	}
-	s.tell("wipe %d", i)
+	s.logf("wipe %d", i)
 	s.lost[id] = true
 	if s.w.Up(memberAddr(i).Node) {
 		s.crash(i)
@@ -241,31 +241,31 @@ func (s *quorumScript) boot(i int) {
 
 // finish heals all faults and requires that a leader is elected.
 func (s *quorumScript) finish() {
-	s.tell("heal all faults")
+	s.logf("heal all faults")
 	s.w.RestoreLinks("script")
 	for i := range s.members {
 		s.boot(i)
 	}
-	s.pass(lateMax)
+	s.runFor(lateMax)
 	for end := s.w.Now().Add(20 * time.Second); s.w.Now() < end && s.leader() < 0; {
-		s.pass(100 * time.Millisecond)
+		s.runFor(100 * time.Millisecond)
 	}
 	require.GreaterOrEqual(s.t, s.leader(), 0, "no leader")
-	require.NotZero(s.t, s.must(allocID(1)).GetAllocId().GetId())
+	require.NotZero(s.t, s.mustCall(allocID(1)).GetAllocId().GetId())
 }
 
-// TestMembersSpreadWithoutALeader checks that member lists propagate without a leader. The member
+// TestMemberListPropagatesWithoutLeader checks that member lists propagate without a leader. The member
 // with the longest log does not know that a removal was committed, so it needs the removed member's
 // vote, and it denies its own vote to the member that has the newer list.
-func TestMembersSpreadWithoutALeader(t *testing.T) {
+func TestMemberListPropagatesWithoutLeader(t *testing.T) {
 	t.Parallel()
 	d := newPDGroup(t, 4)
 	defer d.close()
 	until := func(done func() bool) {
 		require.True(t, d.w.RunWhile(func() bool { return !done() }, d.w.Now().Add(5*time.Second)))
 	}
-	first := d.await(-1)
-	d.pass(time.Second)
+	first := d.awaitLeader(-1)
+	d.runFor(time.Second)
 	knows, late, gone := (first+1)%4, (first+2)%4, (first+3)%4
 	group := d.members[late].rep.group
 	last := group.LastIndex()
@@ -287,17 +287,17 @@ func TestMembersSpreadWithoutALeader(t *testing.T) {
 	d.w.Uncut(memberAddr(late).Node, memberAddr(first).Node)
 	d.restart(first)
 	d.restart(knows)
-	d.pass(100 * time.Millisecond)
+	d.runFor(100 * time.Millisecond)
 	d.restart(late)
 	until(func() bool { return d.members[late].rep.group.IsLeader() })
 	d.isolate(late)
-	d.pass(100 * time.Millisecond)
+	d.runFor(100 * time.Millisecond)
 	require.Greater(t, d.members[late].rep.group.LastIndex(), d.members[knows].rep.group.LastIndex())
 
 	d.crash(first) // never restarted, as if its disk were lost
 	d.crash(late)
 	d.restart(late)
 	d.w.HealNetwork()
-	d.await(first)
-	require.NotZero(t, d.must(allocID(1)).GetAllocId().GetId())
+	d.awaitLeader(first)
+	require.NotZero(t, d.mustCall(allocID(1)).GetAllocId().GetId())
 }

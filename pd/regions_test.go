@@ -14,7 +14,7 @@ func TestScanIsBounded(t *testing.T) {
 	t.Parallel()
 	const regions = 700
 	h := newHost(t, func(c *Config) { c.Replicas, c.Schedulers = 1, nil })
-	h.found(1)
+	h.bootstrapCluster(1)
 	key := func(i int) string { return fmt.Sprintf("k%04d%04000d", i, 0) }
 	for i := range regions {
 		h.call(heartbeat(fmt.Sprintf("r%d [%s,%s) v2 c1 {s1:%d} leader=1 term=5", 5000+i, key(i), key(i+1), 9000+i)))

@@ -35,7 +35,7 @@ func (m *Member) loadSafePoints() error {
 // exceeds the transaction safe point, since transactions may still read older versions, and neither
 // advances past a barrier.
 func (m *Member) raiseSafePoints(req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
-	old, second := m.safePoints, int64(time.Duration(m.now.Add(m.cfg.Began))/time.Second)
+	old, second := m.safePoints, int64(time.Duration(m.now.Add(m.cfg.ClockOrigin))/time.Second)
 	begun := second + 1 // exclude the current second, so that a barrier lasts its full TTL
 	now := &pdpb.GCState{TxnSafePoint: old.GetTxnSafePoint()}
 	most := uint64(math.MaxUint64)

@@ -13,7 +13,7 @@ import (
 	"ordeal/pd/internal/pdtest"
 )
 
-func TestSafePointsOnlyRise(t *testing.T) {
+func TestSafePointsAreMonotonic(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	raise := func(txn, gc uint64) [2]uint64 {
@@ -53,7 +53,7 @@ func TestBarriersHoldSafePointsBack(t *testing.T) {
 	require.EqualValues(t, 30, raise(100))
 }
 
-func TestStoresOfOneClusterTakeTheSameCalls(t *testing.T) {
+func TestStoresMustShareOneAPI(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
 	txn := func(id uint64) *metapb.Store {

@@ -21,10 +21,10 @@ func (h *host) state(id uint64) core.StoreState {
 	return s.State
 }
 
-func TestStoreIsEmptiedAndBuried(t *testing.T) {
+func TestRemovedStoreBecomesTombstone(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Schedulers = nil })
-	h.found(4)
+	h.bootstrapCluster(4)
 	h.report("r1 [,) v1 c4 {s1:2,s2:3,s3:4} leader=1 term=5")
 	require.Nil(t, h.call(emptyStore(1, false)).GetRemoveStore().GetHeader().GetError())
 	require.Equal(t, core.StoreOffline, h.state(1))
@@ -50,10 +50,10 @@ func TestStoreIsEmptiedAndBuried(t *testing.T) {
 	require.Equal(t, core.StoreTombstone, h.state(1))
 }
 
-func TestStoreIsNotBuriedOnOldNews(t *testing.T) {
+func TestTombstoneNeedsFreshHeartbeats(t *testing.T) {
 	t.Parallel()
 	h := newHost(t, func(c *Config) { c.Schedulers = nil })
-	h.found(4)
+	h.bootstrapCluster(4)
 	h.report("r1 [,) v1 c4 {s2:3,s3:4,s4:5} leader=2 term=5")
 	h.now = h.now.Add(time.Millisecond)
 	h.call(emptyStore(1, false))
@@ -83,15 +83,15 @@ func TestStoreIsNotBuriedOnOldNews(t *testing.T) {
 	requireRefused(t, h, pdpb.ErrorType_DUPLICATED_ENTRY, twice)
 }
 
-// TestStoresAreNotDeadAfterAStall checks that no store is marked down because PD ignored heartbeats
+// TestStoresStayUpAfterDiskStall checks that no store is marked down because PD ignored heartbeats
 // during a disk stall.
-func TestStoresAreNotDeadAfterAStall(t *testing.T) {
+func TestStoresStayUpAfterDiskStall(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(4)
+	h.bootstrapCluster(4)
 	line := "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
-	h.ask(allocID(1)) // this write waits for the disk
+	h.startCall(allocID(1)) // this write waits for the disk
 	require.NotEmpty(t, h.barriers)
 	for range diskStallElections * electionTicks {
 		h.step(world.Event{Kind: world.EventTimer, Token: groupToken})
@@ -100,27 +100,27 @@ func TestStoresAreNotDeadAfterAStall(t *testing.T) {
 		h.now = h.now.Add(h.cfg.Tick)
 	}
 	for id := range uint64(4) {
-		h.tell(id+1, storeHeartbeat(id+1))
+		h.send(id+1, storeHeartbeat(id+1))
 	}
 	h.sync()
 	for _, id := range []uint64{1, 2, 4} { // store 3 has not reported yet
-		h.tell(id, storeHeartbeat(id))
+		h.send(id, storeHeartbeat(id))
 	}
 	require.Nil(t, h.report(line))
 	require.Empty(t, h.m.Operators())
 }
 
-// TestStoresAreNotDeadAfterAPause checks that no store is marked down when PD resumes from a pause
+// TestStoresStayUpAfterPause checks that no store is marked down when PD resumes from a pause
 // longer than the store timeout and handles the queued heartbeats one by one.
-func TestStoresAreNotDeadAfterAPause(t *testing.T) {
+func TestStoresStayUpAfterPause(t *testing.T) {
 	t.Parallel()
 	h := newHost(t)
-	h.found(4)
+	h.bootstrapCluster(4)
 	line := "r1 [,) v1 c3 {s1:2,s2:3,s3:4} leader=1 term=5"
 	require.Nil(t, h.report(line))
 	h.now = h.now.Add(h.cfg.StoreDownAfter)
 	for _, id := range []uint64{1, 2, 4} { // store 3 has not reported yet
-		h.tell(id, storeHeartbeat(id))
+		h.send(id, storeHeartbeat(id))
 	}
 	require.Nil(t, h.report(line))
 	require.Empty(t, h.m.Operators())

@@ -41,8 +41,8 @@ func TestTimestamps(t *testing.T) {
 	require.Equal(t, [2]int64{5 + tsoBatchMS + 1 + 50, 1}, get(1), "timestamps ahead of the clock must advance at half speed")
 }
 
-// TestTimestampsOnlyRise checks that timestamps strictly increase despite crashes and clock jumps.
-func TestTimestampsOnlyRise(t *testing.T) {
+// TestTimestampsAreMonotonic checks that timestamps strictly increase despite crashes and clock jumps.
+func TestTimestampsAreMonotonic(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		h := newHost(t)
@@ -54,7 +54,7 @@ func TestTimestampsOnlyRise(t *testing.T) {
 			case 1:
 				h.now = world.Time(rapid.Int64Range(0, int64(20*time.Second)).Draw(t, "now"))
 			case 2:
-				h.ask(tso(1)) // not synced, so no client sees the result
+				h.startCall(tso(1)) // not synced, so no client sees the result
 			default:
 				n := rapid.Uint32Range(1, tsoCountMax).Draw(t, "n")
 				ts := h.call(tso(n)).GetTso().GetTimestamp()

@@ -26,7 +26,7 @@ func appResp(to, index uint64, reject bool) *Message {
 	return m
 }
 
-func TestMessagesThatSayTheSameAreOne(t *testing.T) {
+func TestCoalesceMessages(t *testing.T) {
 	t.Parallel()
 	later := app(2, 10, 9, 1)
 	later.Term = new(uint64(6))

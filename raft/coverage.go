@@ -11,7 +11,7 @@ const (
 	stateDeposed
 	stateDeposedWithTail
 	stateReadBeforeOwnTerm
-	stateReadAskedAgain
+	stateReadRetried
 	stateReadExpired
 	stateVoteWithheld
 	stateLeaseHeldBack
@@ -27,7 +27,7 @@ var States = []coverage.State{
 	stateDeposed:           {Name: "leader-deposed", About: "a leader stepped down"},
 	stateDeposedWithTail:   {Name: "deposed-with-tail", About: "a leader with uncommitted entries stepped down"},
 	stateReadBeforeOwnTerm: {Name: "read-before-own-term", About: "a read waited for its new leader's first entry"},
-	stateReadAskedAgain:    {Name: "read-asked-again", About: "a follower repeated a ReadIndex request"},
+	stateReadRetried:       {Name: "read-asked-again", About: "a follower repeated a ReadIndex request"},
 	stateReadExpired:       {Name: "read-expired", About: "a read expired without confirmation"},
 	stateVoteWithheld:      {Name: "vote-withheld", About: "a vote was withheld because of a leader's lease"},
 	stateLeaseHeldBack:     {Name: "lease-held-back", About: "a valid lease was not used during a membership change"},

@@ -11,8 +11,8 @@ type entryCache struct {
 	bytes, max uint64
 	// stable is the index up to which entries are durable, and so can be read from the disk.
 	stable uint64
-	// quiet counts the ticks since the last append.
-	quiet int
+	// idleTicks counts the ticks since the last append.
+	idleTicks int
 }
 
 // first returns the index of the first cached entry, or the next log index if the cache is empty.
@@ -22,7 +22,7 @@ func (t *entryCache) first(l *log) uint64 { return l.lastIndex() + 1 - uint64(le
 func (t *entryCache) append(entries []*raftpb.Entry, bytes uint64) {
 	t.entries = append(t.entries, entries...)
 	t.bytes += bytes
-	t.quiet = 0
+	t.idleTicks = 0
 }
 
 // cut drops the entries at and after index. l must still hold their sizes.

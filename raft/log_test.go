@@ -132,9 +132,9 @@ func (m *logModel) check(*rapid.T) {
 	require.True(m.t, keep == m.truncated.Index || m.bytes(keep-1) > size)
 }
 
-// TestLogHoldsItsTail checks that a log behaves like a fully in-memory log, regardless of which
+// TestLogMatchesModel checks that a log behaves like a fully in-memory log, regardless of which
 // entries are cached.
-func TestLogHoldsItsTail(t *testing.T) {
+func TestLogMatchesModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		disk := engine.NewSimDisk()

@@ -8,9 +8,9 @@ import (
 	"go.etcd.io/raft/v3/raftpb"
 )
 
-// TestAnswerToAnEarlierLife checks that a delayed response to a ReadIndex request from before a
+// TestReadIndexResponseFromBeforeRestart checks that a delayed response to a ReadIndex request from before a
 // restart does not confirm a later read, for which its index is stale.
-func TestAnswerToAnEarlierLife(t *testing.T) {
+func TestReadIndexResponseFromBeforeRestart(t *testing.T) {
 	t.Parallel()
 	s := &script{cut: map[uint64]bool{}}
 	do := func(line string) {

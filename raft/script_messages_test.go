@@ -57,8 +57,8 @@ func value(args []datadriven.CmdArg, name string) uint64 {
 	return 0
 }
 
-// place parses an argument of the form INDEX/TERM.
-func place(args []datadriven.CmdArg, name string) ID {
+// positionArg parses an argument of the form INDEX/TERM.
+func positionArg(args []datadriven.CmdArg, name string) ID {
 	v := values(args, name)
 	if len(v) == 0 {
 		return ID{}
@@ -84,9 +84,9 @@ func entries(after ID, args []datadriven.CmdArg, name string) []*Entry {
 //
 // voters applies to a snapshot at position after. Responses are printed but not delivered.
 func (s *script) step(m *member, d *datadriven.TestData) {
-	s.mail = true
+	s.printMessages = true
 	args := d.CmdArgs[2:]
-	after := place(args, "after")
+	after := positionArg(args, "after")
 	msg := &Message{
 		Type: raftpb.MessageType(raftpb.MessageType_value[d.CmdArgs[1].Key]).Enum(), To: new(m.id),
 		From: new(value(args, "from")), Term: new(value(args, "term")), Commit: new(value(args, "commit")),
@@ -140,6 +140,6 @@ func (s *script) logs() {
 			fmt.Fprintf(&out, " %d/%d", e.GetIndex(), e.GetTerm())
 		}
 		h := m.g.HardState()
-		s.say("%d: term %d vote %d commit %d log%s", m.id, h.Term, h.Vote, h.Commit, out.String())
+		s.printf("%d: term %d vote %d commit %d log%s", m.id, h.Term, h.Vote, h.Commit, out.String())
 	}
 }

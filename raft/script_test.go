@@ -33,10 +33,10 @@ func TestScripts(t *testing.T) {
 type script struct {
 	peers []*member
 	cut   map[uint64]bool
-	// mail causes messages to be printed instead of delivered.
-	mail  bool
-	out   strings.Builder
-	token uint64
+	// printMessages causes messages to be printed instead of delivered.
+	printMessages bool
+	out           strings.Builder
+	token         uint64
 }
 
 type member struct {
@@ -60,7 +60,7 @@ type member struct {
 
 func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	s.out.Reset()
-	if s.mail = d.HasArg("mail"); s.mail {
+	if s.printMessages = d.HasArg("mail"); s.printMessages {
 		// valid for any command: print messages instead of sending
 		d.CmdArgs = slices.DeleteFunc(d.CmdArgs, func(a datadriven.CmdArg) bool { return a.Key == "mail" })
 	}
@@ -91,12 +91,12 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		s.propose(s.peer(d), d.CmdArgs[1:])
 	case "read": // read N [any-replica]
 		s.token++
-		s.say("read %d: %v", s.token, s.peer(d).g.Read(s.token, d.HasArg("any-replica")))
+		s.printf("read %d: %v", s.token, s.peer(d).g.Read(s.token, d.HasArg("any-replica")))
 		s.settle()
 	case "transfer":
 		var to uint64
 		d.ScanArgs(t, "to", &to)
-		s.say("transfer: %v", s.peer(d).g.TransferLeader(to))
+		s.printf("transfer: %v", s.peer(d).g.TransferLeader(to))
 		s.settle()
 	case "change": // change N [explicit] add|add-learner|remove=ID ...
 		s.change(s.peer(d), d.CmdArgs[1:])
@@ -122,7 +122,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 		if at, ok := m.g.Compact(b, to); ok {
 			m.trunc = at
 		} else {
-			s.say("not compacted")
+			s.printf("not compacted")
 		}
 		m.eng.Commit(b)
 	case "status":
@@ -133,7 +133,7 @@ func (s *script) run(t *testing.T, d *datadriven.TestData) string {
 	return s.out.String()
 }
 
-func (s *script) say(format string, args ...any) { fmt.Fprintf(&s.out, format+"\n", args...) }
+func (s *script) printf(format string, args ...any) { fmt.Fprintf(&s.out, format+"\n", args...) }
 
 func number(s string) uint64 {
 	n, err := strconv.ParseUint(s, 10, 64)
@@ -204,14 +204,14 @@ func (s *script) start(m *member) {
 func (s *script) crash(m *member) {
 	lost := m.disk.Crash(m.durable, false)
 	m.down = true
-	s.say("peer %d is down, %d commits lost", m.id, lost)
+	s.printf("peer %d is down, %d commits lost", m.id, lost)
 }
 
 func (s *script) propose(m *member, args []datadriven.CmdArg) {
 	for _, a := range args {
 		s.token++
 		if err := m.g.Propose(s.token, []byte(a.Key)); err != nil {
-			s.say("%s: %v", a.Key, err)
+			s.printf("%s: %v", a.Key, err)
 		}
 	}
 	s.settle()
@@ -230,7 +230,7 @@ func (s *script) change(m *member, args []datadriven.CmdArg) {
 	}
 	s.token++
 	if err := m.g.ProposeConfChange(s.token, cc); err != nil {
-		s.say("%s: %v", describe(cc), err)
+		s.printf("%s: %v", describe(cc), err)
 	}
 	s.settle()
 }
@@ -295,16 +295,16 @@ func (s *script) turn(m *member) bool {
 func (s *script) ready(m *member, rd *Ready) {
 	if m.leading != m.g.IsLeader() {
 		m.leading = m.g.IsLeader()
-		s.say("%d is leader: %v, term %d", m.id, m.leading, m.g.Term())
+		s.printf("%d is leader: %v, term %d", m.id, m.leading, m.g.Term())
 		for _, tok := range m.g.DropReads(false) {
-			s.say("%d dropped read %d", m.id, tok)
+			s.printf("%d dropped read %d", m.id, tok)
 		}
 	}
 	if rd.Snapshot != nil {
 		m.data = strings.Fields(string(rd.Snapshot.GetData()))
 		m.applied = ID{Index: rd.Snapshot.GetMetadata().GetIndex(), Term: rd.Snapshot.GetMetadata().GetTerm()}
 		m.trunc, m.conf = m.applied, rd.Snapshot.GetMetadata().GetConfState()
-		s.say("%d applied snapshot at %d", m.id, m.applied.Index)
+		s.printf("%d applied snapshot at %d", m.id, m.applied.Index)
 	}
 	s.send(m, rd.Send)
 	if rd.Persisted != nil {
@@ -319,31 +319,31 @@ func (s *script) ready(m *member, rd *Ready) {
 				panic(err)
 			}
 			m.conf = m.g.ApplyConfChange(cc)
-			s.say("%d applied %s", m.id, describe(cc))
+			s.printf("%d applied %s", m.id, describe(cc))
 		} else if len(e.GetData()) > 0 {
 			m.data = append(m.data, string(e.GetData()))
 		}
 	}
 	m.g.Applied(rd)
 	for _, p := range rd.Proposed {
-		s.say("%d appended proposal %d at %d, term %d", m.id, p.Token, p.At.Index, p.At.Term)
+		s.printf("%d appended proposal %d at %d, term %d", m.id, p.Token, p.At.Index, p.At.Term)
 	}
 	for _, tok := range rd.Lost {
-		s.say("%d lost proposal %d", m.id, tok)
+		s.printf("%d lost proposal %d", m.id, tok)
 	}
 	for _, r := range rd.Reads {
-		s.say("%d confirmed read %d at %d", m.id, r.Token, r.Index)
+		s.printf("%d confirmed read %d at %d", m.id, r.Token, r.Index)
 	}
 	for _, tok := range rd.ExpiredReads {
-		s.say("%d expired read %d", m.id, tok)
+		s.printf("%d expired read %d", m.id, tok)
 	}
 }
 
 func (s *script) send(from *member, msgs []*Message) {
 	for _, msg := range msgs {
 		to := s.byID(msg.GetTo())
-		if s.mail {
-			s.say("%s", message(msg))
+		if s.printMessages {
+			s.printf("%s", message(msg))
 			continue
 		}
 		if to == nil || to.down || s.cut[from.id] || s.cut[to.id] {
@@ -356,10 +356,10 @@ func (s *script) send(from *member, msgs []*Message) {
 func (s *script) status() {
 	for _, m := range s.peers {
 		if m.down {
-			s.say("%d: down", m.id)
+			s.printf("%d: down", m.id)
 			continue
 		}
-		s.say("%d: term %d leader %d log (%d,%d] applied %d %s data [%s]", m.id, m.g.Term(), m.g.Leader(),
+		s.printf("%d: term %d leader %d log (%d,%d] applied %d %s data [%s]", m.id, m.g.Term(), m.g.Leader(),
 			m.g.Truncated().Index, m.g.LastIndex(), m.applied.Index, FormatConf(m.conf), strings.Join(m.data, " "))
 	}
 }

@@ -7,21 +7,21 @@ import (
 	"time"
 )
 
-// ability is an optional interface of a client that a workload needs.
-type ability struct {
+// capability is an optional interface of a client that a workload needs.
+type capability struct {
 	// about completes the sentence "the workload needs a client ...".
 	about string
 	has   func(KV) bool
 }
 
 var (
-	canRanges       = ability{"that scans and deletes ranges (Ranges)", has[Ranges]}
-	canBatches      = ability{"that reads and writes several keys at once (Batches)", has[Batches]}
-	canTransactions = ability{"with transactions (Transactions)", has[Transactions]}
-	canQueues       = ability{"with queues (Queues)", has[Queues]}
-	canStreams      = ability{"with streams (Streams)", has[Streams]}
-	canWatches      = ability{"with watches (Watches)", has[Watches]}
-	canLocks        = ability{"with locks (Locks)", has[Locks]}
+	canRanges       = capability{"that scans and deletes ranges (Ranges)", has[Ranges]}
+	canBatches      = capability{"that reads and writes several keys at once (Batches)", has[Batches]}
+	canTransactions = capability{"with transactions (Transactions)", has[Transactions]}
+	canQueues       = capability{"with queues (Queues)", has[Queues]}
+	canStreams      = capability{"with streams (Streams)", has[Streams]}
+	canWatches      = capability{"with watches (Watches)", has[Watches]}
+	canLocks        = capability{"with locks (Locks)", has[Locks]}
 )
 
 // has reports whether a client implements the interface A.

@@ -14,10 +14,10 @@ type atomicity struct {
 	torn []string
 }
 
-// wholeness returns the atomicity tracker of a group. Clients that do not share a KeySet cannot see
+// atomicityOf returns the atomicity tracker of a group. Clients that do not share a KeySet cannot see
 // each other's deletions, so for them the batch workload is unsuitable if regions split and merge
 // again.
-func (s *KeySet) wholeness(g group) *atomicity {
+func (s *KeySet) atomicityOf(g group) *atomicity {
 	w := s.groups[g.prefix]
 	if w == nil {
 		w = &atomicity{}

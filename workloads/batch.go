@@ -126,7 +126,7 @@ func (b *batchClient) renew(g group) keyState {
 	if !b.end(op, err) {
 		return keyState{}
 	}
-	return b.cas(key, nothing, b.value())
+	return b.cas(key, absent, b.value())
 }
 
 func (b *batchClient) putGroup(g group) {
@@ -143,7 +143,7 @@ func (b *batchClient) putGroup(g group) {
 // deleteGroup deletes the range that contains exactly the group's keys and its companion.
 func (b *batchClient) deleteGroup(g group) {
 	ops := b.beginAll(g.all(), func(int) checker.Op { return checker.Op{Kind: checker.Delete} })
-	w := b.Keys.wholeness(g)
+	w := b.Keys.atomicityOf(g)
 	w.deleting++
 	_, err := b.deleteRange(g.prefix, g.endOfAll())
 	b.endAll(ops, err)
@@ -163,7 +163,7 @@ func (b *batchClient) getGroup(g group) {
 		}
 	}
 	b.endAll(ops, err)
-	b.checkMoments("batch get", err)
+	b.checkSnapshot("batch get", err)
 	b.checkWhole(g, "batch get", pairs, groupKeys, b.atomic(err))
 }
 
@@ -179,7 +179,7 @@ func (b *batchClient) checkWhole(g group, what string, pairs []checker.KV, limit
 		whole = whole && batchOf(p) == batchOf(pairs[0])
 	}
 	if b.torn = !whole; b.torn {
-		b.report(b.Keys.wholeness(g).seen(fmt.Sprintf(
+		b.report(b.Keys.atomicityOf(g).seen(fmt.Sprintf(
 			"%s of client %d saw a torn batch at %s: of the %d keys of %s, which are only written together, %v",
 			what, b.ID, b.Proc.Now(), groupKeys, g.prefix, pairs)))
 	}

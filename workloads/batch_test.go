@@ -46,10 +46,10 @@ func TestTornBatchesAreReported(t *testing.T) {
 	}
 }
 
-// TestDeletionsInPieces checks that a group may appear torn only if a deletion had two parts. It is
+// TestMultiPartDeletions checks that a group may appear torn only if a deletion had two parts. It is
 // a regression test for batch seed 70181, in which the regions merged between the two parts and a
 // batch was written.
-func TestDeletionsInPieces(t *testing.T) {
+func TestMultiPartDeletions(t *testing.T) {
 	t.Parallel()
 	g := groupOf(coarse.hotKey("/b", 3, 8, 2))
 	for _, c := range []struct {
@@ -79,7 +79,7 @@ func TestDeletionsInPieces(t *testing.T) {
 			return [][]string{w.deleted(true), w.deleted(true)}
 		}, 0, 1},
 	} {
-		steps := c.do(NewKeySet().wholeness(g))
+		steps := c.do(NewKeySet().atomicityOf(g))
 		require.Len(t, steps[0], c.before, c.what)
 		require.Len(t, steps[1], c.after, c.what)
 	}

@@ -21,8 +21,8 @@ const (
 	// A burst starts burstBefore before a fault, so that operations are in flight, and ends
 	// burstAfter after it.
 	burstBefore, burstAfter = 5 * time.Millisecond, 40 * time.Millisecond
-	// calmMax is a client's longest pause between bursts.
-	calmMax = 80 * time.Millisecond
+	// burstPauseMax is a client's longest pause between bursts.
+	burstPauseMax = 80 * time.Millisecond
 )
 
 // Expect sets the times at which faults will start or end. It is a no-op on a nil Burst.
@@ -39,8 +39,8 @@ func (r *Burst) Begin(now world.Time) {
 	}
 }
 
-// calmFor returns the time until the next burst, capped at limit.
-func (r *Burst) calmFor(now world.Time, limit time.Duration) time.Duration {
+// untilNext returns the time until the next burst, capped at limit.
+func (r *Burst) untilNext(now world.Time, limit time.Duration) time.Duration {
 	for len(r.due) > 0 && r.due[0].Add(burstAfter) <= now {
 		r.due = r.due[1:]
 	}
@@ -58,7 +58,7 @@ func (c *Ctx) idle() {
 	if c.Burst == nil {
 		return
 	}
-	if pause := c.Burst.calmFor(c.Proc.Now(), c.upTo(calmMax)); pause > 0 {
+	if pause := c.Burst.untilNext(c.Proc.Now(), c.upTo(burstPauseMax)); pause > 0 {
 		c.Proc.Sleep(pause)
 	}
 }

@@ -14,11 +14,11 @@ func TestClientsBurstAroundFaults(t *testing.T) {
 	at := func(ms int) world.Time { return world.Time(time.Duration(ms) * time.Millisecond) }
 	var r Burst
 	r.Expect([]world.Time{at(2000), at(1000)})
-	require.Equal(t, calmMax, r.calmFor(at(0), calmMax))
-	require.Equal(t, 10*time.Millisecond-burstBefore, r.calmFor(at(990), calmMax), "the pause must end before the fault")
-	require.Zero(t, r.calmFor(at(1001), calmMax))
-	require.Equal(t, calmMax, r.calmFor(at(1000).Add(burstAfter), calmMax))
+	require.Equal(t, burstPauseMax, r.untilNext(at(0), burstPauseMax))
+	require.Equal(t, 10*time.Millisecond-burstBefore, r.untilNext(at(990), burstPauseMax), "the pause must end before the fault")
+	require.Zero(t, r.untilNext(at(1001), burstPauseMax))
+	require.Equal(t, burstPauseMax, r.untilNext(at(1000).Add(burstAfter), burstPauseMax))
 	r.Begin(at(1500)) // a delayed fault
-	require.Zero(t, r.calmFor(at(1501), calmMax))
-	require.Equal(t, calmMax, r.calmFor(at(3000), calmMax))
+	require.Zero(t, r.untilNext(at(1501), burstPauseMax))
+	require.Equal(t, burstPauseMax, r.untilNext(at(3000), burstPauseMax))
 }

@@ -22,14 +22,14 @@ type Hold struct {
 }
 
 const (
-	// longPatience is the request timeout of held clients. It allows for a response that is seconds
+	// heldTimeout is the request timeout of held clients. It allows for a response that is seconds
 	// late.
-	longPatience = 4 * time.Second
-	// shortPatience is the request timeout of the other clients, which makes them move on quickly
+	heldTimeout = 4 * time.Second
+	// unheldTimeout is the request timeout of the other clients, which makes them move on quickly
 	// from an unreachable leader to its successor.
-	shortPatience = 200 * time.Millisecond
-	// holdLook is the interval at which held clients poll for a write.
-	holdLook = 5 * time.Millisecond
+	unheldTimeout = 200 * time.Millisecond
+	// holdPollInterval is the interval at which held clients poll for a write.
+	holdPollInterval = 5 * time.Millisecond
 )
 
 // Begin pauses the clients for which held returns true.
@@ -68,11 +68,11 @@ func (c *Ctx) isHeld() bool {
 		c.timeout = 0
 		return false
 	case !h.held(c.ID):
-		c.timeout = shortPatience
+		c.timeout = unheldTimeout
 		return false
 	}
-	if c.timeout = longPatience; h.written == "" {
-		c.Proc.Sleep(holdLook)
+	if c.timeout = heldTimeout; h.written == "" {
+		c.Proc.Sleep(holdPollInterval)
 	} else {
 		h.reads++
 		c.get(h.written)

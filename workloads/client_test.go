@@ -55,7 +55,7 @@ func (c *simCluster) InjectFaults(f workloads.TestFaults, d time.Duration) {
 	w.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		require.NoError(c.t, w.DegradeLinks("test", cluster.FirstClient, world.LinkFault{Loss: 10}))
 		w.After(d, func() { w.RestoreLinks("test") })
-		nemesis.Run(p, c.sim, nemesis.Draw(p.Rand(), families, d, len(c.sim.Stores()), nemesis.Options{}), d, nil)
+		nemesis.Run(p, c.sim, nemesis.Generate(p.Rand(), families, d, len(c.sim.Stores()), nemesis.Options{}), d, nil)
 	})
 }
 

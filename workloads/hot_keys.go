@@ -39,7 +39,7 @@ func (g grid) hotKey(dir string, slot, slots, generation int) string {
 // use counts an operation on slot i. It returns the slot's key and the last state that this client
 // saw of it, which the caller updates.
 func (h *hotSet) use(i int) (key string, last *keyState) {
-	generation, rotated := h.Keys.turn(i, len(h.slots), h.rotateAfter)
+	generation, rotated := h.Keys.advance(i, len(h.slots), h.rotateAfter)
 	if rotated {
 		old := []string{h.grid.hotKey(h.dir, i, len(h.slots), generation-1)}
 		if h.members != nil {

@@ -57,14 +57,14 @@ func hotBuckets(k Knobs) []int {
 // similar size. It panics unless n is between 1 and RegionsMax.
 func SplitKeys(n int) [][]byte {
 	var keys [][]byte
-	for _, bucket := range borders(n) {
+	for _, bucket := range boundaries(n) {
 		keys = append(keys, []byte(gridFor(n).key(bucket, "")))
 	}
 	return keys
 }
 
-// borders returns the first bucket of each of n regions, except the first region.
-func borders(n int) []int {
+// boundaries returns the first bucket of each of n regions, except the first region.
+func boundaries(n int) []int {
 	if n < 1 || n > RegionsMax {
 		panic(fmt.Sprintf("workloads: cannot split keys into %d regions: want 1 to %d", n, RegionsMax))
 	}
@@ -101,10 +101,10 @@ type KeySet struct {
 	stuck bool
 	// batches counts the atomicity checks of groups.
 	batches uint64
-	// parted counts the multi-key reads that were served in parts. apart is set once such a read
+	// partialReads counts the multi-key reads that were served in parts. apart is set once such a read
 	// was reported for observing two states of one region.
-	parted uint64
-	apart  bool
+	partialReads uint64
+	apart        bool
 	// denied is set once a deletion was reported for taking effect despite being rejected.
 	denied bool
 }
@@ -113,7 +113,7 @@ type KeySet struct {
 func (s *KeySet) Batches() uint64 { return s.batches }
 
 // PartialReads returns the number of multi-key reads that were served in parts.
-func (s *KeySet) PartialReads() uint64 { return s.parted }
+func (s *KeySet) PartialReads() uint64 { return s.partialReads }
 
 // slot holds one hot key or group of keys, which changes with each generation.
 type slot struct {
@@ -136,10 +136,10 @@ func (s *KeySet) use(key string) {
 	}
 }
 
-// turn counts an operation on a slot and returns the slot's generation, which advances every
+// advance counts an operation on a slot and returns the slot's generation, which advances every
 // rotateAfter operations. rotated reports whether this is the generation's first operation. The
 // first generations are staggered so that the slots do not all rotate at once.
-func (s *KeySet) turn(i, slots, rotateAfter int) (generation int, rotated bool) {
+func (s *KeySet) advance(i, slots, rotateAfter int) (generation int, rotated bool) {
 	for len(s.slots) < slots {
 		s.slots = append(s.slots, slot{ops: len(s.slots) * rotateAfter / slots})
 	}

@@ -94,7 +94,7 @@ type Transactions interface {
 // to detect stale responses even if their values are correct. The next call may overwrite the
 // result.
 type LogPositions interface {
-	Places() []LogPosition
+	Positions() []LogPosition
 }
 
 // LogPosition is a position in the log of a region, or Raft group.

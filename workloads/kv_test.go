@@ -13,29 +13,29 @@ import (
 	"ordeal/world"
 )
 
-// small is a client that implements only KV, and whose CompareAndSwap does not report the observed
+// minimalKV is a client that implements only KV, and whose CompareAndSwap does not report the observed
 // value.
-type small struct {
+type minimalKV struct {
 	data map[string]string
 	err  error // returned by writes, which take effect regardless
 }
 
-func (s *small) Get(_ context.Context, key string) (Value, error) {
+func (s *minimalKV) Get(_ context.Context, key string) (Value, error) {
 	v, found := s.data[key]
 	return Value{found, v}, nil
 }
 
-func (s *small) Put(_ context.Context, key, value string) error {
+func (s *minimalKV) Put(_ context.Context, key, value string) error {
 	s.data[key] = value
 	return s.err
 }
 
-func (s *small) Delete(_ context.Context, key string) error {
+func (s *minimalKV) Delete(_ context.Context, key string) error {
 	delete(s.data, key)
 	return s.err
 }
 
-func (s *small) CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error) {
+func (s *minimalKV) CompareAndSwap(ctx context.Context, key string, old Value, value string) (Swap, error) {
 	if now, _ := s.Get(ctx, key); now != old {
 		return Swap{}, nil
 	}
@@ -57,7 +57,7 @@ func TestOutcomes(t *testing.T) {
 		{world.ErrReset, checker.Unknown},
 		{NoEffect(world.ErrRefused), checker.Failed},
 	} {
-		ctx := newCtx(&small{data: map[string]string{}, err: c.err})
+		ctx := newCtx(&minimalKV{data: map[string]string{}, err: c.err})
 		ctx.put("a", "1")
 		ctx.delete("a")
 		for _, op := range checker.Merge(ctx.Rec).Ops {
@@ -66,11 +66,11 @@ func TestOutcomes(t *testing.T) {
 	}
 }
 
-// TestNotSwappedSaysNoMore checks that a failed swap without an observed value is not recorded as
+// TestFailedSwapWithoutValue checks that a failed swap without an observed value is not recorded as
 // observing an absent key.
-func TestNotSwappedSaysNoMore(t *testing.T) {
+func TestFailedSwapWithoutValue(t *testing.T) {
 	t.Parallel()
-	ctx := newCtx(&small{data: map[string]string{"a": "1"}})
+	ctx := newCtx(&minimalKV{data: map[string]string{"a": "1"}})
 	require.Equal(t, keyState{}, ctx.cas("a", present("2"), "3"))
 	require.Equal(t, present("3"), ctx.cas("a", present("1"), "3"))
 	ops := checker.Merge(ctx.Rec).Ops
@@ -90,13 +90,13 @@ func TestNoEffect(t *testing.T) {
 	require.NoError(t, NoEffect(nil))
 }
 
-// TestSmallClients checks that the four methods of KV suffice for every workload that does not
+// TestMinimalClient checks that the four methods of KV suffice for every workload that does not
 // report a missing feature.
-func TestSmallClients(t *testing.T) {
+func TestMinimalClient(t *testing.T) {
 	t.Parallel()
 	lacking := map[string]bool{"scan": true, "batch": true, "txn": true, "queue": true, "stream": true, "watch": true, "lock": true}
 	for _, w := range All() {
-		kv := &small{data: map[string]string{}}
+		kv := &minimalKV{data: map[string]string{}}
 		why := w.MissingFeature(kv)
 		require.Equal(t, lacking[w.Name], why != "", "%s: %s", w.Name, why)
 		if why != "" {
@@ -106,7 +106,7 @@ func TestSmallClients(t *testing.T) {
 		ctx.Proc, ctx.Rand, ctx.Model = &ticking{}, rand.New(rand.NewPCG(1, 1)), w.Model
 		ctx.Stop = func() bool { steps++; return steps > 500 }
 		w.Client(ctx)
-		require.Equal(t, checker.OK, judge(t, w, checker.Merge(ctx.Rec)).Verdict, w.Name)
+		require.Equal(t, checker.OK, checkHistory(t, w, checker.Merge(ctx.Rec)).Verdict, w.Name)
 		require.Greater(t, ctx.Rec.Len(), 400)
 	}
 }

@@ -136,8 +136,8 @@ func (o *objectClient) read(key string) (Value, error) {
 	return v, NoEffect(err)
 }
 
-// sawContents records the result of a read in the form that the workload's model expects.
-func (c *Ctx) sawContents(op *checker.Op, v Value) {
+// recordRead records the result of a read in the form that the workload's model expects.
+func (c *Ctx) recordRead(op *checker.Op, v Value) {
 	op.Found = v.Found
 	switch {
 	case c.Model != modelAppend && c.Model != modelSet:

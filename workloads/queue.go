@@ -16,9 +16,9 @@ const (
 	// crashed worker.
 	queueDropPct   = 10
 	redeliverAfter = time.Second
-	// While the backlog is not empty, the final drain polls up to queueLooksMax times, at intervals
-	// of queueLookEvery.
-	queueLooksMax, queueLookEvery = 16, redeliverAfter / 4
+	// While the backlog is not empty, the final drain polls up to drainPollsMax times, at intervals
+	// of drainPollInterval.
+	drainPollsMax, drainPollInterval = 16, redeliverAfter / 4
 )
 
 // queues enqueues messages, takes them, and acknowledges most.
@@ -69,9 +69,9 @@ func finalQueue(c *Ctx, queue string) bool {
 		if answered && left > 0 {
 			err = fmt.Errorf("%d messages are left", left)
 		}
-		if c.end(op, NoEffect(err)) || polls == queueLooksMax {
+		if c.end(op, NoEffect(err)) || polls == drainPollsMax {
 			return answered
 		}
-		c.Proc.Sleep(queueLookEvery)
+		c.Proc.Sleep(drainPollInterval)
 	}
 }

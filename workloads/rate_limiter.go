@@ -28,8 +28,8 @@ type RateLimiter struct {
 	next  world.Time
 }
 
-// NewPace returns a RateLimiter for rate operations per second, or nil if rate is 0.
-func NewPace(rate int) *RateLimiter {
+// NewRateLimiter returns a RateLimiter for rate operations per second, or nil if rate is 0.
+func NewRateLimiter(rate int) *RateLimiter {
 	if rate == 0 {
 		return nil
 	}
@@ -40,8 +40,8 @@ const (
 	// missedMax bounds the backlog of late operations, so that a system is not flooded after a long
 	// stall.
 	missedMax = 200 * time.Millisecond
-	// paceLook is the interval at which a waiting client checks whether to stop.
-	paceLook = 50 * time.Millisecond
+	// stopPollInterval is the interval at which a waiting client checks whether to stop.
+	stopPollInterval = 50 * time.Millisecond
 )
 
 // take reserves the next slot for the caller and returns its time.
@@ -59,7 +59,7 @@ func (c *Ctx) await() {
 	}
 	due := c.Pace.take(c.Proc.Now())
 	for wait := due.Sub(c.Proc.Now()); wait > 0; wait = due.Sub(c.Proc.Now()) {
-		if c.Proc.Sleep(min(wait, paceLook)); c.Stop() {
+		if c.Proc.Sleep(min(wait, stopPollInterval)); c.Stop() {
 			return
 		}
 	}

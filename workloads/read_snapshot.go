@@ -7,9 +7,9 @@ import "ordeal/checker"
 // same log index. The exception is a scan, which may continue later in the same region if its
 // response became too large.
 
-// apart returns two parts of a response that come from the same region and range but have different
+// differentSnapshots returns two parts of a response that come from the same region and range but have different
 // log indexes.
-func apart(at []LogPosition) (first, second LogPosition, found bool) {
+func differentSnapshots(at []LogPosition) (first, second LogPosition, found bool) {
 	for i, p := range at {
 		for _, q := range at[:i] {
 			if p.sameRange(q) && p.Index != q.Index {
@@ -25,8 +25,8 @@ func (p LogPosition) sameRange(q LogPosition) bool {
 	return p.Region != 0 && p.Region == q.Region && p.Epoch.Version == q.Epoch.Version
 }
 
-// oneMoment reports whether all parts of a response come from one snapshot.
-func oneMoment(at []LogPosition) bool {
+// sameSnapshot reports whether all parts of a response come from one snapshot.
+func sameSnapshot(at []LogPosition) bool {
 	for i, p := range at {
 		if i > 0 && !(p.sameRange(at[0]) && p.Index == at[0].Index) {
 			return false
@@ -35,15 +35,15 @@ func oneMoment(at []LogPosition) bool {
 	return true
 }
 
-// checkMoments reports a read that observed two states of one region. At most one violation is
+// checkSnapshot reports a read that observed two states of one region. At most one violation is
 // reported for all clients.
-func (c *Ctx) checkMoments(what string, err error) {
-	at := c.places()
+func (c *Ctx) checkSnapshot(what string, err error) {
+	at := c.positions()
 	if err != nil || len(at) < 2 {
 		return
 	}
-	c.Keys.parted++
-	if p, q, found := apart(at); found && !c.Keys.apart {
+	c.Keys.partialReads++
+	if p, q, found := differentSnapshots(at); found && !c.Keys.apart {
 		c.Keys.apart = true
 		c.Fail(AtomicRegionReads,
 			"%s of client %d at %s observed two states of one region: region %d, version %d, was read at index %d and "+
@@ -51,7 +51,7 @@ func (c *Ctx) checkMoments(what string, err error) {
 	}
 }
 
-// checkScanned calls checkMoments for a scan, unless the response is large enough to have been
+// checkScanned calls checkSnapshot for a scan, unless the response is large enough to have been
 // paginated.
 func (c *Ctx) checkScanned(what string, pairs []checker.KV, err error) {
 	size := 0
@@ -59,6 +59,6 @@ func (c *Ctx) checkScanned(what string, pairs []checker.KV, err error) {
 		size += len(p.Key) + len(p.Value)
 	}
 	if size < c.Knobs.PageBytes {
-		c.checkMoments(what, err)
+		c.checkSnapshot(what, err)
 	}
 }

@@ -9,16 +9,16 @@ import (
 	"ordeal/checker"
 )
 
-// placed is a client that reports fixed log positions.
-type placed struct {
+// positionedKV is a client that reports fixed log positions.
+type positionedKV struct {
 	KV
 	at []LogPosition
 }
 
-func (p placed) Places() []LogPosition { return p.at }
+func (p positionedKV) Positions() []LogPosition { return p.at }
 
-// TestMoments checks which combinations of log positions count as atomic, and which are violations.
-func TestMoments(t *testing.T) {
+// TestSnapshotReads checks which combinations of log positions count as atomic, and which are violations.
+func TestSnapshotReads(t *testing.T) {
 	t.Parallel()
 	at := func(region, version, index uint64) LogPosition {
 		return LogPosition{Region: region, Index: index, Epoch: checker.Epoch{Version: version}}
@@ -38,15 +38,15 @@ func TestMoments(t *testing.T) {
 		{"nodes of a system without regions", []LogPosition{{Store: 1}, {Store: 2, Index: 1}}, false, false},
 	} {
 		reports := 0
-		ctx := &Ctx{Proc: noProc{}, Client: placed{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
+		ctx := &Ctx{Proc: noProc{}, Client: positionedKV{at: c.at}, Keys: NewKeySet(), Fail: func(checker.Property, string, ...any) { reports++ }}
 		require.Equal(t, c.once, ctx.atomic(nil), c.what)
-		ctx.checkMoments("batch get", errors.New("read failed"))
+		ctx.checkSnapshot("batch get", errors.New("read failed"))
 		ctx.checkScanned("scan", nil, nil) // the page size is unknown
 		ctx.Knobs.PageBytes = 3
 		ctx.checkScanned("scan", []checker.KV{{Key: "ab", Value: "c"}}, nil)
 		require.Zero(t, reports, c.what)
 		ctx.checkScanned("scan", []checker.KV{{Key: "a", Value: "b"}}, nil)
-		ctx.checkMoments("batch get", nil)
+		ctx.checkSnapshot("batch get", nil)
 		require.Equal(t, c.apart, reports == 1, "%s: %d reports", c.what, reports)
 	}
 }

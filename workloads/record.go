@@ -17,30 +17,30 @@ type keyState struct {
 	value string
 }
 
-var nothing = keyState{known: true}
+var absent = keyState{known: true}
 
 func present(value string) keyState { return keyState{known: true, found: true, value: value} }
 
 func stateOf(v Value) keyState { return keyState{known: true, found: v.Found, value: v.Value} }
 
-// places returns the log positions of the last response, or nil if the client does not report them.
-func (c *Ctx) places() []LogPosition {
+// positions returns the log positions of the last response, or nil if the client does not report them.
+func (c *Ctx) positions() []LogPosition {
 	if p, ok := c.Client.(LogPositions); ok {
-		return p.Places()
+		return p.Positions()
 	}
 	return nil
 }
 
-// place returns the log position of the last response, or nil unless there is exactly one.
-func (c *Ctx) place() *LogPosition {
-	if at := c.places(); len(at) == 1 {
+// position returns the log position of the last response, or nil unless there is exactly one.
+func (c *Ctx) position() *LogPosition {
+	if at := c.positions(); len(at) == 1 {
 		return &at[0]
 	}
 	return nil
 }
 
 // atomic reports whether the last call succeeded and was atomic.
-func (c *Ctx) atomic(err error) bool { return err == nil && oneMoment(c.places()) }
+func (c *Ctx) atomic(err error) bool { return err == nil && sameSnapshot(c.positions()) }
 
 // begin records the invocation of an operation.
 func (c *Ctx) begin(op checker.Op) *checker.Op {
@@ -53,7 +53,7 @@ func (c *Ctx) begin(op checker.Op) *checker.Op {
 // end records the completion of the client's last call with its log position, and reports whether
 // it succeeded.
 func (c *Ctx) end(op *checker.Op, err error) bool {
-	if at := c.place(); err == nil && at != nil {
+	if at := c.position(); err == nil && at != nil {
 		op.Region, op.Epoch, op.Term, op.ApplyIndex, op.Store = at.Region, at.Epoch, at.Term, at.Index, at.Store
 		op.Revision = at.Revision
 	}
@@ -101,7 +101,7 @@ func (c *Ctx) get(key string) keyState {
 	op := c.begin(checker.Op{Kind: checker.Get, Key: key})
 	v, err := c.requestGet(key)
 	if err == nil {
-		c.sawContents(op, v)
+		c.recordRead(op, v)
 	}
 	if !c.end(op, err) {
 		return keyState{}
@@ -122,7 +122,7 @@ func (c *Ctx) delete(key string) keyState {
 	if !c.end(op, write(c, func(ctx context.Context, kv KV) error { return kv.Delete(ctx, key) })) {
 		return keyState{}
 	}
-	return nothing
+	return absent
 }
 
 // cas writes value if the key is as expected.
@@ -138,7 +138,7 @@ func (c *Ctx) compareAndDelete(key, expect string) keyState {
 	swap, err := request(c, writing, func(ctx context.Context, kv CompareAndDeleter) (Swap, error) {
 		return kv.CompareAndDelete(ctx, key, expect)
 	})
-	return c.compared(op, swap, err, nothing)
+	return c.compared(op, swap, err, absent)
 }
 
 func expected(s keyState) *string {

@@ -41,7 +41,7 @@ const (
 
 func (r *registerClient) step() {
 	if r.grid == fine && r.Rand.IntN(100) < registerVisitPct {
-		r.act(r.grid.visitKey(r.Rand.IntN(int(r.grid))), new(nothing))
+		r.act(r.grid.visitKey(r.Rand.IntN(int(r.grid))), new(absent))
 		return
 	}
 	r.act(r.use(r.slot(len(r.slots))))
@@ -69,7 +69,7 @@ func (r *registerClient) act(key string, last *keyState) {
 	} else if r.reads() || !r.tryWrite(d, registerWrites, key, last) {
 		*last = r.get(key)
 	}
-	if at := r.place(); at != nil && at.Revision > 0 && r.Rand.IntN(100) < registerPastPct {
+	if at := r.position(); at != nil && at.Revision > 0 && r.Rand.IntN(100) < registerPastPct {
 		r.revisit(key, max(1, at.Revision-r.Rand.Int64N(registerPastMax)))
 	}
 }
@@ -99,7 +99,7 @@ func (c *Ctx) guess(last keyState, wrongPct int) keyState {
 	case c.Rand.IntN(100) >= wrongPct:
 		return last
 	case last.found && c.Rand.IntN(2) == 0:
-		return nothing
+		return absent
 	default:
 		return present(neverWritten)
 	}

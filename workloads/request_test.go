@@ -27,7 +27,7 @@ func (s *spy) Request(timeout time.Duration, f func(context.Context) (bool, erro
 
 func TestWrapperLearnsOfAcknowledgedWrites(t *testing.T) {
 	t.Parallel()
-	inner := &small{data: map[string]string{}}
+	inner := &minimalKV{data: map[string]string{}}
 	s := &spy{inner: inner}
 	c := newCtx(s)
 	require.Equal(t, present("1"), c.put("a", "1"))
@@ -41,7 +41,7 @@ func TestWrapperLearnsOfAcknowledgedWrites(t *testing.T) {
 
 func TestHoldSetsTimeouts(t *testing.T) {
 	t.Parallel()
-	s := &spy{inner: &small{}}
+	s := &spy{inner: &minimalKV{}}
 	c := newCtx(s)
 	c.Proc, c.Hold = &ticking{}, &Hold{}
 	for _, held := range []func(int) bool{func(int) bool { return true }, func(int) bool { return false }, nil} {
@@ -49,7 +49,7 @@ func TestHoldSetsTimeouts(t *testing.T) {
 		c.isHeld()
 		c.get("a")
 	}
-	require.Equal(t, []time.Duration{longPatience, shortPatience, 0}, s.timeouts)
+	require.Equal(t, []time.Duration{heldTimeout, unheldTimeout, 0}, s.timeouts)
 }
 
 func TestWrapperHasTheAbilitiesOfItsClient(t *testing.T) {
@@ -59,6 +59,6 @@ func TestWrapperHasTheAbilitiesOfItsClient(t *testing.T) {
 		Locks
 	}
 	require.Contains(t, Supported(&spy{inner: locker{}}), "lock")
-	require.NotContains(t, Supported(&spy{inner: &small{}}), "lock")
+	require.NotContains(t, Supported(&spy{inner: &minimalKV{}}), "lock")
 	require.NotContains(t, Supported(&spy{}), "lock")
 }

@@ -54,7 +54,7 @@ func newWindows(regions int) []window {
 	if n < 1 {
 		n = windowsMin
 	}
-	buckets := borders(n + 1)
+	buckets := boundaries(n + 1)
 	windows := make([]window, min(n, windowsMax))
 	for i := range windows {
 		windows[i] = window{grid: gridFor(n + 1), bucket: buckets[i*n/len(windows)], seen: map[string]keyState{}}
@@ -143,7 +143,7 @@ const (
 func (s *scanClient) step() {
 	i := s.Rand.IntN(len(s.windows))
 	w := &s.windows[i]
-	generation, rotated := s.Keys.turn(i, len(s.windows), s.rotateAfter)
+	generation, rotated := s.Keys.advance(i, len(s.windows), s.rotateAfter)
 	if w.generation != generation {
 		retired := w.renew(generation, s.Clients)
 		if rotated {

@@ -64,8 +64,8 @@ var errTimeout, errRefused = errors.New("timeout"), errors.New("refused")
 
 func (c serviceClient) oneIn(n int) bool { return c.p.Rand().IntN(n) == 0 }
 
-// strikes reports whether the service has the given bug and triggers it now.
-func (c serviceClient) strikes(bug string) bool { return c.bug == bug && c.oneIn(5) }
+// triggers reports whether the service has the given bug and triggers it now.
+func (c serviceClient) triggers(bug string) bool { return c.bug == bug && c.oneIn(5) }
 
 // do runs f after a delay that occasionally exceeds a lease.
 func (c serviceClient) do(f func() error) error {
@@ -86,7 +86,7 @@ func (c serviceClient) do(f func() error) error {
 
 func (c serviceClient) Enqueue(_ context.Context, queue, value string) error {
 	return c.do(func() error {
-		if !c.strikes("loses messages") {
+		if !c.triggers("loses messages") {
 			c.queues[queue] = append(c.queues[queue], &queued{value: value})
 		}
 		return nil
@@ -109,7 +109,7 @@ func (c serviceClient) Take(_ context.Context, queue string, redeliverAfter time
 
 func (c serviceClient) Acknowledge(_ context.Context, queue string, m workloads.Message) error {
 	return c.do(func() error {
-		if !c.strikes("forgets acks") {
+		if !c.triggers("forgets acks") {
 			c.queues[queue] = slices.DeleteFunc(c.queues[queue], func(q *queued) bool { return q.value == m.Value })
 		}
 		return nil
@@ -138,7 +138,7 @@ func (c serviceClient) Read(_ context.Context, stream string, after int64, limit
 		if after < c.compacted-1 && c.bug != "hides compaction" {
 			return workloads.ErrCompacted
 		}
-		if c.strikes("repeats") {
+		if c.triggers("repeats") {
 			after--
 		}
 		for _, r := range c.records[stream] {
@@ -172,7 +172,7 @@ func (c serviceClient) Lock(_ context.Context, name string, ttl time.Duration) (
 		if c.locks[name].until > c.p.Now() {
 			return errRefused
 		}
-		if !c.strikes("repeats fences") || c.counter == 0 {
+		if !c.triggers("repeats fences") || c.counter == 0 {
 			c.counter++
 		}
 		fence, c.locks[name] = c.counter, lease{c.id, c.p.Now().Add(ttl)}

@@ -71,7 +71,7 @@ func (c *Ctx) transact(keys []string, appends int) {
 	}
 	for i, op := range ops[:len(keys)] {
 		if err == nil {
-			c.sawContents(op, seen[i])
+			c.recordRead(op, seen[i])
 		}
 	}
 	c.endAll(ops, err)

@@ -84,11 +84,11 @@ jobs:
           - {package: ./nemesis, target: FuzzParseSchedule}
           - {package: ./pd, target: FuzzStep}
           - {package: ./internal/engine, target: FuzzKeys}
-          - {package: ./internal/engine/wal, target: FuzzTurnLog}
+          - {package: ./internal/engine/wal, target: FuzzRecovery}
           - {package: ./internal/proto/region, target: FuzzKeys}
           - {package: ./system/store, target: FuzzPacket}
           - {package: ./system/store, target: FuzzRequest}
-          - {package: ./harness/adapters/etcd, target: FuzzRefusals}
+          - {package: ./harness/adapters/etcd, target: FuzzResponseError}
           - {package: ./harness/adapters/nats, target: FuzzMessages}
           - {package: ./harness/adapters/redis, target: FuzzReplies}
           - {package: ./harness/adapters/zookeeper, target: FuzzFrames}

@@ -64,8 +64,8 @@ func userCases(t *testing.T) []*userCase {
 	return all
 }
 
-// answer checks the case and returns the verdict, or "refused", and all messages.
-func (c *userCase) answer(t *testing.T) (verdict, output string) {
+// check checks the case and returns the verdict, or "refused", and all messages.
+func (c *userCase) check(t *testing.T) (verdict, output string) {
 	t.Helper()
 	fs := flag.NewFlagSet("check", flag.ContinueOnError)
 	initial, values, order, fields := fs.String("initial", "", ""), fs.String("values", "auto", ""), fs.String("order", "auto", ""), fs.String("fields", "", "")
@@ -112,7 +112,7 @@ func (c *userCase) answer(t *testing.T) (verdict, output string) {
 	if err != nil {
 		return "refused", err.Error()
 	}
-	all := append(f.Says(), r.Reasons...)
+	all := append(f.Warnings(), r.Reasons...)
 	for _, u := range f.Unchecked() {
 		all = append(all, u.String())
 	}
@@ -131,14 +131,14 @@ func TestUserCases(t *testing.T) {
 	for _, c := range cases {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
-			verdict, output := c.answer(t)
+			verdict, output := c.check(t)
 			if c.needs != "" {
 				require.Contains(t, []string{"refused", string(checker.UNKNOWN)}, verdict, output)
 				args := strings.Fields(c.args + " " + c.needs)
 				require.Contains(t, output, Command(args, c.files))
 				c.args = strings.Join(args, " ")
 				var more string
-				verdict, more = c.answer(t)
+				verdict, more = c.check(t)
 				output += more
 			}
 			require.Contains(t, strings.Fields(c.right), verdict, output)
@@ -149,8 +149,8 @@ func TestUserCases(t *testing.T) {
 	}
 }
 
-// TestPackedFilesAndFolders checks that compressed files and directories can be read.
-func TestPackedFilesAndFolders(t *testing.T) {
+// TestCompressedFilesAndDirectories checks that compressed files and directories can be read.
+func TestCompressedFilesAndDirectories(t *testing.T) {
 	t.Parallel()
 	text := []byte(lines("0 :invoke :write 1", "0 :ok :write 1", "0 :invoke :read nil", "0 :ok :read 1"))
 	var zipped bytes.Buffer

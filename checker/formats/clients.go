@@ -8,8 +8,8 @@ import (
 
 // clients holds the clients of all files, in order of first appearance.
 type clients struct {
-	places map[client]int32
-	all    []client
+	indexes map[client]int32
+	all     []client
 }
 
 // client identifies a sequential process. Clients in different files are distinct even if they have
@@ -23,21 +23,21 @@ type client struct {
 // line as unchecked, if the line is not a client's or -ops declares the operation irrelevant.
 func (r *reader) client(process *value, typ, f string, line int) (index int32, checked bool) {
 	c := client{r.file, process.text}
-	index, known := r.clients.places[c]
+	index, known := r.clients.indexes[c]
 	_, isNumber := process.number()
 	switch {
 	case f == ignored:
 		r.skip(line, Unchecked{What: "lines of ignored operations", Reason: "declared irrelevant by -ops"})
 	case known:
 		return index, true
-	case c.name == "nemesis" || !isNumber && typ == unsure || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
+	case c.name == "nemesis" || !isNumber && typ == typeInfo || c.name == "-1" || c.name == "": // -1 is jepsen.history's nemesis
 		matters := verbs[f] != "" && c.name != "nemesis"
 		reason := map[bool]string{false: "not operations of clients", true: "they resemble operations but have no client"}[matters]
 		r.skip(line, Unchecked{What: "lines of process " + process.String(), Reason: reason, Hides: matters, Explains: matters})
 	default:
 		c.name = strings.Clone(c.name)
-		r.clients.places[c], r.clients.all = int32(len(r.clients.all)), append(r.clients.all, c)
-		return r.clients.places[c], true
+		r.clients.indexes[c], r.clients.all = int32(len(r.clients.all)), append(r.clients.all, c)
+		return r.clients.indexes[c], true
 	}
 	return 0, false
 }

@@ -36,9 +36,9 @@ func TestEDNValues(t *testing.T) {
 // registerKinds lists the register operations.
 var registerKinds = []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS, checker.CAD, checker.Scan}
 
-// drawHistory generates a history of the given operation kinds on a few keys. Reads return
+// genHistory generates a history of the given operation kinds on a few keys. Reads return
 // arbitrary values.
-func drawHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
+func genHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
 	text := func(name string) string {
 		return rapid.SampledFrom([]string{"", "a", "3", "b64:x", "\xff", "q\"\\\n"}).Draw(t, name)
 	}
@@ -73,7 +73,7 @@ func drawHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
 				continue
 			}
 			if outcome == checker.Ok {
-				answer(t, o, text, kinds)
+				genOutputs(t, o, text, kinds)
 			}
 			r.End(o, outcome, now)
 		}
@@ -81,8 +81,8 @@ func drawHistory(t *rapid.T, kinds []checker.OpKind) *checker.History {
 	return checker.Merge(recorders...)
 }
 
-// answer generates the outputs of an operation.
-func answer(t *rapid.T, o *checker.Op, text func(string) string, kinds []checker.OpKind) {
+// genOutputs generates the outputs of an operation.
+func genOutputs(t *rapid.T, o *checker.Op, text func(string) string, kinds []checker.OpKind) {
 	if o.Kind == checker.CAS || o.Kind == checker.CAD {
 		o.Swapped = rapid.Bool().Draw(t, "swapped")
 	}
@@ -104,12 +104,12 @@ func answer(t *rapid.T, o *checker.Op, text func(string) string, kinds []checker
 	}
 }
 
-// TestEDNIsReadBack checks that a round trip through EDN preserves the operations and the verdict.
-func TestEDNIsReadBack(t *testing.T) {
+// TestEDNRoundTrip checks that a round trip through EDN preserves the operations and the verdict.
+func TestEDNRoundTrip(t *testing.T) {
 	t.Parallel()
 	verdicts := map[checker.Verdict]int{}
 	rapid.Check(t, func(t *rapid.T) {
-		h := drawHistory(t, registerKinds)
+		h := genHistory(t, registerKinds)
 		var b bytes.Buffer
 		require.NoError(t, WriteEDN(&b, h))
 		f, err := Read(bytes.NewReader(b.Bytes()), EDN)
@@ -128,15 +128,15 @@ func TestEDNIsReadBack(t *testing.T) {
 	require.Positive(t, verdicts[checker.FAIL])
 }
 
-// TestEDNOfObjectsIsReadBack checks the EDN round trip for lists, sets and counters.
-func TestEDNOfObjectsIsReadBack(t *testing.T) {
+// TestEDNRoundTripOfObjects checks the EDN round trip for lists, sets and counters.
+func TestEDNRoundTripOfObjects(t *testing.T) {
 	t.Parallel()
 	for name, kinds := range map[string][]checker.OpKind{
 		"append": {checker.Append, checker.Get}, "set": {checker.Add, checker.Remove, checker.Get}, "counter": {checker.Increment, checker.Get},
 	} {
 		verdicts := map[checker.Verdict]int{}
 		rapid.Check(t, func(t *rapid.T) {
-			h, m := drawHistory(t, kinds), objects.ByName(name)
+			h, m := genHistory(t, kinds), objects.ByName(name)
 			want, err := m.Check(h, "", checker.Options{})
 			require.NoError(t, err)
 			var b, lines bytes.Buffer

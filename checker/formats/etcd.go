@@ -13,8 +13,8 @@ import (
 
 // etcdRecord is an operation recorded by etcd's robustness tests.
 type etcdRecord struct {
-	call       *call
-	in, answer *value
+	call         *call
+	in, response *value
 }
 
 // etcdRequests lists the request types.
@@ -29,9 +29,9 @@ func isEtcd(input *value) bool {
 func (v *value) at(path ...string) *value {
 	for _, name := range path {
 		if v == nil {
-			return nothing
+			return nilValue
 		}
-		next := nothing
+		next := nilValue
 		for i := 0; v.kind == kindMap && i+1 < len(v.items); i += 2 {
 			if v.items[i].text == name {
 				next = &v.items[i+1]
@@ -62,13 +62,13 @@ func (r *reader) addEtcd() *Broken {
 		if err != nil {
 			return &Broken{Line: line, Err: err}
 		}
-		if refusal := r.etcd[i].answer.at("ClientError").text; len(calls) == 0 {
+		if refusal := r.etcd[i].response.at("ClientError").text; len(calls) == 0 {
 			// the rejection itself may have been incorrect
 			what := cmp.Or(refusal, "requests that touch no key")
 			r.skip(line, Unchecked{What: what, Reason: "they had no effect on keys", Hides: refusal != ""})
 		}
 		if slices.ContainsFunc(calls, func(c call) bool { return c.key.at().text != calls[0].key.at().text }) {
-			r.File.say("the operations of one request on several keys are tied together only by their revision")
+			r.File.warn("the operations of one request on several keys are tied together only by their revision")
 		}
 		for n := range calls {
 			r.pairs.record(&calls[n])
@@ -108,7 +108,7 @@ func etcdValue(v *value) *value {
 
 // unknown reports whether the outcome of the request is indeterminate.
 func (r *etcdRecord) unknown() bool {
-	return r.call.outcome != checker.Ok || r.answer.at("Error").text != "" || r.answer.at("Persisted").text == "true"
+	return r.call.outcome != checker.Ok || r.response.at("Error").text != "" || r.response.at("Persisted").text == "true"
 }
 
 // branch returns the operations that a transaction executed or may have executed. failed reports
@@ -118,7 +118,7 @@ func (r *etcdRecord) branch() (ops []value, failed bool) {
 	if r.unknown() {
 		reads := func(op value) bool { return op.at("Type").text == "range-operation" }
 		return slices.Concat(success, slices.DeleteFunc(slices.Clone(failure), reads)), false
-	} else if r.answer.at("Txn", "Failure").text == "true" {
+	} else if r.response.at("Txn", "Failure").text == "true" {
 		return failure, true
 	}
 	return success, false
@@ -132,8 +132,8 @@ func (r *etcdRecord) part(f string, key, in *value) call {
 		c.in = in
 	}
 	if r.unknown() {
-		c.outcome, c.note = checker.Unknown, r.answer.at("Error")
-	} else if n := r.answer.at("Revision").integer(); n > 0 {
+		c.outcome, c.note = checker.Unknown, r.response.at("Error")
+	} else if n := r.response.at("Revision").integer(); n > 0 {
 		c.revision.Revision, c.revision.HasRevision = n, true
 	}
 	return c
@@ -149,17 +149,17 @@ func (r *etcdRecord) check(kind checker.OpKind, key *value) call {
 // calls returns the operations that make up the request.
 func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 	typ, _ := r.in.at("Type").name()
-	refusal := r.answer.at("ClientError").text
+	refusal := r.response.at("ClientError").text
 	asOf := max(0, r.in.at("Range", "Revision").integer(), r.in.at("Compact", "Revision").integer())
 	switch {
 	case refusal != "" && (asOf == 0 || !strings.Contains(refusal, "compacted")): // it had no effect
 	case typ == "range" || typ == "compact":
 		c := r.check(checker.Compact, noKey)
 		if typ == "range" {
-			c = r.read(r.in.at("Range"), r.answer.at("Range"))
+			c = r.read(r.in.at("Range"), r.response.at("Range"))
 		}
 		c.revision.AsOf, c.revision.Compacted = asOf, refusal != ""
-		if asOf == 0 && r.answer.at("Revision").text == "-1" {
+		if asOf == 0 && r.response.at("Revision").text == "-1" {
 			c.outcome = checker.Unknown // the read may be stale
 		}
 		return []call{c}, nil
@@ -170,7 +170,7 @@ func (r *etcdRecord) calls(leases etcdLeases) (all []call, err error) {
 		for _, put := range leases[r.in.at("LeaseRevoke", "LeaseID").text] {
 			// For the value check, the revocation may delete the key while it holds the put's
 			// value.
-			c := r.part("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nothing))
+			c := r.part("cas", put.at("Key"), pairOf(etcdValue(put.at("Value")), nilValue))
 			c.revision.Kind, c.revision.Lease = checker.Delete, put.at("LeaseID").integer()
 			all = append(all, c)
 		}
@@ -184,7 +184,7 @@ var noKey = &value{kind: kindString}
 // transaction returns the conditions, and the operations of the branch that was taken.
 func (r *etcdRecord) transaction() (all []call, err error) {
 	ops, failed := r.branch()
-	results := append(r.answer.at("Txn", "Results").items, make([]value, len(ops))...)
+	results := append(r.response.at("Txn", "Results").items, make([]value, len(ops))...)
 	for i := range ops {
 		var c call
 		switch op, deleted := &ops[i], results[i].at("Deleted").text; op.at("Type").text {
@@ -220,7 +220,7 @@ func (r *etcdRecord) transaction() (all []call, err error) {
 		case failed || n < 0 || n >= len(r.in.at("Txn", "OperationsOnSuccess").items):
 			compares = append(compares, c)
 		case *o.If == revision.Condition{} && all[n].f == "write": // the key must be absent
-			all[n].f, all[n].in = "cas", pairOf(nothing, all[n].in)
+			all[n].f, all[n].in = "cas", pairOf(nilValue, all[n].in)
 			fallthrough
 		default:
 			all[n].revision.If = o.If

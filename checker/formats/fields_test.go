@@ -20,9 +20,9 @@ import (
 
 var misread = flag.Int("misread", testutil.Size(500, 20_000), "number of valid histories to check with renamed, dropped and added fields")
 
-// soundHistory returns a linearizable history of a few registers, in which each operation takes
+// validHistory returns a linearizable history of a few registers, in which each operation takes
 // effect at its invocation.
-func soundHistory(r *rand.Rand) *checker.History {
+func validHistory(r *rand.Rand) *checker.History {
 	h, held := &checker.History{}, map[string]string{}
 	for i := range 4 + r.IntN(12) {
 		at := world.Time(100 * (i + 1))
@@ -73,7 +73,7 @@ var shapes = []func(h *checker.History) []line{
 	func(h *checker.History) (all []line) { // events
 		for i := range h.Ops {
 			o := &h.Ops[i]
-			for _, typ := range []string{invoked, wasOk} {
+			for _, typ := range []string{typeInvoke, typeOK} {
 				l := line{}
 				l.add("process", o.Client)
 				l.add("type", typ)
@@ -84,12 +84,12 @@ var shapes = []func(h *checker.History) []line{
 					l.add("value", []any{o.Expect, o.Value})
 				case o.Kind == checker.Put:
 					l.add("value", o.Value)
-				case o.Found && typ == wasOk:
+				case o.Found && typ == typeOK:
 					l.add("value", o.Read)
 				default:
 					l.add("value", nil)
 				}
-				l.add("time", map[string]world.Time{invoked: o.Invoke, wasOk: o.Return}[typ])
+				l.add("time", map[string]world.Time{typeInvoke: o.Invoke, typeOK: o.Return}[typ])
 				all = append(all, l)
 			}
 		}
@@ -137,25 +137,25 @@ var shapes = []func(h *checker.History) []line{
 	},
 }
 
-// strangeNames are nonstandard field names. Added fields use only the first addedNames, which have
+// unknownNames are nonstandard field names. Added fields use only the first addedNames, which have
 // no meaning in fieldTable.
-var strangeNames = []string{"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag", "result", "state", "seen", "ts", "got", "v"}
+var unknownNames = []string{"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag", "result", "state", "seen", "ts", "got", "v"}
 
 const addedNames = 10
 
-// spoilFields renames or drops a field, and may add another. It only renames in cases where a drop
+// mutateFields renames or drops a field, and may add another. It only renames in cases where a drop
 // is undetectable: Ordeal's format omits empty fields, and without keys all registers appear to be
 // one.
 //
 // truths are the entries of -fields that describe the changes correctly.
-func spoilFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
+func mutateFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
 	l := all[r.IntN(len(all))]
-	name, other := l[r.IntN(len(l))].name, strangeNames[r.IntN(len(strangeNames))]
+	name, other := l[r.IntN(len(l))].name, unknownNames[r.IntN(len(unknownNames))]
 	one, act := r.IntN(len(all)), []string{"rename", "drop", "drop one", "rename"}[r.IntN(4)]
 	if ours || name == "key" && act == "drop" {
 		act = "rename"
 	}
-	added := strangeNames[r.IntN(addedNames)]
+	added := unknownNames[r.IntN(addedNames)]
 	for i := range all {
 		l := &all[i]
 		for at := range *l {
@@ -192,7 +192,7 @@ func checkFollowing(t *testing.T, text, fields string, truths []string) (_ check
 	if fields != "" {
 		c.args = "-fields=" + fields
 	}
-	verdict, output := c.answer(t)
+	verdict, output := c.check(t)
 	if strings.Contains(output, "is not understood") {
 		require.Contains(t, output, "if it does not matter: ordeal check -fields=")
 	}
@@ -206,17 +206,17 @@ func checkFollowing(t *testing.T, text, fields string, truths []string) (_ check
 	return checker.Verdict(strings.TrimPrefix(verdict, "refused")), output
 }
 
-// TestSoundStoresAreNeverBlamed checks that a renamed, missing or unrelated field never causes a
+// TestMutatedFieldsNeverFail checks that a renamed, missing or unrelated field never causes a
 // FAIL for a valid history. Dropping all keys is excluded because it is undetectable.
-func TestSoundStoresAreNeverBlamed(t *testing.T) {
+func TestMutatedFieldsNeverFail(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(9, 9))
 	verdicts := map[checker.Verdict]int{}
 	for range *misread {
-		h := soundHistory(r)
+		h := validHistory(r)
 		shape := r.IntN(len(shapes))
 		lines := shapes[shape](h)
-		what, truths := spoilFields(r, lines, shape == 2)
+		what, truths := mutateFields(r, lines, shape == 2)
 		text := ""
 		for _, l := range lines {
 			text += l.String()

@@ -135,7 +135,7 @@ var signatures = []signature{
 	{regexp.MustCompile(``), Log},
 }
 
-func unrecognised(head []byte) error {
+func unrecognized(head []byte) error {
 	return fmt.Errorf("unrecognized history format: file begins with %q; want Ordeal's JSON lines, EDN or JSON events, operations with Call and Return, or a Jepsen log with :invoke and :ok; specify it with -format=",
 		head[:min(len(head), headShown)])
 }

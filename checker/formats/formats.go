@@ -50,9 +50,9 @@ func oneOf[S ~string](option, name string, valid ...S) (S, error) {
 type Broken struct {
 	// Line counts from 1.
 	Line int
-	// Cut is true if only the last line is incomplete, as after a crash of the writer.
-	Cut bool
-	Err error
+	// Truncated is true if only the last line is incomplete, as after a crash of the writer.
+	Truncated bool
+	Err       error
 }
 
 func (b *Broken) Error() string { return fmt.Sprintf("line %d: %v", b.Line, b.Err) }
@@ -83,8 +83,8 @@ type File struct {
 	Broken *Broken
 	// Skipped counts the lines of a log that hold no operation of a client.
 	Skipped int
-	// says holds warnings about how the input was interpreted.
-	says []string
+	// warnings holds warnings about how the input was interpreted.
+	warnings []string
 	// files holds the names of all input files.
 	files     []string
 	unchecked []Unchecked
@@ -146,8 +146,8 @@ func Read(r io.Reader, format Format) (*File, error) {
 // reader reads the files of one history.
 type reader struct {
 	*File
-	// asked is the requested format.
-	asked Format
+	// requested is the requested format.
+	requested Format
 	// many is set if there are several files.
 	many bool
 	// file is the index of the current file.
@@ -176,8 +176,8 @@ type reader struct {
 // reader fails or if a format is not recognized. Errors in the content are reported in File.Broken.
 func ReadAll(sources []Source, opts Options) (*File, error) {
 	f := &File{Options: opts, names: names{known: map[string]text{}}, prefixes: prefixes{}}
-	r := &reader{File: f, asked: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
-		clients: clients{places: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]mark{}}}
+	r := &reader{File: f, requested: opts.Format, many: len(sources) > 1, known: map[string]*fieldName{}, words: map[string]string{},
+		clients: clients{indexes: map[client]int32{}}, pairs: pairing{open: map[int32][]int{}, last: map[int32]mark{}}}
 	for _, s := range sources {
 		f.files = append(f.files, s.Name)
 	}
@@ -195,7 +195,7 @@ func ReadAll(sources []Source, opts Options) (*File, error) {
 
 // read reads one file.
 func (r *reader) read(s Source) error {
-	buf, format, err := open(s.Reader, r.asked)
+	buf, format, err := open(s.Reader, r.requested)
 	if err != nil {
 		return fmt.Errorf("read history: %w", err)
 	}
@@ -280,26 +280,26 @@ func (r *reader) finish() error {
 	numbers, renamed := r.clients.numbers(r.files)
 	for i := range r.calls {
 		c := &r.calls[i]
-		if c.client = int32(numbers[c.client]); c.outcome == checker.Ok && slices.ContainsFunc(c.ops, unanswered) {
+		if c.client = int32(numbers[c.client]); c.outcome == checker.Ok && slices.ContainsFunc(c.ops, lacksResult) {
 			r.skipPart(c, c.f+".result", Unchecked{Reason: "the completion lacks the results of the reads", Hides: true})
 		}
 	}
-	r.say(renamed)
+	r.warn(renamed)
 	r.readRevisions()
 	return r.refuseOps()
 }
 
-// say adds a warning, unless it is empty or a duplicate.
-func (f *File) say(what string) {
-	if what != "" && !slices.Contains(f.says, what) {
-		f.says = append(f.says, what)
+// warn adds a warning, unless it is empty or a duplicate.
+func (f *File) warn(what string) {
+	if what != "" && !slices.Contains(f.warnings, what) {
+		f.warnings = append(f.warnings, what)
 	}
 }
 
-// Says returns warnings about how the input was interpreted.
-func (f *File) Says() []string {
+// Warnings returns warnings about how the input was interpreted.
+func (f *File) Warnings() []string {
 	if f.names.mixed != "" {
-		return append(slices.Clone(f.says), fmt.Sprintf("%s occurs both as a string and as another type; the two are treated as equal", f.names.mixed))
+		return append(slices.Clone(f.warnings), fmt.Sprintf("%s occurs both as a string and as another type; the two are treated as equal", f.names.mixed))
 	}
-	return f.says
+	return f.warnings
 }

@@ -21,8 +21,8 @@ func read(t *testing.T, text string) *File {
 	return f
 }
 
-// judge parses text and checks it against the inferred model.
-func judge(t *testing.T, text string) (*File, checker.Result) {
+// checkText parses text and checks it against the inferred model.
+func checkText(t *testing.T, text string) (*File, checker.Result) {
 	t.Helper()
 	f := read(t, text)
 	r, err := Check(f, ModelFor(f), checker.Options{KeyTimeout: time.Minute})
@@ -78,7 +78,7 @@ var (
 	}
 )
 
-func TestHistoriesFromElsewhere(t *testing.T) {
+func TestForeignHistories(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, text string
@@ -100,7 +100,7 @@ func TestHistoriesFromElsewhere(t *testing.T) {
 		{"kv, a lost append", kvOf("b"), EDN, checker.FAIL, 4},
 		{"kv, appended twice", kvOf("abb"), EDN, checker.FAIL, 4},
 	} {
-		f, r := judge(t, c.text)
+		f, r := checkText(t, c.text)
 		require.Equal(t, c.format, f.Format, c.name)
 		require.Nil(t, f.Broken, c.name)
 		require.Equal(t, c.ops, f.Len(), c.name)
@@ -166,7 +166,7 @@ func TestMalformedFiles(t *testing.T) {
 		f := read(t, c.text)
 		require.NotNil(t, f.Broken, c.text)
 		require.Equal(t, c.line, f.Broken.Line, "%s: %v", c.text, f.Broken)
-		require.Equal(t, c.cut, f.Broken.Cut, "%s: %v", c.text, f.Broken)
+		require.Equal(t, c.cut, f.Broken.Truncated, "%s: %v", c.text, f.Broken)
 		require.ErrorContains(t, f.Broken, c.what, c.text)
 		require.Positive(t, f.Len(), c.text)
 		r, err := Check(f, ModelFor(f), checker.Options{})
@@ -182,9 +182,9 @@ func TestMalformedFiles(t *testing.T) {
 	}
 }
 
-// TestHabitsOfJepsen checks that nemesis events are skipped and that alternative spellings of
+// TestJepsenConventions checks that nemesis events are skipped and that alternative spellings of
 // values are equal.
-func TestHabitsOfJepsen(t *testing.T) {
+func TestJepsenConventions(t *testing.T) {
 	t.Parallel()
 	text := func(saw string) string {
 		return strings.Join([]string{
@@ -197,16 +197,16 @@ func TestHabitsOfJepsen(t *testing.T) {
 		}, "\r\n")
 	}
 	for saw, want := range map[string]checker.Verdict{"1": checker.OK, "+1": checker.OK, "2": checker.FAIL, "nil": checker.FAIL} {
-		f, r := judge(t, text(saw))
+		f, r := checkText(t, text(saw))
 		require.Nil(t, f.Broken)
 		require.Equal(t, "register", ModelFor(f).Name)
 		require.Equal(t, want, r.Verdict, "%s: %v", saw, r.Reasons)
 	}
 }
 
-// TestLinesOfOthers checks JSONL from other writers, which may repeat values and use a byte order
+// TestForeignJSONL checks JSONL from other writers, which may repeat values and use a byte order
 // mark or CRLF.
-func TestLinesOfOthers(t *testing.T) {
+func TestForeignJSONL(t *testing.T) {
 	t.Parallel()
 	const twice = `{"client":1,"kind":"put","key":"x","value":"a","invoke_ns":1,"return_ns":2,"outcome":"ok"}
 {"client":1,"kind":"put","key":"x","value":"b","invoke_ns":3,"return_ns":4,"outcome":"ok"}
@@ -214,15 +214,15 @@ func TestLinesOfOthers(t *testing.T) {
 {"client":2,"kind":"get","key":"x","found":true,"read":"%s","invoke_ns":7,"return_ns":8,"outcome":"ok"}
 `
 	for saw, want := range map[string]checker.Verdict{"a": checker.OK, "b": checker.FAIL} {
-		f, r := judge(t, byteOrderMark+strings.ReplaceAll(fmt.Sprintf(twice, saw), "\n", "\r\n"))
+		f, r := checkText(t, byteOrderMark+strings.ReplaceAll(fmt.Sprintf(twice, saw), "\n", "\r\n"))
 		require.Nil(t, f.Broken)
 		require.Equal(t, want, r.Verdict, "%v", r.Reasons)
 	}
 }
 
-// TestOperationsThatAModelHasNot checks that an operation that the model does not support is an
+// TestUnsupportedOperations checks that an operation that the model does not support is an
 // error rather than being ignored.
-func TestOperationsThatAModelHasNot(t *testing.T) {
+func TestUnsupportedOperations(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ model, invoke, end, want string }{
 		{"register", ":f :append :value 1", "", ":append of line 1: unsupported by model register: want one of :read"},
@@ -254,9 +254,9 @@ func TestOperationsThatAModelHasNot(t *testing.T) {
 	require.ErrorContains(t, err, "auto, jsonl, edn, json, records, log, sessions")
 }
 
-// TestTextOfNumbers checks that 1 and "1" are equal, since many stores keep only strings, and that
+// TestNumbersEqualStrings checks that 1 and "1" are equal, since many stores keep only strings, and that
 // this causes a warning.
-func TestTextOfNumbers(t *testing.T) {
+func TestNumbersEqualStrings(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		wrote, read string
@@ -265,17 +265,17 @@ func TestTextOfNumbers(t *testing.T) {
 		{"1", `"1"`, checker.OK}, {`"1"`, "1", checker.OK}, {":a", `"a"`, checker.OK}, {`"a"`, ":a", checker.OK}, {"1.0", `"1"`, checker.OK},
 		{"1", `"2"`, checker.FAIL}, {"1", "nil", checker.FAIL}, {`"nil"`, "nil", checker.FAIL},
 	} {
-		f, r := judge(t, lines("0 :invoke :write "+c.wrote, "0 :ok :write "+c.wrote, "0 :invoke :read nil", "0 :ok :read "+c.read))
+		f, r := checkText(t, lines("0 :invoke :write "+c.wrote, "0 :ok :write "+c.wrote, "0 :invoke :read nil", "0 :ok :read "+c.read))
 		require.Equal(t, c.want, r.Verdict, "%s, %s: %v", c.wrote, c.read, r.Reasons)
 		if c.want == checker.OK {
-			require.Contains(t, strings.Join(f.Says(), "\n"), "occurs both as a string and as another type")
+			require.Contains(t, strings.Join(f.Warnings(), "\n"), "occurs both as a string and as another type")
 		}
 	}
 }
 
-// TestCutFilesAreJudged checks that a read of a write that is missing from a truncated file is not
+// TestTruncatedFiles checks that a read of a write that is missing from a truncated file is not
 // a violation, but that a contradiction that no missing line can explain is.
-func TestCutFilesAreJudged(t *testing.T) {
+func TestTruncatedFiles(t *testing.T) {
 	t.Parallel()
 	history := func(read string) string {
 		h := &checker.History{Ops: []checker.Op{
@@ -294,23 +294,23 @@ func TestCutFilesAreJudged(t *testing.T) {
 		all := strings.SplitAfter(text, "\n")
 		return strings.Join(all[:n-1], "") + all[n-1][:30]
 	}
-	_, r := judge(t, history("v2"))
+	_, r := checkText(t, history("v2"))
 	require.Equal(t, checker.OK, r.Verdict)
-	_, r = judge(t, history("v3"))
+	_, r = checkText(t, history("v3"))
 	require.Equal(t, checker.FAIL, r.Verdict)
 
-	f, r := judge(t, cutIn(history("v2"), 4))
+	f, r := checkText(t, cutIn(history("v2"), 4))
 	require.Equal(t, 3, f.Len())
 	require.Equal(t, checker.OK, r.Verdict, "the write of v2 is missing: %v", r.Reasons)
 	require.Contains(t, r.Reasons[0], "line 4: the file is truncated in the middle of a value; the 3 operations before it were checked")
-	_, r = judge(t, cutIn(history("v3"), 5))
+	_, r = checkText(t, cutIn(history("v3"), 5))
 	require.Equal(t, checker.OK, r.Verdict, "a missing operation may have written v3")
 	late := strings.Replace(history("v3"), `"invoke_ns":11,"return_ns":12`, `"invoke_ns":13,"return_ns":14`, 1)
-	_, r = judge(t, late+late[:30])
+	_, r = checkText(t, late+late[:30])
 	require.Equal(t, checker.FAIL, r.Verdict, "no missing write was invoked before the read of v3 returned")
 
 	all := strings.SplitAfter(late, "\n")
 	all[0], all[3] = all[3], all[0]
-	_, r = judge(t, strings.Join(all, "")+late[:30])
+	_, r = checkText(t, strings.Join(all, "")+late[:30])
 	require.Equal(t, checker.UNKNOWN, r.Verdict, "in an unsorted file, any write may be missing")
 }

@@ -56,16 +56,16 @@ func asKnossos(t require.TestingT, text []byte) bool {
 		require.NoError(t, err)
 		process := v.at("process")
 		typ := v.at("type")
-		if typ.text == invoked {
+		if typ.text == typeInvoke {
 			open[process.text] = len(ops)
 			ops = append(ops, porcupine.Operation{ClientId: len(ops), Input: &knossosOp{v.clone(), false}, Call: at, Return: math.MaxInt64})
 			continue
 		}
 		i := open[process.text]
 		switch typ.text {
-		case wasOk:
+		case typeOK:
 			ops[i].Input, ops[i].Return = &knossosOp{v.clone(), true}, at
-		case failed:
+		case typeFail:
 			failures[i] = true
 		}
 	}
@@ -85,7 +85,7 @@ func TestKnossosAgrees(t *testing.T) {
 	t.Parallel()
 	verdicts := map[checker.Verdict]int{}
 	rapid.Check(t, func(t *rapid.T) {
-		h := drawHistory(t, []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS})
+		h := genHistory(t, []checker.OpKind{checker.Get, checker.Put, checker.Delete, checker.CAS})
 		for i := range h.Ops {
 			o := &h.Ops[i]
 			o.Key = ""
@@ -121,8 +121,8 @@ func TestElleReadsLists(t *testing.T) {
 	), b.String())
 }
 
-// TestStartIsWritten checks that initial values are exported in both EDN and JSONL.
-func TestStartIsWritten(t *testing.T) {
+// TestInitialValuesAreExported checks that initial values are exported in both EDN and JSONL.
+func TestInitialValuesAreExported(t *testing.T) {
 	t.Parallel()
 	f := read(t, lines("0 :invoke :read nil", "0 :ok :read 7", "0 :invoke :cas [7 8]", "0 :ok :cas [7 8]"))
 	h, err := ModelFor(f).History(f)
@@ -132,7 +132,7 @@ func TestStartIsWritten(t *testing.T) {
 	require.NoError(t, checker.WriteJSONL(&jsonl, h))
 	require.True(t, asKnossos(t, edn.Bytes()), edn.String())
 	for _, text := range []string{edn.String(), jsonl.String()} {
-		_, r := judge(t, text)
+		_, r := checkText(t, text)
 		require.Equal(t, checker.OK, r.Verdict, "%s%v", text, r.Reasons)
 	}
 }

@@ -10,7 +10,7 @@ import (
 
 // leftovers counts the parts of an operation that its model does not check. in and out are its
 // argument and result, without key and version.
-func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
+func (r *converter) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	if c.incomplete() {
 		u := missing
 		u.Hides = c.needsArgument() && kind != checker.CAS // a cas may omit an expected nil
@@ -25,7 +25,7 @@ func (r *convert) leftovers(c *call, kind checker.OpKind, in, out *value) {
 	}
 	echo := out.empty() || out.equal(in) || c.out.equal(c.in) || out.text == "true"
 	switch {
-	case c.outcome != checker.Ok || echo || endings[plainWord(out)] == wasOk:
+	case c.outcome != checker.Ok || echo || outcomeWords[plainWord(out)] == typeOK:
 	case kind == checker.Acquire && out.kind == kindMap, kind == checker.Delete && out.kind == kindMap, c.needsArgument():
 		r.f.skipPart(c, c.f+".result", unused)
 	case kind == checker.Acquire || kind == checker.Release:
@@ -75,12 +75,12 @@ const fencedLock = "fencedlock"
 // A number that acquire returns is a fencing token, unless it always equals the client's number. A
 // constant result is indistinguishable from a status code, so it is unchecked until a flag declares
 // its meaning.
-func (r *convert) locks() error {
+func (r *converter) locks() error {
 	var named, first *call
 	count, own, numbers := 0, true, map[string]bool{}
 	for i := range r.f.calls {
 		c := &r.f.calls[i]
-		if c.kind() == checker.Acquire && c.key == nil && c.in.named() {
+		if c.kind() == checker.Acquire && c.key == nil && c.in.isName() {
 			if named = cmp.Or(named, c); !named.in.equal(c.in) && cmp.Or(r.f.Values, AnyValues) == AnyValues {
 				return r.f.refuseShape(c, Keyed, fmt.Sprintf("value %.60s may name a different lock than %.60s in line %d", c.in, named.in, named.line()))
 			}

@@ -115,8 +115,8 @@ var workloads = map[string]workload{
 	"register transactions": transactions("w", func(held *[]int) any { return (*held)[len(*held)-1] }),
 }
 
-// draw generates a history of the workload as events, or as whole operations.
-func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
+// generate generates a history of the workload as events, or as whole operations.
+func (w workload) generate(t *rapid.T, valid bool) (m mutant) {
 	var steps []step
 	var held []int
 	for i := range 2 * rapid.IntRange(1, 5).Draw(t, "pairs") {
@@ -138,7 +138,7 @@ func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
 		}
 		lines := []line{slices.Clone(start), start}
 		for n, v := range []any{s.in, s.out} {
-			lines[n].add("type", []string{invoked, wasOk}[n])
+			lines[n].add("type", []string{typeInvoke, typeOK}[n])
 			lines[n].add("value", v)
 			lines[n].add("time", 100*i+50*n)
 		}
@@ -155,9 +155,9 @@ func (w workload) draw(t *rapid.T, valid bool) (m mutant) {
 	return m
 }
 
-// drawRegisters generates a history of registers in one of the shapes.
-func drawRegisters(t *rapid.T, valid bool) mutant {
-	h := soundHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
+// genRegisters generates a history of registers in one of the shapes.
+func genRegisters(t *rapid.T, valid bool) mutant {
+	h := validHistory(rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0)))
 	shape := rapid.IntRange(0, len(shapes)-1).Draw(t, "shape")
 	m := mutant{planted: len(h.Ops), ours: shape == 2}
 	if !valid {
@@ -174,7 +174,7 @@ func (m *mutant) verdict(t *testing.T) (verdict checker.Verdict, details string)
 	for _, l := range slices.Concat(m.ops...) {
 		text += l.String()
 	}
-	got, output := (&userCase{files: []string{"h"}, texts: map[string]string{"h": text}}).answer(t)
+	got, output := (&userCase{files: []string{"h"}, texts: map[string]string{"h": text}}).check(t)
 	return checker.Verdict(got), "\n" + text + output
 }
 
@@ -279,9 +279,9 @@ func (m *mutant) mutate(t *rapid.T) {
 // may become FAIL, and no invalid one OK unless the violation itself was removed.
 func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 	t.Parallel()
-	draws := map[string]func(*rapid.T, bool) mutant{"registers": drawRegisters}
+	draws := map[string]func(*rapid.T, bool) mutant{"registers": genRegisters}
 	for name, w := range workloads {
-		draws[name] = w.draw
+		draws[name] = w.generate
 	}
 	for name, draw := range draws {
 		t.Run(name, func(t *testing.T) {

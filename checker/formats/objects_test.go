@@ -63,8 +63,8 @@ var (
 	}
 )
 
-// TestObjectsFromElsewhere checks model inference and verdicts for histories from other tools.
-func TestObjectsFromElsewhere(t *testing.T) {
+// TestForeignObjectHistories checks model inference and verdicts for histories from other tools.
+func TestForeignObjectHistories(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name, text, model string
@@ -88,7 +88,7 @@ func TestObjectsFromElsewhere(t *testing.T) {
 		{"counter, both", counterOf("3"), "counter", checker.OK, ""},
 		{"counter, only the indeterminate add", counterOf("2"), "counter", checker.FAIL, "no order"},
 	} {
-		f, r := judge(t, c.text)
+		f, r := checkText(t, c.text)
 		require.Nil(t, f.Broken, c.name)
 		require.Equal(t, c.model, ModelFor(f).Name, c.name)
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
@@ -99,8 +99,8 @@ func TestObjectsFromElsewhere(t *testing.T) {
 	}
 }
 
-// TestObjectsThatAreNone checks that errors name the invalid operation and its line.
-func TestObjectsThatAreNone(t *testing.T) {
+// TestInvalidCollectionOperations checks that errors name the invalid operation and its line.
+func TestInvalidCollectionOperations(t *testing.T) {
 	t.Parallel()
 	op := func(f, in, out string) string {
 		return "{:process 0 :type :invoke :f :" + f + " :value " + in + "}\n{:process 0 :type :ok :f :" + f + " :value " + out + "}\n"
@@ -127,9 +127,9 @@ func TestObjectsThatAreNone(t *testing.T) {
 	}
 }
 
-// TestObjectsCutOff checks that operations completed before a truncation are checked, and that a
+// TestTruncatedCollections checks that operations completed before a truncation are checked, and that a
 // file broken before its last line is never OK.
-func TestObjectsCutOff(t *testing.T) {
+func TestTruncatedCollections(t *testing.T) {
 	t.Parallel()
 	first := `{"id":1,"client":1,"kind":"append","key":"k","value":"a","invoke_ns":1,"return_ns":2,"outcome":"ok"}` + "\n"
 	second := `{"id":2,"client":2,"kind":"get","key":"k","found":true,"items":["b"],"invoke_ns":3,"return_ns":4,"outcome":"ok"}` + "\n"
@@ -145,7 +145,7 @@ func TestObjectsCutOff(t *testing.T) {
 		{"violation before the truncation", first + second + third + third[:40], checker.FAIL, "line 4"},
 		{"the truncated line may be the missing append", first + second + third[:40], checker.OK, "line 3"},
 	} {
-		f, r := judge(t, c.text)
+		f, r := checkText(t, c.text)
 		require.NotNil(t, f.Broken, c.name)
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 		require.Contains(t, strings.Join(r.Reasons, "\n"), c.words, c.name)

@@ -10,8 +10,8 @@ import (
 	"ordeal/checker"
 )
 
-// convert converts the calls of a file to operations of a model.
-type convert struct {
+// converter converts the calls of a file to operations of a model.
+type converter struct {
 	f      *File
 	of     *Model
 	values Values
@@ -45,7 +45,7 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 	if h := f.converted[m]; h != nil {
 		return h, nil
 	}
-	r := convert{f: f, of: m, values: Plain}
+	r := converter{f: f, of: m, values: Plain}
 	build := r.operations
 	if m.Name == "stream" {
 		build = r.streams
@@ -58,7 +58,7 @@ func (f *File) history(m *Model) (checker.Operations, error) {
 }
 
 // operations converts each call to one operation.
-func (r *convert) operations() (h checker.Operations, err error) {
+func (r *converter) operations() (h checker.Operations, err error) {
 	f := r.f
 	if r.of.Name != "bank" {
 		r.values, err = f.shape()
@@ -94,7 +94,7 @@ func (r *convert) operations() (h checker.Operations, err error) {
 }
 
 // op fills in the kind, arguments and result of op from c.
-func (r *convert) op(c *call, op *checker.Op) error {
+func (r *converter) op(c *call, op *checker.Op) error {
 	if len(c.ops) == 1 {
 		return r.single(c, op)
 	}
@@ -105,7 +105,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 		op.Kind = checker.Increment
 	}
 	if !slices.Contains(r.of.kinds, op.Kind) {
-		return r.notOf(c, op.Kind)
+		return r.unsupported(c, op.Kind)
 	}
 	if op.Kind == checker.Scan {
 		return r.scan(c, op)
@@ -120,8 +120,8 @@ func (r *convert) op(c *call, op *checker.Op) error {
 	if r.values.versioned() && out.pair() {
 		out = out.item(1)
 	}
-	if c.outcome == checker.Ok && out.truth() && out.text == "false" && !c.in.equal(out) && slices.Contains(declinable, op.Kind) {
-		op.Outcome, out = checker.Failed, nothing
+	if c.outcome == checker.Ok && out.isBool() && out.text == "false" && !c.in.equal(out) && slices.Contains(declinable, op.Kind) {
+		op.Outcome, out = checker.Failed, nilValue
 	}
 	r.leftovers(c, op.Kind, in, out)
 	text, answered := r.f.names.text, op.Outcome == checker.Ok && out.kind != kindNil
@@ -138,7 +138,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 	case checker.CAS:
 		err = r.cas(c, in, op)
 	case checker.Increment:
-		op.Value, err = whole(in)
+		op.Value, err = parseInteger(in)
 	case checker.Transfer:
 		op.Pairs, err = r.transfer(in)
 	case checker.Drain:
@@ -146,7 +146,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 			op.Items, err = r.elements(out)
 		}
 	case checker.Dequeue, checker.Pop, checker.Generate:
-		if answered && !out.saysEmpty() {
+		if answered && !out.meansEmpty() {
 			op.Found, op.Read = true, text(out)
 		}
 	case checker.Acquire:
@@ -164,7 +164,7 @@ func (r *convert) op(c *call, op *checker.Op) error {
 }
 
 // read parses the result of a read.
-func (r *convert) read(out *value, op *checker.Op) (err error) {
+func (r *converter) read(out *value, op *checker.Op) (err error) {
 	if r.of.Name == "bank" {
 		op.Pairs, err = r.balances(out)
 		return err
@@ -177,7 +177,7 @@ func (r *convert) read(out *value, op *checker.Op) (err error) {
 	case "append", "set":
 		op.Items, err = r.elements(out)
 	case "counter":
-		op.Read, err = whole(out)
+		op.Read, err = parseInteger(out)
 	default:
 		op.Read = r.f.names.text(out)
 	}
@@ -185,10 +185,10 @@ func (r *convert) read(out *value, op *checker.Op) (err error) {
 }
 
 // key splits the key from an operation's argument and result.
-func (r *convert) key(c *call) (key string, in, out *value, err error) {
+func (r *converter) key(c *call) (key string, in, out *value, err error) {
 	in, out = c.in, c.out
 	from := c.key
-	if r.lockNames && from == nil && in.named() {
+	if r.lockNames && from == nil && in.isName() {
 		from = in
 	}
 	if from == nil && r.values.keyed() {
@@ -204,7 +204,7 @@ func (r *convert) key(c *call) (key string, in, out *value, err error) {
 		default:
 			return "", nil, nil, fmt.Errorf("missing key in value %.60s, but other operations have one: want [key value]", tuple)
 		}
-		if c.outcome == checker.Ok && out.kind != kindNil && !out.truth() {
+		if c.outcome == checker.Ok && out.kind != kindNil && !out.isBool() {
 			if !out.pair() && (!out.triple() || c.kind() != checker.CAS) || out.items[0].String() != from.String() {
 				return "", nil, nil, fmt.Errorf("invalid result %.60s: want [key value] with key %.60s, as in the invocation", out, from)
 			}
@@ -220,7 +220,7 @@ var declinable = []checker.OpKind{checker.CAS, checker.Acquire, checker.Release,
 
 // cas parses [expected new]. A failed cas had no effect, but the value that it observed is checked
 // if the file records it.
-func (r *convert) cas(c *call, in *value, op *checker.Op) error {
+func (r *converter) cas(c *call, in *value, op *checker.Op) error {
 	if !in.pair() {
 		return fmt.Errorf("invalid value %.60s: want [expected new] or [key [expected new]]", in)
 	}
@@ -234,7 +234,7 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 	op.Swapped, r.stored[in.items[1].kind] = op.Outcome == checker.Ok, true
 	if c.saw != nil && op.Outcome == checker.Failed {
 		op.Outcome = checker.Ok
-		if op.ReadUnknown = c.saw.kind == kindWord && c.saw.text == untoldWord; !op.ReadUnknown && !c.saw.absent() {
+		if op.ReadUnknown = c.saw.kind == kindWord && c.saw.text == unknownWord; !op.ReadUnknown && !c.saw.absent() {
 			op.Found, op.Read = true, r.f.names.text(c.saw)
 		}
 	}
@@ -242,7 +242,7 @@ func (r *convert) cas(c *call, in *value, op *checker.Op) error {
 }
 
 // scan parses a scan in the form that WriteEDN writes.
-func (r *convert) scan(c *call, op *checker.Op) error {
+func (r *converter) scan(c *call, op *checker.Op) error {
 	limit, ok := c.in.at("limit").number()
 	if c.in.kind != kindMap || !ok && c.in.at("limit").kind != kindNil || limit < 0 || limit > math.MaxInt32 {
 		return fmt.Errorf("invalid value %.60s (:limit is %.60s): want a map with :start, :end and a non-negative :limit", c.in, c.in.at("limit"))
@@ -260,12 +260,12 @@ func (r *convert) scan(c *call, op *checker.Op) error {
 }
 
 // single converts a transaction of one step.
-func (r *convert) single(c *call, op *checker.Op) error {
+func (r *converter) single(c *call, op *checker.Op) error {
 	step := &c.ops[0]
 	if op.Kind, op.Key, op.Value = stepKinds[step.Kind], step.Key, step.Value; !slices.Contains(r.of.kinds, op.Kind) {
-		return r.notOf(c, op.Kind)
+		return r.unsupported(c, op.Kind)
 	}
-	if unanswered(*step) && c.outcome == checker.Ok {
+	if lacksResult(*step) && c.outcome == checker.Ok {
 		return errors.New("completion has no result: want the invoked micro-operation with its result")
 	}
 	if op.Found = c.outcome == checker.Ok && len(step.Saw) > 0; op.Found && r.f.txns.lists.line != 0 {
@@ -276,7 +276,7 @@ func (r *convert) single(c *call, op *checker.Op) error {
 	return nil
 }
 
-func (r *convert) elements(v *value) (texts []string, err error) {
+func (r *converter) elements(v *value) (texts []string, err error) {
 	if v.kind != kindList {
 		err = fmt.Errorf("invalid result %.60s: want a list of elements", v)
 	}
@@ -286,8 +286,8 @@ func (r *convert) elements(v *value) (texts []string, err error) {
 	return texts, err
 }
 
-// whole parses an integer. A nil value means 1, the default increment.
-func whole(v *value) (string, error) {
+// parseInteger parses an integer. A nil value means 1, the default increment.
+func parseInteger(v *value) (string, error) {
 	if n, ok := v.number(); ok || v.kind == kindNil {
 		return fmt.Sprint(map[bool]int64{true: n, false: 1}[ok]), nil
 	}
@@ -295,7 +295,7 @@ func whole(v *value) (string, error) {
 }
 
 // transfer parses {:from account, :to account, :amount n}.
-func (r *convert) transfer(v *value) ([]checker.KV, error) {
+func (r *converter) transfer(v *value) ([]checker.KV, error) {
 	if changes := v.at("changes"); changes.kind != kindNil {
 		return r.balances(changes)
 	}
@@ -307,7 +307,7 @@ func (r *convert) transfer(v *value) ([]checker.KV, error) {
 }
 
 // balances parses {account n, account n}.
-func (r *convert) balances(v *value) ([]checker.KV, error) {
+func (r *converter) balances(v *value) ([]checker.KV, error) {
 	if v.kind != kindMap || len(v.items) == 0 {
 		return nil, fmt.Errorf("invalid result %.60s: want the balances of all accounts, {account n, account n}", v)
 	}

@@ -55,12 +55,12 @@ func (r *reader) own(v *value, line int) error {
 func decode(v *value, to any) (ok bool) {
 	switch to := to.(type) {
 	case *string:
-		*to, ok = strings.Clone(v.bytes()), v.named()
+		*to, ok = strings.Clone(v.bytes()), v.isName()
 	case **string:
 		*to = new(string)
 		return decode(v, *to)
 	case *bool:
-		*to, ok = v.text == "true", v.truth()
+		*to, ok = v.text == "true", v.isBool()
 	case *int64:
 		*to, ok = v.number()
 	case *int:

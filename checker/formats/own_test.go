@@ -15,7 +15,7 @@ import (
 func TestOwnFormatAgreesWithEncodingJSON(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		h := drawHistory(t, rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
+		h := genHistory(t, rapid.SampledFrom([][]checker.OpKind{registerKinds, {checker.Append, checker.Get}}).Draw(t, "kinds"))
 		number := func() uint64 { return rapid.Uint64().Draw(t, "position") }
 		for i := range h.Ops {
 			o := &h.Ops[i]

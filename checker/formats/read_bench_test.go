@@ -32,7 +32,7 @@ func txnLines(txns int) string {
 		}
 		for n, ops := range [][]string{in, out} {
 			fmt.Fprintf(&b, "{:index %d, :time %d, :type :%s, :process %d, :f :txn, :value [%s]}\n",
-				2*i+n, 1000*(2*i+n), []string{invoked, wasOk}[n], i%20, strings.Join(ops, " "))
+				2*i+n, 1000*(2*i+n), []string{typeInvoke, typeOK}[n], i%20, strings.Join(ops, " "))
 		}
 		if i%150 == 149 {
 			lists, base = [10][]string{}, base+10
@@ -57,7 +57,7 @@ func TestWindowBoundaries(t *testing.T) {
 		got, err := f.Transactions()
 		require.Equal(t, errSlow, err, text)
 		require.Equal(t, want, got, text)
-		require.Equal(t, slow.Says(), f.Says(), text)
+		require.Equal(t, slow.Warnings(), f.Warnings(), text)
 	}
 	text := txnLines(2000)
 	same(text)
@@ -76,7 +76,7 @@ func TestTextsOutliveTheBuffer(t *testing.T) {
 	t.Parallel()
 	var events, own strings.Builder
 	for i := range 4000 {
-		for _, typ := range []string{invoked, wasOk} {
+		for _, typ := range []string{typeInvoke, typeOK} {
 			fmt.Fprintf(&events, `{"process":"p%d","type":%q,"f":"write","key":"k%d","value":"v%d","x":7}`+"\n", i%3, typ, i%5, i)
 		}
 		fmt.Fprintf(&own, `{"kind":"put","key":"k%d","value":"v%d","txn":1,"invoke_ns":%[2]d,"return_ns":%[2]d,"outcome":"ok","x":7}`+"\n", i%5, i)

@@ -70,7 +70,7 @@ func TestEtcdConditions(t *testing.T) {
 		{"scan misses the key", record("50", "60", `{"Type":"range","Range":{"Start":"a","End":"z"}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.FAIL},
 		{"read of a past revision", record("50", "60", `{"Type":"range","Range":{"Start":"k","End":"","Revision":1}}`, `{"Range":{"KVs":[],"Count":0},"Revision":3}`), checker.OK},
 	} {
-		_, r := judge(t, lines(record("10", "20", cas("0", "a"), done("2")), record("30", "40", cas("2", "b"), done("3")), c.last))
+		_, r := checkText(t, lines(record("10", "20", cas("0", "a"), done("2")), record("30", "40", cas("2", "b"), done("3")), c.last))
 		require.Equal(t, c.want, r.Verdict, "%s: %v", c.name, r.Reasons)
 	}
 }
@@ -146,13 +146,13 @@ func TestEtcdPast(t *testing.T) {
 		for i, r := range append(start, c.then...) {
 			text = append(text, fmt.Sprintf(`{"ClientId":0,"Input":%s,"Call":%d,"Output":%s,"Return":%d}`, r.input, 10*i+1, r.output, 10*i+5))
 		}
-		_, r := judge(t, lines(text...))
+		_, r := checkText(t, lines(text...))
 		require.Equal(t, c.want, r.Verdict, "%s: %v", name, r.Reasons)
 	}
 }
 
-// TestRecordsOfOthers checks that whole operations are understood under various field names.
-func TestRecordsOfOthers(t *testing.T) {
+// TestRecordFieldNames checks that whole operations are understood under various field names.
+func TestRecordFieldNames(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		`[{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Output":null,"Return":2},
@@ -163,16 +163,16 @@ func TestRecordsOfOthers(t *testing.T) {
 		 {"process":1,"input":{"f":"cas","k":"x","old":$,"new":5},"output":{"ok":true},"invoke":3,"finish":4}`,
 	} {
 		for saw, want := range map[string]checker.Verdict{"1": checker.OK, "2": checker.FAIL} {
-			f, r := judge(t, strings.ReplaceAll(text, "$", saw))
+			f, r := checkText(t, strings.ReplaceAll(text, "$", saw))
 			require.Nil(t, f.Broken, text)
 			require.Equal(t, want, r.Verdict, "%s: %v", text, r.Reasons)
 		}
 	}
 }
 
-// TestRecordsThatAreNone checks that errors for invalid records give the line, the value and the
+// TestInvalidRecords checks that errors for invalid records give the line, the value and the
 // expected form.
-func TestRecordsThatAreNone(t *testing.T) {
+func TestInvalidRecords(t *testing.T) {
 	t.Parallel()
 	const good = `{"ClientId":0,"Input":{"Op":"put","Key":"x","Value":"1"},"Call":1,"Return":2}` + "\n"
 	for _, c := range []struct{ text, want string }{

@@ -40,7 +40,7 @@ func TestSessionsInRounds(t *testing.T) {
 	}
 	var text strings.Builder
 	for i := range each {
-		for _, typ := range []string{invoked, wasOk} {
+		for _, typ := range []string{typeInvoke, typeOK} {
 			for s := range done {
 				fmt.Fprintf(&text, "{:type :%s, :process %d, :f :txn, :value [%s]}\n", typ, s, done[s][i])
 			}

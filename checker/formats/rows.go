@@ -35,8 +35,8 @@ type extraField struct {
 	*value
 }
 
-// unuse marks a field as unknown because it has no meaning for this operation.
-func (w *row) unuse(f field) {
+// markUnknown marks a field as unknown because it has no meaning for this operation.
+func (w *row) markUnknown(f field) {
 	if v := w.of[f]; v != nil && (v.kind != kindString || v.text != "") {
 		w.extra = append(w.extra, extraField{w.as[f].name, fieldUnknown, v})
 	}
@@ -46,7 +46,7 @@ func (w *row) unuse(f field) {
 // is reports whether the row has a field with the given text.
 func (w *row) is(f field, text string) bool { return w.of[f] != nil && w.of[f].text == text }
 
-func orNothing(v *value) *value { return cmp.Or(v, nothing) }
+func orNothing(v *value) *value { return cmp.Or(v, nilValue) }
 
 // readRow reads a map through the table of fields.
 func (r *reader) readRow(v *value, line int) *row {
@@ -63,7 +63,7 @@ func (r *reader) readRow(v *value, line int) *row {
 	} else if w.of[fieldValue] == nil {
 		w.of[fieldValue], w.as[fieldValue] = in, w.as[fieldInput]
 	} else {
-		w.unuse(fieldInput)
+		w.markUnknown(fieldInput)
 	}
 	w.f = r.word(w.of[fieldKind])
 	w.kind = verbs[w.f]
@@ -75,11 +75,11 @@ func (r *reader) readRow(v *value, line int) *row {
 	_, isNumber := orNothing(w.of[fieldValue]).number() // the value of an acquire may be its fence
 	if w.of[fieldRead] != nil && (slices.Contains(observers, w.kind) || w.kind == checker.Acquire && isNumber) ||
 		w.kind == checker.CAS && w.of[fieldNew] != nil {
-		w.unuse(fieldValue)
+		w.markUnknown(fieldValue)
 	}
 	for f := range fieldTable {
 		if only := fieldTable[f].only; w.of[f] != nil && only != nil && !slices.Contains(only, w.kind) {
-			w.unuse(field(f))
+			w.markUnknown(field(f))
 		}
 	}
 	return w
@@ -90,7 +90,7 @@ func (r *reader) readRow(v *value, line int) *row {
 func (r *reader) nests(w *row, val *value) bool {
 	for i := 0; i < len(val.items); i += 2 {
 		if f := r.field(&val.items[i]).field; f == fieldExpiry || f == fieldKey && w.of[fieldKey] == nil ||
-			fieldRevision <= f && f <= fieldIfVersion && (f != fieldVersion || val.at("value") != nothing || val.at(":value") != nothing) {
+			fieldRevision <= f && f <= fieldIfVersion && (f != fieldVersion || val.at("value") != nilValue || val.at(":value") != nilValue) {
 			return true
 		}
 	}
@@ -110,15 +110,15 @@ func (r *reader) output(w *row) {
 		if w.of[fieldRead] == nil {
 			w.of[fieldRead], w.of[fieldValue] = w.of[fieldValue], nil
 		}
-		w.unuse(fieldValue)
+		w.markUnknown(fieldValue)
 		if w.of[fieldValue], w.as[fieldValue] = value, name; w.kind == checker.Get { // ok means found
 			w.of[fieldFound], w.of[fieldOk] = cmp.Or(w.of[fieldFound], w.of[fieldOk]), nil
 		}
 		w.of[fieldOk] = cmp.Or(w.of[fieldOk], ok)
 		return
-	case out.truth() && w.kind != checker.Get:
+	case out.isBool() && w.kind != checker.Get:
 		as = fieldOk
-	case w.of[fieldOutcome] == nil && endings[plainWord(out)] != "" && (r.endsInOutput || w.of[fieldValue] != nil || w.kind != checker.Get):
+	case w.of[fieldOutcome] == nil && outcomeWords[plainWord(out)] != "" && (r.endsInOutput || w.of[fieldValue] != nil || w.kind != checker.Get):
 		r.endsInOutput, as = true, fieldOutcome
 	}
 	w.set(as, w.as[fieldOutput], out)
@@ -131,13 +131,13 @@ func (r *reader) put(w *row, fields *value) {
 		f := as.field
 		// Some names have two meanings, which their values distinguish.
 		switch {
-		case f == fieldOutcome && v.truth():
+		case f == fieldOutcome && v.isBool():
 			f = fieldOk
 		case f == fieldOutcome && verbs[r.word(v)] != "":
 			f = fieldKind
 		case f == fieldKind && w.of[fieldOutcome] == nil && slices.Contains(eventWords, r.word(v)):
 			f = fieldOutcome
-		case f == fieldCall && v.truth():
+		case f == fieldCall && v.isBool():
 			f = fieldStart
 		case w.request:
 			f = cmp.Or(requested[f], f)
@@ -180,9 +180,9 @@ func (r *reader) show(v *value) string {
 	return v.String()
 }
 
-// lacks returns the error for a row without a required field. If the row has an unknown field whose
+// missingField returns the error for a row without a required field. If the row has an unknown field whose
 // value fits, the message ends in the command that maps it.
-func (r *reader) lacks(w *row, f field, fits func(*value) bool, problem string) error {
+func (r *reader) missingField(w *row, f field, fits func(*value) bool, problem string) error {
 	err, means := errors.New(problem), fieldTable[f].name
 	for _, x := range w.extra {
 		if x.means == fieldUnknown && fits(x.value) {
@@ -200,12 +200,12 @@ func (r *reader) take(v *value, line int) error {
 		return fmt.Errorf("invalid event: want a map, got %.60s", v)
 	}
 	w := r.readRow(v, line)
-	typ := endings[r.word(w.of[fieldOutcome])]
+	typ := outcomeWords[r.word(w.of[fieldOutcome])]
 	switch {
-	case w.of[fieldCall] != nil && typ != invoked:
+	case w.of[fieldCall] != nil && typ != typeInvoke:
 		return r.operation(w)
 	case w.of[fieldReturn] != nil && w.of[fieldOutcome] == nil:
-		return r.lacks(w, fieldCall, isTime, "missing call time in operation "+r.show(v))
+		return r.missingField(w, fieldCall, isTime, "missing call time in operation "+r.show(v))
 	case w.of[fieldStart] != nil && (orNothing(w.of[fieldValue]).absent() || w.of[fieldValue].item(1).kind == kindWord):
 		return nil // WriteEDN emits this for other checkers, to mark a register as initially empty
 	}
@@ -215,26 +215,26 @@ func (r *reader) take(v *value, line int) error {
 // event reads the invocation or the completion of an operation.
 func (r *reader) event(w *row, typ string) error {
 	if w.of[fieldClient] == nil {
-		return r.lacks(w, fieldClient, (*value).named, fmt.Sprintf("missing :process in event %.200s", r.show(w.all)))
+		return r.missingField(w, fieldClient, (*value).isName, fmt.Sprintf("missing :process in event %.200s", r.show(w.all)))
 	}
 	client, isClient := r.client(w.of[fieldClient], typ, w.f, int(w.line))
 	switch outcome := w.of[fieldOutcome]; {
 	case !isClient:
 		return nil
 	case outcome == nil:
-		return r.lacks(w, fieldOutcome, (*value).named, "missing :type: want :invoke, :ok, :fail or :info")
+		return r.missingField(w, fieldOutcome, (*value).isName, "missing :type: want :invoke, :ok, :fail or :info")
 	case typ == "":
-		return r.unknownEnding(outcome, map[bool]string{false: invoked, true: wasOk}[r.pairs.events > 0])
+		return r.unknownEnding(outcome, map[bool]string{false: typeInvoke, true: typeOK}[r.pairs.events > 0])
 	}
-	w.unuse(fieldCall)
-	w.unuse(fieldReturn)
-	if typ == wasOk && w.is(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
-		typ = failed
-	} else if typ == wasOk && w.is(fieldOk, "false") {
-		w.unuse(fieldOk)
+	w.markUnknown(fieldCall)
+	w.markUnknown(fieldReturn)
+	if typ == typeOK && w.is(fieldOk, "false") && (w.kind == checker.CAS || w.kind == checker.Acquire) {
+		typ = typeFail
+	} else if typ == typeOK && w.is(fieldOk, "false") {
+		w.markUnknown(fieldOk)
 	}
-	if typ == wasOk && w.failedWith() {
-		w.unuse(fieldError)
+	if typ == typeOK && w.hasError() {
+		w.markUnknown(fieldError)
 	}
 	e := event{mark: w.mark, client: client, typ: typ, revisions: w.revisions()}
 	if at := w.of[fieldTime]; at != nil && at.text != "-1" { // jepsen.history's value for no time
@@ -245,7 +245,7 @@ func (r *reader) event(w *row, typ string) error {
 	if n, ok := orNothing(w.of[fieldIndex]).number(); ok && n >= 0 && n <= math.MaxInt32 {
 		e.index = int32(n)
 	} else if !w.is(fieldIndex, "-1") {
-		w.unuse(fieldIndex)
+		w.markUnknown(fieldIndex)
 	}
 	if err := r.body(w, &e); err != nil {
 		return err
@@ -261,8 +261,8 @@ func (r *reader) unknownEnding(v *value, likely string) error {
 		v, likely, r.command("-ops="+r.word(v)+"="+likely))}
 }
 
-// failedWith reports whether the row has an error.
-func (w *row) failedWith() bool {
+// hasError reports whether the row has an error.
+func (w *row) hasError() bool {
 	return !orNothing(w.of[fieldError]).empty() && !w.is(fieldError, "false")
 }
 
@@ -270,7 +270,7 @@ func (w *row) failedWith() bool {
 // set.
 func (r *reader) body(w *row, e *event) error {
 	if e.f = w.f; e.f == "" {
-		return r.lacks(w, fieldKind, (*value).named, fmt.Sprintf("missing operation name, such as :f :read, in %.200s", r.show(w.all)))
+		return r.missingField(w, fieldKind, (*value).isName, fmt.Sprintf("missing operation name, such as :f :read, in %.200s", r.show(w.all)))
 	}
 	e.value = orNothing(w.of[fieldValue])
 	e.bare = w.of[fieldValue] == nil && w.of[fieldFound] == nil
@@ -278,13 +278,13 @@ func (r *reader) body(w *row, e *event) error {
 		from, to := w.of[fieldExpect], cmp.Or(w.of[fieldNew], w.of[fieldValue])
 		e.value, e.bare = pairOf(orNothing(from), orNothing(to)), from == nil || to == nil
 	}
-	if found := w.of[fieldRead]; found != nil && e.typ != invoked {
+	if found := w.of[fieldRead]; found != nil && e.typ != typeInvoke {
 		e.value, e.bare = found, false
 	}
 	if w.is(fieldFound, "false") && w.kind != checker.CAS {
-		e.value = nothing
+		e.value = nilValue
 	}
-	if at := w.of[fieldOffset]; at != nil && e.typ != invoked {
+	if at := w.of[fieldOffset]; at != nil && e.typ != typeInvoke {
 		e.value = pairOf(at, e.value)
 	}
 	e.final = w.is(fieldFinal, "true")
@@ -301,16 +301,16 @@ var anonymous = &value{kind: kindAtom, text: "0"}
 
 // operation parses a whole operation, as in porcupine's format.
 func (r *reader) operation(w *row) error {
-	c := call{in: nothing, out: nothing, outcome: checker.Unknown, began: w.mark}
+	c := call{in: nilValue, out: nilValue, outcome: checker.Unknown, began: w.mark}
 	var isClient bool
-	if c.client, isClient = r.client(cmp.Or(w.of[fieldClient], anonymous), wasOk, w.f, int(w.line)); !isClient {
+	if c.client, isClient = r.client(cmp.Or(w.of[fieldClient], anonymous), typeOK, w.f, int(w.line)); !isClient {
 		return nil
 	}
 	if err := c.times(w); err != nil {
 		return err
 	}
 	if at := w.of[fieldTime]; at != nil && (!isTime(at) || w.of[fieldReturn] == nil) { // it may be the return
-		w.unuse(fieldTime)
+		w.markUnknown(fieldTime)
 	}
 	revisions := w.revisions()
 	c.doubtful = r.account(w)
@@ -320,8 +320,8 @@ func (r *reader) operation(w *row) error {
 		return nil
 	}
 	typ, err := r.ended(w, c.ended.line != 0)
-	began, end := event{mark: c.began, typ: invoked}, event{mark: c.ended, typ: typ, revisions: revisions}
-	if began.value = nothing; err == nil && w.kind != checker.Get {
+	began, end := event{mark: c.began, typ: typeInvoke}, event{mark: c.ended, typ: typ, revisions: revisions}
+	if began.value = nilValue; err == nil && w.kind != checker.Get {
 		err = r.body(w, &began)
 	}
 	if err = cmp.Or(err, r.body(w, &end)); err != nil {
@@ -347,11 +347,11 @@ func (c *call) times(w *row) error {
 	switch err := ended.readTime(ret, w.as[fieldReturn].unit); {
 	case errors.Is(err, errNoTime):
 		return fmt.Errorf("invalid return time %.60s: %w", ret, err)
-	case err != nil || ended.time <= 0 && ended.since(&c.began) < 0:
+	case err != nil || ended.time <= 0 && ended.compare(&c.began) < 0:
 		// tools write the maximum time, zero or a negative time for an operation that never
 		// returned
 		return nil
-	case ended.since(&c.began) < 0:
+	case ended.compare(&c.began) < 0:
 		return fmt.Errorf("return time %s precedes call time %s", ret, w.of[fieldCall])
 	}
 	c.ended, c.outcome = ended, checker.Ok
@@ -361,24 +361,24 @@ func (c *call) times(w *row) error {
 // ended returns the type of the completion of a whole operation. An operation that did not succeed
 // may have taken effect, except for a compare-and-set that reports that it did not swap.
 func (r *reader) ended(w *row, returned bool) (string, error) {
-	typ, status := wasOk, w.of[fieldOutcome]
+	typ, status := typeOK, w.of[fieldOutcome]
 	if status != nil {
 		typ = ending(r.word(status))
 	}
 	switch {
-	case w.failedWith():
-		return unsure, nil
+	case w.hasError():
+		return typeInfo, nil
 	case typ == "":
-		return "", r.unknownEnding(status, unsure)
-	case !returned && typ == wasOk && (status != nil || w.kind == checker.Get && !orNothing(cmp.Or(w.of[fieldRead], w.of[fieldValue])).empty()):
+		return "", r.unknownEnding(status, typeInfo)
+	case !returned && typ == typeOK && (status != nil || w.kind == checker.Get && !orNothing(cmp.Or(w.of[fieldRead], w.of[fieldValue])).empty()):
 		r.skip(int(w.line), Unchecked{What: "successful operations without a return time", Reason: "checked as if they had not returned", Hides: true})
-		return unsure, nil
+		return typeInfo, nil
 	case !returned:
-		return unsure, nil
+		return typeInfo, nil
 	case w.kind == checker.CAS && (w.is(fieldOk, "false") || w.of[fieldOk] == nil && w.of[fieldFound] != nil):
-		return failed, nil
-	case typ == failed || w.is(fieldOk, "false"):
-		return unsure, nil
+		return typeFail, nil
+	case typ == typeFail || w.is(fieldOk, "false"):
+		return typeInfo, nil
 	}
 	return typ, nil
 }

@@ -30,16 +30,16 @@ func (r *reader) readCalls(buf *bufio.Reader) error {
 		if _, known := places[at]; !known || m[5] == "-1" {
 			places[at] = r.session(m[4], n, m[5] != "-1")
 		}
-		r.pairs.calls[places[at]].did(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
+		r.pairs.calls[places[at]].addMicroOp(m[1] == "w", r.names.text(&value{kind: kindAtom, text: m[2]}), r.names.text(&value{kind: kindAtom, text: m[3]}))
 		return nil
 	}))
 }
 
 // session appends a transaction to the named session and returns the index of its call.
 func (r *reader) session(name string, line int, committed bool) (place int) {
-	client, _ := r.client(&value{kind: kindString, text: "c" + name}, invoked, txnCall, line)
+	client, _ := r.client(&value{kind: kindString, text: "c" + name}, typeInvoke, txnCall, line)
 	place = len(r.pairs.calls)
-	c := call{client: client, f: txnCall, in: nothing, out: nothing, ops: []txn.Op{}, outcome: checker.Ok,
+	c := call{client: client, f: txnCall, in: nilValue, out: nilValue, ops: []txn.Op{}, outcome: checker.Ok,
 		began: mark{time: none, index: int32(2 * place), line: int32(line), file: r.file}}
 	c.ended = c.began
 	if c.ended.index++; !committed {
@@ -50,8 +50,8 @@ func (r *reader) session(name string, line int, committed bool) (place int) {
 	return place
 }
 
-// did appends a read or a write to a transaction. A read of "" means that the key was absent.
-func (c *call) did(wrote bool, key, val string) {
+// addMicroOp appends a read or a write to a transaction. A read of "" means that the key was absent.
+func (c *call) addMicroOp(wrote bool, key, val string) {
 	op := txn.Op{Kind: txn.Read, Key: key, Known: c.outcome == checker.Ok}
 	if wrote {
 		op = txn.Op{Kind: txn.Write, Key: key, Value: val}
@@ -67,7 +67,7 @@ func (r *reader) readSessions(v *value, line int) error {
 	for s, session := range v.at("data").items {
 		for _, t := range session.items {
 			committed := cmp.Or(t.get("committed"), t.at("success"))
-			if !committed.truth() || t.at("events").kind != kindList {
+			if !committed.isBool() || t.at("events").kind != kindList {
 				return fmt.Errorf("invalid transaction %.80s: want its events and whether it committed", t.JSON())
 			}
 			place := r.session(fmt.Sprint(s), line, committed.text == "true")
@@ -79,7 +79,7 @@ func (r *reader) readSessions(v *value, line int) error {
 					return fmt.Errorf(`invalid event %.80s: want {"Read":{"variable":0,"version":1}} or the same with "Write"`, e.JSON())
 				}
 				if did.at("success").text != "false" {
-					r.pairs.calls[place].did(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
+					r.pairs.calls[place].addMicroOp(e.get("Write") != nil || e.at("write").text == "true", r.names.text(key), r.names.key(val))
 				}
 			}
 		}

@@ -82,7 +82,7 @@ func (f *File) shape() (Values, error) {
 			}
 		}
 	}
-	f.shaped = shapeOf(cmp.Or(first, &call{in: nothing}))
+	f.shaped = shapeOf(cmp.Or(first, &call{in: nilValue}))
 	return f.shaped, nil
 }
 
@@ -98,7 +98,7 @@ func (f *File) refuseShape(c *call, other Values, problem string) error {
 // item returns item i of a list, or a nil value if there is none.
 func (v *value) item(i int) *value {
 	if v.kind != kindList || i >= len(v.items) {
-		return nothing
+		return nilValue
 	}
 	return &v.items[i]
 }

@@ -23,7 +23,7 @@ func (v *value) steps() bool {
 // streams converts each call to one operation per stream that it wrote or read. After a control
 // operation such as a seek, a client may poll from any offset. Once clients subscribe, another
 // consumer may take over a stream at any time.
-func (r *convert) streams() (checker.Operations, error) {
+func (r *converter) streams() (checker.Operations, error) {
 	polled, subscribed := map[int][]string{}, false // polled holds the streams of each client
 	h := &checker.History{}
 	r.offsets = slices.ContainsFunc(r.f.calls, func(c call) bool {
@@ -35,7 +35,7 @@ func (r *convert) streams() (checker.Operations, error) {
 		base := checker.Op{ID: i + 1, Client: int(c.client), Invoke: c.invoke(), Return: c.finish(), Outcome: c.outcome}
 		ops, err := r.step(c, base)
 		if kind := c.kind(); kind != "" && !slices.Contains(r.of.kinds, kind) {
-			err = r.notOf(c, kind)
+			err = r.unsupported(c, kind)
 		}
 		if err != nil {
 			return nil, r.f.at(c, err)
@@ -65,7 +65,7 @@ func (r *convert) streams() (checker.Operations, error) {
 }
 
 // step converts a call to stream operations.
-func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
+func (r *converter) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 	if !c.in.steps() {
 		key, in := orNothing(c.key), c.in
 		if c.key == nil && in.pair() && c.kind() == checker.Send {
@@ -74,11 +74,11 @@ func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 		return r.records(c.kind(), key, in, c.out, base)
 	}
 	for i := range c.in.items {
-		in, out := &c.in.items[i], nothing
+		in, out := &c.in.items[i], nilValue
 		if c.outcome == checker.Ok && len(c.out.items) == len(c.in.items) {
 			out = &c.out.items[i]
 		}
-		key, found := nothing, out.item(1)
+		key, found := nilValue, out.item(1)
 		kind := verbs[plainWord(in.item(0))]
 		if kind == checker.Send {
 			key, found = in.item(1), out.item(2)
@@ -93,7 +93,7 @@ func (r *convert) step(c *call, base checker.Op) (ops []checker.Op, err error) {
 }
 
 // records converts a send to one stream, or a poll of one or more streams.
-func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
+func (r *converter) records(kind checker.OpKind, key, in, out *value, op checker.Op) ([]checker.Op, error) {
 	op.Kind, op.Key = kind, r.f.names.key(key)
 	switch {
 	case kind == checker.Send:
@@ -105,24 +105,24 @@ func (r *convert) records(kind checker.OpKind, key, in, out *value, op checker.O
 			op.Found, op.Read = true, fmt.Sprint(n)
 		}
 		return []checker.Op{op}, nil
-	case kind != checker.Poll || op.Outcome != checker.Ok || out.empty() || out.saysEmpty():
+	case kind != checker.Poll || op.Outcome != checker.Ok || out.empty() || out.meansEmpty():
 		return nil, nil
 	case out.kind == kindMap:
 		var all []checker.Op
 		for i := 0; i+1 < len(out.items); i += 2 {
-			one, err := r.records(kind, &out.items[i], nothing, &out.items[i+1], op)
+			one, err := r.records(kind, &out.items[i], nilValue, &out.items[i+1], op)
 			if err != nil {
 				return nil, err
 			}
 			all = append(all, one...)
 		}
 		return all, nil
-	case out.named(), r.offsets && out.pair() && out.items[0].kind != kindList:
+	case out.isName(), r.offsets && out.pair() && out.items[0].kind != kindList:
 		out = &value{kind: kindList, items: []value{*out}}
 	}
 	for i := range out.items {
 		record := &out.items[i]
-		if record.named() && !r.offsets {
+		if record.isName() && !r.offsets {
 			r.unnumbered, op.Pairs = true, append(op.Pairs, checker.KV{Value: r.f.names.text(record)})
 			continue
 		}
@@ -149,7 +149,7 @@ type record struct {
 
 // number assigns offsets to the records of a history that has none, so that the stream model can
 // check it. If any order of the records is valid, the assigned order is valid too.
-func (r *convert) number(h *checker.History) error {
+func (r *converter) number(h *checker.History) error {
 	records, sent := map[checker.KV]*record{}, map[string][]*record{}
 	for i := range h.Ops {
 		if o := &h.Ops[i]; o.Kind == checker.Send && o.Outcome != checker.Failed {
@@ -190,7 +190,7 @@ func (r *convert) number(h *checker.History) error {
 			o.Pairs[n].Key = offset(o.Key, p.Value)
 		}
 	}
-	r.f.say("the records have no offsets; offsets were derived from the order of the polls and the times of the sends")
+	r.f.warn("the records have no offsets; offsets were derived from the order of the polls and the times of the sends")
 	return nil
 }
 

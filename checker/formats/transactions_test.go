@@ -70,9 +70,9 @@ func TestTransactionsOfRegisters(t *testing.T) {
 	require.Equal(t, checker.AtLine(3), h.Txns[1].Invoke, "the file has no times")
 }
 
-// TestTransactionsOfNoKind checks that a mix of lists and registers is refused with both line
+// TestMixedListsAndRegisters checks that a mix of lists and registers is refused with both line
 // numbers.
-func TestTransactionsOfNoKind(t *testing.T) {
+func TestMixedListsAndRegisters(t *testing.T) {
 	t.Parallel()
 	txnOf := func(in, out string) string {
 		return "{:process 0 :type :invoke :f :txn :value " + in + "}\n{:process 0 :type :ok :f :txn :value " + out + "}\n"
@@ -123,8 +123,8 @@ func TestPlainOperationsAsTransactions(t *testing.T) {
 	require.Equal(t, []txn.Op{{Kind: txn.Read, Key: "x", Known: true, Saw: []string{"1", "2"}}}, h.Txns[2].Ops)
 }
 
-// TestStartOfTransactions checks that a synthetic first transaction writes the initial values.
-func TestStartOfTransactions(t *testing.T) {
+// TestTransactionInitialValues checks that a synthetic first transaction writes the initial values.
+func TestTransactionInitialValues(t *testing.T) {
 	t.Parallel()
 	text := lines(
 		`{:process 0 :type :invoke :f :txn :value [[:r :x nil] [:w :x 1]]}`,
@@ -144,8 +144,8 @@ func TestStartOfTransactions(t *testing.T) {
 	require.Len(t, h.Txns, 2)
 }
 
-// TestTransactionsComeBack checks that exported transactions are read back unchanged.
-func TestTransactionsComeBack(t *testing.T) {
+// TestTransactionsRoundTrip checks that exported transactions are read back unchanged.
+func TestTransactionsRoundTrip(t *testing.T) {
 	t.Parallel()
 	for _, text := range []string{
 		`{:time 10, :type :invoke, :process 0, :f :txn, :value [[:append "x" "1"] [:r "y" nil]]}

@@ -191,10 +191,10 @@ func Command(flags, files []string) string {
 func (f *File) skipRest(r *checker.Result, earlier bool) {
 	if b := f.Broken; b != nil {
 		text := "%v; only the %d operations before it were checked"
-		if b.Cut {
+		if b.Truncated {
 			text = "%v; the %d operations before it were checked, treating incomplete ones as indeterminate"
 		}
 		r.Reasons = append(r.Reasons, fmt.Sprintf(text, b, f.Len()))
-		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", Hides: !b.Cut, Explains: earlier})
+		f.skip(b.Line, Unchecked{What: "the rest of the file", Reason: "it could not be read", Hides: !b.Truncated, Explains: earlier})
 	}
 }

@@ -36,13 +36,13 @@ type value struct {
 // absent reports whether v is nil or absentWord.
 func (v *value) absent() bool { return v.kind == kindNil || v.kind == kindWord && v.text == absentWord }
 
-// truth reports whether v is a boolean.
-func (v *value) truth() bool {
+// isBool reports whether v is a boolean.
+func (v *value) isBool() bool {
 	return v.kind == kindAtom && (v.text == "true" || v.text == "false")
 }
 
-// saysEmpty reports whether v is a keyword that denotes an empty queue or stack.
-func (v *value) saysEmpty() bool {
+// meansEmpty reports whether v is a keyword that denotes an empty queue or stack.
+func (v *value) meansEmpty() bool {
 	return v.kind == kindWord && (v.text == "empty" || v.text == "exhausted")
 }
 
@@ -72,7 +72,7 @@ func (c *recent) keep(v *value) *value {
 		return nil
 	}
 	if v.kind == kindNil {
-		return nothing
+		return nilValue
 	}
 	slot := &c[xxhash.Sum64String(v.text)%uint64(len(c))]
 	if *slot == nil || !(*slot).equal(v) {
@@ -82,8 +82,8 @@ func (c *recent) keep(v *value) *value {
 	return *slot
 }
 
-// named reports whether v is a scalar that can serve as a name.
-func (v *value) named() bool {
+// isName reports whether v is a scalar that can serve as a name.
+func (v *value) isName() bool {
 	return v.kind == kindAtom || v.kind == kindWord || v.kind == kindString
 }
 
@@ -112,16 +112,16 @@ func (v *value) number() (int64, bool) {
 }
 
 // String formats v as EDN on one line. Equal values have equal strings.
-func (v *value) String() string { return v.as("nil", " ", " ") }
+func (v *value) String() string { return v.format("nil", " ", " ") }
 
 // JSON formats v as JSON.
-func (v *value) JSON() string { return v.as("null", ",", ":") }
+func (v *value) JSON() string { return v.format("null", ",", ":") }
 
-// as formats v with the given text for nil, between items, and between keys and values.
-func (v *value) as(null, between, colon string) string {
+// format formats v with the given text for nil, between items, and between keys and values.
+func (v *value) format(null, between, colon string) string {
 	var items []string
 	for i := range v.items {
-		if item := v.items[i].as(null, between, colon); v.kind == kindMap && i%2 == 1 {
+		if item := v.items[i].format(null, between, colon); v.kind == kindMap && i%2 == 1 {
 			items[i/2] += colon + item
 		} else {
 			items = append(items, item)
@@ -181,7 +181,7 @@ func (v *value) bytes() string {
 
 func (n *names) text(v *value) string {
 	s := v.bytes()
-	if !v.named() {
+	if !v.isName() {
 		s = v.String()
 	}
 	t, known := n.known[s]

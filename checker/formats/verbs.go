@@ -31,31 +31,31 @@ var verbs = map[string]checker.OpKind{
 // controls are the operations that change which records a consumer of a stream polls.
 var controls = []string{"assign", "subscribe", "crash", "seek", "debug-topic-partitions"}
 
-// endings maps words for the type of an event or the outcome of an operation to the four types.
-var endings = map[string]string{
-	invoked: invoked, "invocation": invoked, "invoked": invoked, "call": invoked,
-	wasOk: wasOk, "response": wasOk, "success": wasOk, "succeeded": wasOk, "successful": wasOk, "done": wasOk,
-	"complete": wasOk, "completed": wasOk, "committed": wasOk, "found": wasOk, "notfound": wasOk, "return": wasOk,
-	failed: failed, "failed": failed, "failure": failed,
-	unsure: unsure, "unknown": unsure, "error": unsure, "timeout": unsure, "indeterminate": unsure,
-	"timedout": unsure, "aborted": unsure, "canceled": unsure, "cancelled": unsure, "unavailable": unsure,
-	"refused": unsure, "rejected": unsure, "lost": unsure, "err": unsure,
+// outcomeWords maps words for the type of an event or the outcome of an operation to the four types.
+var outcomeWords = map[string]string{
+	typeInvoke: typeInvoke, "invocation": typeInvoke, "invoked": typeInvoke, "call": typeInvoke,
+	typeOK: typeOK, "response": typeOK, "success": typeOK, "succeeded": typeOK, "successful": typeOK, "done": typeOK,
+	"complete": typeOK, "completed": typeOK, "committed": typeOK, "found": typeOK, "notfound": typeOK, "return": typeOK,
+	typeFail: typeFail, "failed": typeFail, "failure": typeFail,
+	typeInfo: typeInfo, "unknown": typeInfo, "error": typeInfo, "timeout": typeInfo, "indeterminate": typeInfo,
+	"timedout": typeInfo, "aborted": typeInfo, "canceled": typeInfo, "cancelled": typeInfo, "unavailable": typeInfo,
+	"refused": typeInfo, "rejected": typeInfo, "lost": typeInfo, "err": typeInfo,
 }
 
 // eventWords are the endings that are the type of an event even in a field for the operation's
 // name.
-var eventWords = []string{invoked, "invocation", "call", wasOk, "response", "return", failed, unsure}
+var eventWords = []string{typeInvoke, "invocation", "call", typeOK, "response", "return", typeFail, typeInfo}
 
 // ending returns the event type for the outcome of a whole operation, which may be an HTTP status.
 // It returns "" for an unknown outcome.
 func ending(word string) string {
 	switch {
 	case len(word) != 3 || word < "100" || word > "599":
-		return endings[word]
+		return outcomeWords[word]
 	case word < "400":
-		return wasOk
+		return typeOK
 	}
-	return unsure
+	return typeInfo
 }
 
 // marks removes the punctuation that is insignificant in names.
@@ -88,8 +88,8 @@ func listed[T any](items []T, name func(T) string) string {
 	return strings.Join(strings.Fields(joined("", items, "", name)), ", ")
 }
 
-// notOf returns the error for an operation that the model does not support.
-func (r *convert) notOf(c *call, kind checker.OpKind) error {
+// unsupported returns the error for an operation that the model does not support.
+func (r *converter) unsupported(c *call, kind checker.OpKind) error {
 	also := ""
 	if other := ofObject(kind); other != "" {
 		also = "; model " + other + " supports it"
@@ -102,7 +102,7 @@ func (r *convert) notOf(c *call, kind checker.OpKind) error {
 // of lists, sets and counters identify no model, because other models use the same names.
 func ofObject(kind checker.OpKind) string {
 	for i := range objects.All {
-		if kind != checker.Get && !objects.All[i].Collection() && slices.Contains(objects.All[i].Kinds, kind) {
+		if kind != checker.Get && !objects.All[i].IsCollection() && slices.Contains(objects.All[i].Kinds, kind) {
 			return objects.All[i].Name
 		}
 	}
@@ -131,7 +131,7 @@ func (f *File) findObjects() string {
 			saw = saw.item(1)
 		}
 		if kind == checker.Get && c.outcome == checker.Ok {
-			lists, numbers = lists || saw.kind == kindList, numbers || saw.named()
+			lists, numbers = lists || saw.kind == kindList, numbers || saw.isName()
 		}
 		lists = lists || kind == checker.Append && c.in.kind == kindAtom // only a list can hold a number
 	}
@@ -160,7 +160,7 @@ func ParseOps(text string) (Ops, error) {
 	ops := Ops{}
 	for pair := range strings.FieldsFuncSeq(text, isComma) {
 		name, means, _ := strings.Cut(pair, "=")
-		if name == "" || verbs[means] == "" && endings[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
+		if name == "" || verbs[means] == "" && outcomeWords[means] == "" && !slices.Contains(controls, means) && means != ignored && means != txnCall {
 			return nil, fmt.Errorf("invalid pair %q: want NAME=MEANING, such as publish=append (valid meanings: %s)", pair, opNames())
 		}
 		ops[strings.TrimPrefix(name, ":")] = means
@@ -175,7 +175,7 @@ func opNames() string { return ignored + ", " + strings.Join(slices.Sorted(maps.
 // word returns the canonical name of an operation or event type, taking -ops into account. An
 // unknown name is returned as the file spells it. The result is "" if v is not a name.
 func (r *reader) word(v *value) string {
-	if v == nil || !v.named() {
+	if v == nil || !v.isName() {
 		return ""
 	}
 	word, known := r.words[v.text]
@@ -183,7 +183,7 @@ func (r *reader) word(v *value) string {
 		word = strings.Clone(strings.TrimPrefix(v.text, ":"))
 		if means := cmp.Or(r.Ops[word], r.Ops[plainWord(v)]); means != "" {
 			word = means
-		} else if plain := plainWord(v); verbs[plain] != "" || endings[plain] != "" || plain == txnCall {
+		} else if plain := plainWord(v); verbs[plain] != "" || outcomeWords[plain] != "" || plain == txnCall {
 			word = strings.Clone(plain)
 		}
 		r.words[strings.Clone(v.text)] = word
@@ -223,7 +223,7 @@ func (f *File) propose(name string) checker.OpKind {
 		switch {
 		case !c.in.empty():
 			if c.f == name && len(args) < sample {
-				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.named()
+				args, fresh = append(args, c.in), fresh || !written[c.in.text] || !c.in.isName()
 			}
 			written[c.in.text] = true
 		case len(c.out.items) > 0: // reads of a list start alike, while polls of a stream advance

@@ -22,7 +22,7 @@ func (w *row) revisions() (all map[field]int64) {
 		if w.of[f] == nil {
 			continue
 		} else if n, err := strconv.ParseInt(w.of[f].text, 10, 64); err != nil {
-			w.unuse(f)
+			w.markUnknown(f)
 		} else if n >= 0 && all == nil {
 			all = map[field]int64{f: n}
 		} else if n >= 0 {
@@ -51,17 +51,17 @@ func (f *File) readRevisions() {
 			continue
 		}
 		if f.versioned = !store; c.got[fieldRevision] > 0 {
-			f.say("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
+			f.warn("revisions count the changes of all keys; if each key has its own, use -fields=version=NAME")
 		}
-		if c.stated(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNothing(c.note).String(), "compacted") {
+		if c.setRevision(store); compacts && c.revision.AsOf > 0 && strings.Contains(orNothing(c.note).String(), "compacted") {
 			// In a file without compactions, the store may have compacted automatically.
 			c.outcome, c.bare, c.revision.Compacted = checker.Ok, false, true
 		}
 	}
 }
 
-// stated sets c.revision from the fields of the call.
-func (c *call) stated(store bool) {
+// setRevision sets c.revision from the fields of the call.
+func (c *call) setRevision(store bool) {
 	n, o, kind := map[field]int64{}, &revision.Op{}, c.kind()
 	maps.Copy(n, c.got)
 	for f := fieldRevision; f <= fieldIfVersion; f++ {
@@ -107,7 +107,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 		return revision.FromHistory(h), revision.Store
 	}
 	scope := revision.Store
-	r := convert{f: f}
+	r := converter{f: f}
 	if r.values, _ = f.shape(); r.values.versioned() || f.versioned {
 		scope = revision.Key
 	} else if !slices.ContainsFunc(f.calls, func(c call) bool { return c.revision != nil }) {
@@ -140,7 +140,7 @@ func (f *File) revisions(h checker.Operations) ([]revision.Op, revision.Scope) {
 }
 
 // versionOf returns the version in the value of an operation, and reports whether there is one.
-func (r *convert) versionOf(c *call) (int64, bool) {
+func (r *converter) versionOf(c *call) (int64, bool) {
 	_, in, out, err := r.key(c)
 	if out.pair() {
 		in = out

@@ -86,7 +86,7 @@ func TestRevisionFields(t *testing.T) {
 		},
 	} {
 		for name, text := range cases {
-			if _, r := judge(t, text); r.Verdict != want {
+			if _, r := checkText(t, text); r.Verdict != want {
 				t.Errorf("%s: %v, want %v: %v", name, r.Verdict, want, r.Reasons)
 			}
 		}
@@ -161,7 +161,7 @@ func TestEtcdResults(t *testing.T) {
 	} {
 		for name, then := range cases {
 			start := []string{txn("", put("a", "1", 0), "", at(2)), txn("", put("b", "2", 7), "", at(3)), read(`"Start":"a"`, a, 1, 3)}
-			_, r := judge(t, sequential(append(start, then...)...))
+			_, r := checkText(t, sequential(append(start, then...)...))
 			require.Equal(t, want, r.Verdict, "%s: %v", name, r.Reasons)
 		}
 	}

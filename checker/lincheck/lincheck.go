@@ -73,7 +73,7 @@ func Check(model porcupine.Model, history []porcupine.Operation, opts checker.Op
 	cores := make([][]porcupine.Operation, len(r.ops)+1) // by the ID of the wrong operation
 	r.Result, err = checker.CheckObjects(&r.history, opts, validate, func(ops []*checker.Op, limits frontier.Limits) checker.Finding {
 		s := search{model: model, ops: r.ops, timeout: cmp.Or(opts.KeyTimeout, checker.DefaultKeyTimeout)}
-		if limits != frontier.Usual {
+		if limits != frontier.DefaultLimits {
 			// the first of two rounds: one hard partition must not delay the others
 			s.stepsMax = limits.Work / stepCost
 		}

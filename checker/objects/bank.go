@@ -31,9 +31,9 @@ func validateBank(o *checker.Op) error {
 	return nil
 }
 
-// judgeBank checks that every read has the same total, which takes linear time, and then searches
+// checkBank checks that every read has the same total, which takes linear time, and then searches
 // for a linearization.
-func judgeBank(k *keyed) finding {
+func checkBank(k *keyed) finding {
 	var first *checker.Op
 	total, note := int64(0), ""
 	for _, o := range k.ops {
@@ -45,17 +45,17 @@ func judgeBank(k *keyed) finding {
 			n, ok := money(kv.Value)
 			if !ok {
 				return finding{Ops: []*checker.Op{o}, Wrong: o,
-					Message: fmt.Sprintf("%s: account %s held %q, which is not a valid amount", told(o), checker.KeyName(kv.Key), kv.Value)}
+					Message: fmt.Sprintf("%s: account %s held %q, which is not a valid amount", describe(o), checker.KeyName(kv.Key), kv.Value)}
 			}
 			if sum += n; n < 0 && note == "" {
-				note = told(o) + ": an account had a negative balance, which the model allows"
+				note = describe(o) + ": an account had a negative balance, which the model allows"
 			}
 		}
 		if first == nil {
 			first, total = o, sum
 		} else if sum != total {
 			return finding{Ops: []*checker.Op{first, o}, Wrong: o,
-				Message: fmt.Sprintf("%s: the total was %d, but %s had observed %d; transfers must preserve the total", told(o), sum, first.Who(), total)}
+				Message: fmt.Sprintf("%s: the total was %d, but %s had observed %d; transfers must preserve the total", describe(o), sum, first.ClientName(), total)}
 		}
 	}
 	f := bankModel(k.ops).search(k.ops, k.limits)

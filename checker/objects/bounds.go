@@ -77,5 +77,5 @@ func (k *keyed) beyond(increments []*checker.Op, read *checker.Op, why string) *
 	if hidden > 0 {
 		why += fmt.Sprintf("; %d more of them are not shown", hidden)
 	}
-	return &finding{Message: told(read) + ", " + why, Ops: slices.Clone(ops[hidden:]), Confirmed: counterModel().confirm(ops, k.timeout)}
+	return &finding{Message: describe(read) + ", " + why, Ops: slices.Clone(ops[hidden:]), Confirmed: counterModel().confirm(ops, k.timeout)}
 }

@@ -68,7 +68,7 @@ func newChain(k *keyed) *chain {
 	return c
 }
 
-func (c *chain) judge() *finding {
+func (c *chain) check() *finding {
 	for _, r := range c.reads {
 		if f := c.form(r); f != nil {
 			return f
@@ -80,7 +80,7 @@ func (c *chain) judge() *finding {
 			return f
 		}
 	}
-	return c.inTime(c.ranked())
+	return c.checkRealTime(c.ranked())
 }
 
 // form returns a violation if r is invalid regardless of other reads, and nil otherwise.
@@ -90,11 +90,11 @@ func (c *chain) form(r *checker.Op) *finding {
 		w := c.writer[e]
 		switch {
 		case w == nil && c.refused[e] != nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, although %s failed", told(r), e, brief(c.refused[e])))
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, although %s failed", describe(r), e, brief(c.refused[e])))
 		case w == nil:
-			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, which was never written", told(r), e))
+			return c.fault([]*checker.Op{r}, []string{e}, fmt.Sprintf("%s contains %q, which was never written", describe(r), e))
 		case seen[e]:
-			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s contains %q twice, although it was written once", told(r), e))
+			return c.fault([]*checker.Op{w, r}, []string{e}, fmt.Sprintf("%s contains %q twice, although it was written once", describe(r), e))
 		}
 		seen[e] = true
 	}
@@ -127,7 +127,7 @@ func (c *chain) grows(a, b *checker.Op) *finding {
 		what = "contains %q where another read has %q"
 	}
 	return c.fault([]*checker.Op{c.writer[only], c.writer[instead], a, b}, []string{only, instead},
-		fmt.Sprintf("%s "+what+", and %s contradicts it", told(b), instead, only, told(a)))
+		fmt.Sprintf("%s "+what+", and %s contradicts it", describe(b), instead, only, describe(a)))
 }
 
 func elements(r *checker.Op) map[string]bool {
@@ -174,8 +174,8 @@ func (c *chain) rankOf(o *checker.Op) int {
 	return unseen
 }
 
-// inTime returns a violation if an operation returned before a preceding one was invoked.
-func (c *chain) inTime(ops []*checker.Op) *finding {
+// checkRealTime returns a violation if an operation returned before a preceding one was invoked.
+func (c *chain) checkRealTime(ops []*checker.Op) *finding {
 	var latest *checker.Op
 	for _, o := range ops {
 		switch {
@@ -195,15 +195,15 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 	switch {
 	case !reads(first) && reads(second):
 		return c.fault([]*checker.Op{second, first}, []string{first.Value},
-			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", told(second), first.Value, brief(first), checker.Clock(first.Invoke)))
+			fmt.Sprintf("%s contains %q, although %s was not invoked until %s", describe(second), first.Value, brief(first), checker.Clock(first.Invoke)))
 	case reads(first) && !reads(second):
 		return c.fault([]*checker.Op{second, first}, []string{second.Value},
-			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", told(first), second.Value, brief(second), checker.Clock(second.Return)))
+			fmt.Sprintf("%s lacks %q, although %s had been acknowledged at %s", describe(first), second.Value, brief(second), checker.Clock(second.Return)))
 	case reads(first):
 		had := elements(first)
 		gone := second.Items[slices.IndexFunc(second.Items, func(e string) bool { return !had[e] })]
 		return c.fault([]*checker.Op{c.writer[gone], second, first}, []string{gone},
-			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", told(first), gone, second.Who(), checker.Clock(second.Return)))
+			fmt.Sprintf("%s lacks %q, although %s's get had found it by %s", describe(first), gone, second.ClientName(), checker.Clock(second.Return)))
 	}
 	// Find the read that proves the order: the longest read of a list, or the first read of a set
 	// that contains first's element and therefore lacks second's.
@@ -213,11 +213,13 @@ func (c *chain) contradiction(first, second *checker.Op) *finding {
 	}
 	return c.fault([]*checker.Op{second, first, c.reads[i]}, []string{second.Value, first.Value},
 		fmt.Sprintf("%s contains %q without %q before it, although %s had been acknowledged at %s, before %s was invoked",
-			told(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
+			describe(c.reads[i]), first.Value, second.Value, brief(second), checker.Clock(second.Return), brief(first)))
 }
 
 // brief returns a short description of a write.
-func brief(o *checker.Op) string { return fmt.Sprintf("%s's %s of %q", o.Who(), o.Kind, o.Value) }
+func brief(o *checker.Op) string {
+	return fmt.Sprintf("%s's %s of %q", o.ClientName(), o.Kind, o.Value)
+}
 
 // fault returns a violation that concerns only some elements. Porcupine confirms it on the
 // projection of ops to these elements: if that has no linearization, the whole history has none.

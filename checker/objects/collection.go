@@ -13,14 +13,14 @@ type collection struct {
 	chain order
 }
 
-// Collection reports whether o is a list, a set or a counter.
-func (o *Object) Collection() bool { return o.collection != nil }
+// IsCollection reports whether o is a list, a set or a counter.
+func (o *Object) IsCollection() bool { return o.collection != nil }
 
-// judge checks one collection. Porcupine confirms any violation.
-func (c *collection) judge(k *keyed) finding {
+// check checks one collection. Porcupine confirms any violation.
+func (c *collection) check(k *keyed) finding {
 	k.collection = c
 	if chain := newChain(k); chain != nil {
-		if f := chain.judge(); f != nil {
+		if f := chain.check(); f != nil {
 			return *f
 		}
 		return finding{}
@@ -36,17 +36,17 @@ func (c *collection) judge(k *keyed) finding {
 // ordered searches for a linearization.
 func (k *keyed) ordered() finding {
 	m := k.collection.model()
-	f := m.search(k.telling(), k.limits)
+	f := m.search(k.relevant(), k.limits)
 	if f.Message != "" {
 		f.Confirmed = m.confirm(f.Ops, k.timeout)
 	}
 	return f
 }
 
-// telling returns the operations without the irrelevant writes of unknown outcome. An element that
+// relevant returns the operations without the irrelevant writes of unknown outcome. An element that
 // no read observed need never have been written: a later read would have observed it unless it had
 // been removed, in which case the write makes no difference.
-func (k *keyed) telling() []*checker.Op {
+func (k *keyed) relevant() []*checker.Op {
 	if k.collection.chain == noOrder {
 		return k.ops
 	}

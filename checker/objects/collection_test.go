@@ -65,7 +65,7 @@ func TestRegistersAreNotObjects(t *testing.T) {
 // collections returns the list, set and counter objects.
 func collections() (all []*Object) {
 	for i := range All {
-		if All[i].Collection() {
+		if All[i].IsCollection() {
 			all = append(all, &All[i])
 		}
 	}
@@ -78,8 +78,8 @@ type refState struct {
 	n    int64
 }
 
-// referee returns an independent porcupine model of the named collection.
-func referee(model string) porcupine.Model {
+// referenceModel returns an independent porcupine model of the named collection.
+func referenceModel(model string) porcupine.Model {
 	return porcupine.Model{
 		Init: func() any { return refState{} },
 		Step: func(before, input, _ any) (bool, any) {
@@ -122,7 +122,7 @@ func TestCollectionsAgreeWithPorcupine(t *testing.T) {
 			r, legal, n := rand.New(rand.NewPCG(*historiesSeed, uint64(i))), 0, *histories
 			for range n {
 				h := randomCollection(r, m.Name, unique)
-				want := porcupine.CheckOperations(referee(m.Name), events(h.Ops))
+				want := porcupine.CheckOperations(referenceModel(m.Name), events(h.Ops))
 				got, err := m.Check(h, "", checker.Options{})
 				require.NoError(t, err)
 				require.Equal(t, want, got.Verdict == checker.OK || got.Verdict == checker.INCONCLUSIVE, "%s: %q\n%v", m.Name, got.Reasons, listed(h))
@@ -155,7 +155,7 @@ func events(ops []checker.Op) []porcupine.Operation {
 // randomCollection executes random operations on an object, each taking effect between its call and
 // its return. If unique is set, elements are written once and never removed.
 func randomCollection(r *rand.Rand, model string, unique bool) *checker.History {
-	step, s := referee(model).Step, any(refState{})
+	step, s := referenceModel(model).Step, any(refState{})
 	past := []refState{{}}
 	h := &checker.History{}
 	gap := []int{3, 12}[r.IntN(2)]

@@ -100,24 +100,24 @@ func taken(o *checker.Op) []string {
 func (k *keyed) fromNowhere(o *checker.Op, value string) *finding {
 	for _, f := range k.failed {
 		if isPut(f) && f.Value == value {
-			return &finding{Message: fmt.Sprintf("%s: %q was removed, although %s's %s had failed", told(o), value, f.Who(), f.Call()), Ops: []*checker.Op{f, o}}
+			return &finding{Message: fmt.Sprintf("%s: %q was removed, although %s's %s had failed", describe(o), value, f.ClientName(), f.Call()), Ops: []*checker.Op{f, o}}
 		}
 	}
 	for _, l := range k.later {
 		if isPut(l) && l.Value == value {
-			return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked at %s", told(o), value, l.Who(), l.Call(), checker.Clock(l.Invoke)), Ops: []*checker.Op{o, l}}
+			return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked at %s", describe(o), value, l.ClientName(), l.Call(), checker.Clock(l.Invoke)), Ops: []*checker.Op{o, l}}
 		}
 	}
-	return &finding{Message: fmt.Sprintf("%s: %q was removed but never inserted", told(o), value), Ops: []*checker.Op{o}}
+	return &finding{Message: fmt.Sprintf("%s: %q was removed but never inserted", describe(o), value), Ops: []*checker.Op{o}}
 }
 
 func (e *element) takenBy(o *checker.Op) *finding {
 	switch {
 	case e.take != nil:
-		return &finding{Message: fmt.Sprintf("%s: %q was inserted once but removed twice, also by %s's %s", told(o), e.value, e.take.Who(), e.take.Call()),
+		return &finding{Message: fmt.Sprintf("%s: %q was inserted once but removed twice, also by %s's %s", describe(o), e.value, e.take.ClientName(), e.take.Call()),
 			Ops: []*checker.Op{e.put, e.take, o}}
 	case o.Return < e.put.Invoke:
-		return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked", told(o), e.value, e.put.Who(), e.put.Call()), Ops: []*checker.Op{o, e.put}}
+		return &finding{Message: fmt.Sprintf("%s: %q was removed before %s's %s was invoked", describe(o), e.value, e.put.ClientName(), e.put.Call()), Ops: []*checker.Op{o, e.put}}
 	}
 	e.take, e.out = o, span{o.Invoke, o.Return}
 	return nil

@@ -48,7 +48,7 @@ func (k *keyed) sum() (never, late finding) {
 		switch {
 		case o.Kind != checker.Increment:
 		case err != nil:
-			return finding{Doubt: fmt.Sprintf("%s: increment is not an integer", told(o))}, late
+			return finding{Doubt: fmt.Sprintf("%s: increment is not an integer", describe(o))}, late
 		case o.Outcome == checker.Ok:
 			sure += n
 		default:
@@ -68,7 +68,7 @@ func (k *keyed) sum() (never, late finding) {
 			continue
 		}
 		if err != nil || !sums[read-sure] {
-			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: the acknowledged increments sum to %d", told(o), sure)}
+			f := finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: the acknowledged increments sum to %d", describe(o), sure)}
 			if err != nil && o.Found || read < low || read > high {
 				return f, late
 			}
@@ -99,12 +99,12 @@ func (k *keyed) union() (never, late finding) {
 		has := map[string]bool{}
 		for _, item := range o.Items {
 			if has[item] = true; added[item] == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never added", told(o), item)}, late
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never added", describe(o), item)}, late
 			}
 		}
 		for _, a := range k.ops {
 			if late.Message == "" && a.Kind == checker.Add && a.Outcome == checker.Ok && !removed[a.Value] && !has[a.Value] {
-				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read lacks %q, which %s had added", told(o), a.Value, a.Who())}
+				late = finding{Wrong: o, Ops: []*checker.Op{a, o}, Message: fmt.Sprintf("%s: the final read lacks %q, which %s had added", describe(o), a.Value, a.ClientName())}
 			}
 		}
 	}

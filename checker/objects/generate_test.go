@@ -64,7 +64,7 @@ func (g *generator) legal(n int) ([]checker.Op, string) {
 	for {
 		ops := g.play(n%2 == 0)
 		reads := func(o checker.Op) bool { return o.Kind == checker.Get && o.Outcome == checker.Ok }
-		if slices.ContainsFunc(ops, reads) && refereedCollection(g.model, ops) && g.fresh(ops) {
+		if slices.ContainsFunc(ops, reads) && referenceAcceptsCollection(g.model, ops) && g.fresh(ops) {
 			return ops, g.about(ops)
 		}
 	}
@@ -76,7 +76,7 @@ func (g *generator) illegal(n int) ([]checker.Op, string) {
 	m := kinds[n%len(kinds)]
 	for {
 		ops := g.play(n/len(kinds)%2 == 0)
-		if i := g.r.IntN(len(ops)); refereedCollection(g.model, ops) && m.do(g.r, ops, i) && !refereedCollection(g.model, ops) && g.fresh(ops) {
+		if i := g.r.IntN(len(ops)); referenceAcceptsCollection(g.model, ops) && m.do(g.r, ops, i) && !referenceAcceptsCollection(g.model, ops) && g.fresh(ops) {
 			return ops, m.name
 		}
 	}
@@ -109,7 +109,7 @@ func (g *generator) write(to *strings.Builder, verdict, title string, ops []chec
 }
 
 func (g *generator) play(unique bool) []checker.Op {
-	step, s := referee(g.model).Step, any(refState{})
+	step, s := referenceModel(g.model).Step, any(refState{})
 	spread := []int{8, 20, 40}[g.r.IntN(3)]
 	var ops []checker.Op
 	for i := range 4 + g.r.IntN(9) {
@@ -119,7 +119,7 @@ func (g *generator) play(unique bool) []checker.Op {
 		acts := true
 		switch g.r.IntN(10) {
 		case 0, 1, 2, 3:
-			see(&o, g.model, s.(refState))
+			makeRead(&o, g.model, s.(refState))
 		case 4:
 			o.Outcome, o.Return, acts = checker.Unknown, checker.Never, g.r.IntN(2) == 0
 		case 5:
@@ -137,8 +137,8 @@ func (g *generator) play(unique bool) []checker.Op {
 
 func ms(n int) world.Time { return world.Time(n) * 1_000_000 }
 
-// see makes o a read that observes the state s.
-func see(o *checker.Op, model string, s refState) {
+// makeRead makes o a read that observes the state s.
+func makeRead(o *checker.Op, model string, s refState) {
 	o.Kind, o.Value = checker.Get, ""
 	if model == "counter" {
 		o.Found, o.Read = true, strconv.FormatInt(s.n, 10)

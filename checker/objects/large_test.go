@@ -17,9 +17,9 @@ import (
 	"ordeal/world"
 )
 
-// played returns a long history of sequential clients on a correct object. On average, one in lost
+// longHistory returns a long history of sequential clients on a correct object. On average, one in lost
 // operations has an unknown outcome.
-func played(seed uint64, name string, ops, clients, lost int) *checker.History {
+func longHistory(seed uint64, name string, ops, clients, lost int) *checker.History {
 	r := rand.New(rand.NewPCG(seed, 1))
 	h := &checker.History{}
 	free := make([]int64, clients)
@@ -31,7 +31,7 @@ func played(seed uint64, name string, ops, clients, lost int) *checker.History {
 		at := int64(i+1) * 100
 		o.Invoke, o.Return = world.Time(max(free[c]+1, at-r.Int64N(100*int64(clients)))), world.Time(at+r.Int64N(100*int64(clients)))
 		free[c] = int64(o.Return)
-		draw(r, &o, name, state, i, true)
+		randomOp(r, &o, name, state, i, true)
 		next, ok := refStep(name, state, o)
 		if !ok {
 			o.Outcome = checker.Failed
@@ -61,12 +61,12 @@ func TestLong(t *testing.T) {
 			name := compared[i].Name
 			t.Run(fmt.Sprint(name, " ", lost), func(t *testing.T) {
 				t.Parallel()
-				h := played(3, name, 10_000, 8, lost)
+				h := longHistory(3, name, 10_000, 8, lost)
 				require.Equal(t, checker.OK, checked(t, name, h).Verdict)
 				if name == "bank" && lost == 20 {
 					return // with a wrong response, the search takes seconds to give up
 				}
-				spoil(h, name)
+				corrupt(h, name)
 				if verdict := checked(t, name, h).Verdict; lost == never {
 					require.Equal(t, checker.FAIL, verdict)
 				}
@@ -79,7 +79,7 @@ func TestLong(t *testing.T) {
 func TestLongStacks(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(8) {
-		require.Equal(t, checker.OK, checked(t, "stack", played(seed, "stack", 3000, 8, 100)).Verdict, seed)
+		require.Equal(t, checker.OK, checked(t, "stack", longHistory(seed, "stack", 3000, 8, 100)).Verdict, seed)
 	}
 }
 
@@ -91,13 +91,13 @@ func checked(t *testing.T, name string, h *checker.History) checker.Result {
 	return r
 }
 
-// TestBeyondTheSearch checks that a valid history that exceeds the search limits is UNKNOWN, and
+// TestSearchLimitsExceeded checks that a valid history that exceeds the search limits is UNKNOWN, and
 // that the rules that need no search still find a violation at its end.
-func TestBeyondTheSearch(t *testing.T) {
+func TestSearchLimitsExceeded(t *testing.T) {
 	t.Parallel()
 	t.Run("bank", func(t *testing.T) {
 		t.Parallel()
-		h := played(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
+		h := longHistory(3, "bank", 50_000, 2*frontier.OverlapMax, 20)
 		r := checked(t, "bank", h)
 		require.Equal(t, checker.UNKNOWN, r.Verdict)
 		require.Contains(t, r.Reasons[0], "every read has the total 30")
@@ -108,7 +108,7 @@ func TestBeyondTheSearch(t *testing.T) {
 	})
 	t.Run("stack", func(t *testing.T) {
 		t.Parallel()
-		h := played(3, "stack", 10_000, 8, 20)
+		h := longHistory(3, "stack", 10_000, 8, 20)
 		for i := range frontier.OverlapMax + 1 {
 			h.Ops = append(h.Ops, op(100+i, checker.Push, fmt.Sprint("w", i), 500, 501))
 		}
@@ -121,8 +121,8 @@ func TestBeyondTheSearch(t *testing.T) {
 	})
 }
 
-// spoil corrupts one response in the middle of the history.
-func spoil(h *checker.History, name string) {
+// corrupt corrupts one response in the middle of the history.
+func corrupt(h *checker.History, name string) {
 	kind := map[string]checker.OpKind{"mutex": checker.Release, "semaphore": checker.Release, "queue": checker.Dequeue, "bag": checker.Dequeue,
 		"stack": checker.Pop, "bank": checker.Get}[name]
 	var last *checker.Op

@@ -12,13 +12,13 @@ import (
 // A lock is checked as a semaphore with one permit. The releasing client need not be the one that
 // acquired it.
 
-func judgeMutex(k *keyed) finding {
+func checkMutex(k *keyed) finding {
 	f := k.permits(1)
 	if f.Message != "" {
 		if takes(f.Wrong) {
 			f.Anomaly = "two holders of a lock"
 		}
-		if n := k.fewest(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
+		if n := k.minPermits(); n > 1 && !f.Wrong.Found { // a semaphore has no fencing tokens
 			f.Note = fmt.Sprintf("the history is valid for a semaphore with %d permits: -model=semaphore -initial=%d", n, n)
 		}
 		return f
@@ -26,9 +26,9 @@ func judgeMutex(k *keyed) finding {
 	if f := k.fences(); f.Message != "" {
 		return f
 	}
-	if o := k.stranger(); o != nil {
+	if o := k.foreignRelease(); o != nil {
 		f.Note = fmt.Sprintf("at %s, %s released a lock that it had not acquired; lock ownership is not checked",
-			checker.Clock(o.Return), o.Who())
+			checker.Clock(o.Return), o.ClientName())
 	}
 	return f
 }
@@ -46,18 +46,18 @@ func (k *keyed) fences() finding {
 		}
 		fenced = append(fenced, o)
 	}
-	highest, o := firstNotRising(fenced)
+	highest, o := firstNotIncreasing(fenced)
 	if o == nil {
 		return finding{}
 	}
 	return finding{Anomaly: "non-increasing fencing token", Wrong: o, Ops: []*checker.Op{highest, o},
-		Message: fmt.Sprintf("%s: the fencing token did not increase: %s had received %s by %s", told(o), highest.Who(), highest.Read, checker.Clock(highest.Return)),
+		Message: fmt.Sprintf("%s: the fencing token did not increase: %s had received %s by %s", describe(o), highest.ClientName(), highest.Read, checker.Clock(highest.Return)),
 		Note:    "if these numbers are not fencing tokens, use -model=semaphore -initial=1 to check only the lock"}
 }
 
-// firstNotRising returns the first operation o whose number is not greater than that of an
+// firstNotIncreasing returns the first operation o whose number is not greater than that of an
 // operation, highest, that returned before o was invoked. Both are nil if the numbers increase.
-func firstNotRising(ops []*checker.Op) (highest, o *checker.Op) {
+func firstNotIncreasing(ops []*checker.Op) (highest, o *checker.Op) {
 	byReturn := completed(ops)
 	for _, o := range ops {
 		for ; len(byReturn) > 0 && byReturn[0].Return < o.Invoke; byReturn = byReturn[1:] {
@@ -72,8 +72,8 @@ func firstNotRising(ops []*checker.Op) (highest, o *checker.Op) {
 	return nil, nil
 }
 
-// stranger returns the first release by a client that cannot have held the lock, or nil.
-func (k *keyed) stranger() *checker.Op {
+// foreignRelease returns the first release by a client that cannot have held the lock, or nil.
+func (k *keyed) foreignRelease() *checker.Op {
 	held := map[int]int{} // possible acquisitions that each client has not released
 	for _, o := range k.ops {
 		switch {
@@ -88,20 +88,20 @@ func (k *keyed) stranger() *checker.Op {
 	return nil
 }
 
-func judgeSemaphore(k *keyed) finding {
+func checkSemaphore(k *keyed) finding {
 	if n, err := strconv.Atoi(k.initial); err == nil && n > 0 {
 		return k.permits(n)
 	}
 	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
 		return f // more releases than acquisitions, for any number of permits
 	}
-	n := k.fewest()
+	n := k.minPermits()
 	return finding{Inconclusive: true, Doubt: fmt.Sprintf("the number of permits is unknown: the history requires at least %d; specify it with -initial=%d", n, n)}
 }
 
-// fewest returns the smallest number of permits for which the history is valid, or 0 if there is
+// minPermits returns the smallest number of permits for which the history is valid, or 0 if there is
 // none or the search is undecided.
-func (k *keyed) fewest() int {
+func (k *keyed) minPermits() int {
 	if f := k.permits(len(k.ops) + 1); f.Message != "" || f.Doubt != "" {
 		return 0
 	}
@@ -141,12 +141,12 @@ func (k *keyed) permits(n int) finding {
 	})
 	switch {
 	case !takes(o):
-		f.Message = told(o) + ": released a permit that was not held"
+		f.Message = describe(o) + ": released a permit that was not held"
 	case len(holders) == n && n == 1:
 		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: %s had held the lock since %s at the latest, and no release had been invoked",
-			told(o), holders[0].Who(), checker.Clock(holders[0].Return))
+			describe(o), holders[0].ClientName(), checker.Clock(holders[0].Return))
 	case len(holders) == n:
-		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: all %d permits were held, and no release had been invoked", told(o), n)
+		f.Ops, f.Message = append(holders, o), fmt.Sprintf("%s: all %d permits were held, and no release had been invoked", describe(o), n)
 	}
 	return f
 }

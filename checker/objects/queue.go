@@ -19,7 +19,7 @@ import (
 // A dequeue of unknown outcome can account for one value that must have left the queue but was
 // never returned, provided that the dequeue was invoked before the value had to leave.
 
-func judgeQueue(k *keyed) finding {
+func checkQueue(k *keyed) finding {
 	f := k.first((*keyed).queue)
 	if f.Message != "" && k.bag().Message == "" {
 		f.Note = "no value was lost or dequeued twice; if the queue does not guarantee FIFO order, use -model=bag"
@@ -27,8 +27,8 @@ func judgeQueue(k *keyed) finding {
 	return f
 }
 
-func judgeBag(k *keyed) finding   { return k.first((*keyed).bag) }
-func judgeStack(k *keyed) finding { return k.first((*keyed).stack) }
+func checkBag(k *keyed) finding   { return k.first((*keyed).bag) }
+func checkStack(k *keyed) finding { return k.first((*keyed).stack) }
 
 func (k *keyed) queue() finding {
 	return k.container(queueModel(), func(c *content) *finding { return cmp.Or(c.overtakes(), c.missed()) })
@@ -91,9 +91,9 @@ func (c *content) overtakes() *finding {
 func overtaken(front, e *element) *finding {
 	f := &finding{Ops: evidence(front, e)}
 	f.Message = fmt.Sprintf("%s: %q was removed, although %q was ahead of it: %s's %s had returned at %s, before %s's %s was invoked at %s",
-		told(e.take), e.value, front.value, front.put.Who(), front.put.Call(), checker.Clock(front.in.to), e.put.Who(), e.put.Call(), checker.Clock(e.in.from))
+		describe(e.take), e.value, front.value, front.put.ClientName(), front.put.Call(), checker.Clock(front.in.to), e.put.ClientName(), e.put.Call(), checker.Clock(e.in.from))
 	if front.take != nil {
-		f.Message += fmt.Sprintf("; %s's %s did not remove it until %s", front.take.Who(), front.take.Call(), checker.Clock(front.out.from))
+		f.Message += fmt.Sprintf("; %s's %s did not remove it until %s", front.take.ClientName(), front.take.Call(), checker.Clock(front.out.from))
 	} else {
 		f.Message += ", and it had not been removed by then"
 	}
@@ -202,15 +202,15 @@ func (c *content) notEmpty(o *checker.Op) *finding {
 	for _, e := range there {
 		if e.in.to < o.Invoke && e.out.from > o.Return {
 			f.Ops = append(evidence(e), o)
-			f.Message = fmt.Sprintf("%s: found empty, although %q was present: %s's %s had returned at %s, ", told(o), e.value, e.put.Who(), e.put.Call(), checker.Clock(e.in.to))
+			f.Message = fmt.Sprintf("%s: found empty, although %q was present: %s's %s had returned at %s, ", describe(o), e.value, e.put.ClientName(), e.put.Call(), checker.Clock(e.in.to))
 			if e.take == nil {
 				f.Message += "and the value had not been removed by then"
 			} else {
-				f.Message += fmt.Sprintf("and %s's %s did not remove it until %s", e.take.Who(), e.take.Call(), checker.Clock(e.out.from))
+				f.Message += fmt.Sprintf("and %s's %s did not remove it until %s", e.take.ClientName(), e.take.Call(), checker.Clock(e.out.from))
 			}
 			return f
 		}
 	}
-	f.Message = fmt.Sprintf("%s: found empty, although one of %d values was present at every instant", told(o), len(there))
+	f.Message = fmt.Sprintf("%s: found empty, although one of %d values was present at every instant", describe(o), len(there))
 	return f
 }

@@ -69,10 +69,10 @@ func refStep(name string, state string, o checker.Op) (string, bool) {
 	return strings.Join(has, " "), true
 }
 
-// refereed reports whether porcupine finds a linearization. Operations of unknown outcome may or
+// referenceAccepts reports whether porcupine finds a linearization. Operations of unknown outcome may or
 // may not take effect. Unknown insertions of values that were never removed are omitted, since they
 // are irrelevant and would take porcupine minutes.
-func refereed(name, start string, ops []checker.Op) bool {
+func referenceAccepts(name, start string, ops []checker.Op) bool {
 	var all []porcupine.Operation
 	for _, o := range ops {
 		ret := int64(o.Return)
@@ -112,7 +112,7 @@ func refereed(name, start string, ops []checker.Op) bool {
 // compared lists the objects that refStep models. IDs, streams, work queues and collections have
 // their own tests.
 var compared = slices.DeleteFunc(slices.Clone(All), func(o Object) bool {
-	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.Collection()
+	return o.Name == "ids" || o.Name == "stream" || o.Name == "work-queue" || o.IsCollection()
 })
 
 // startOf returns the initial state of the reference model.
@@ -136,7 +136,7 @@ func random(r *rand.Rand, name string, unique bool) *checker.History {
 	for i := range 2 + r.IntN(most) {
 		at := int64(40 + gap*i)
 		o := checker.Op{ID: i + 1, Client: i, Outcome: checker.Ok, Invoke: world.Time(at - r.Int64N(spread)), Return: world.Time(at + r.Int64N(spread))}
-		draw(r, &o, name, state, i, unique)
+		randomOp(r, &o, name, state, i, unique)
 		next, ok := refStep(name, state, o)
 		switch {
 		case !ok && r.IntN(3) > 0:
@@ -163,8 +163,8 @@ func random(r *rand.Rand, name string, unique bool) *checker.History {
 	return h
 }
 
-// draw generates an operation that is usually valid in the given state.
-func draw(r *rand.Rand, o *checker.Op, name, state string, i int, unique bool) {
+// randomOp generates an operation that is usually valid in the given state.
+func randomOp(r *rand.Rand, o *checker.Op, name, state string, i int, unique bool) {
 	has := strings.Fields(state)
 	value := fmt.Sprint("v", i)
 	if !unique {
@@ -247,7 +247,7 @@ func TestAgreesWithPorcupine(t *testing.T) {
 }
 
 func agreed(t *testing.T, object *Object, h *checker.History) bool {
-	want := refereed(object.Name, startOf(object.Name), h.Ops)
+	want := referenceAccepts(object.Name, startOf(object.Name), h.Ops)
 	drained(h)
 	if object.Name == "bank" && !want {
 		want = anyStart(h.Ops)
@@ -305,7 +305,7 @@ func anyStart(ops []checker.Op) bool {
 					balances[slices.Index(refAccounts, kv.Key)] -= n
 				}
 			}
-			if possible && refereed("bank", strings.Trim(fmt.Sprint(balances), "[]"), ops) {
+			if possible && referenceAccepts("bank", strings.Trim(fmt.Sprint(balances), "[]"), ops) {
 				return true
 			}
 		}

@@ -110,12 +110,12 @@ func allScripts(t *testing.T) []script {
 	return all
 }
 
-// refereedCollection reports whether porcupine finds a linearization. Operations of unknown outcome
+// referenceAcceptsCollection reports whether porcupine finds a linearization. Operations of unknown outcome
 // may never take effect, so it first tries without them. This spares porcupine from trying all
 // orders of the unobserved appends.
-func refereedCollection(model string, ops []checker.Op) bool {
+func referenceAcceptsCollection(model string, ops []checker.Op) bool {
 	known := slices.DeleteFunc(slices.Clone(ops), func(o checker.Op) bool { return o.Outcome == checker.Unknown })
-	return porcupine.CheckOperations(referee(model), events(known)) || porcupine.CheckOperations(referee(model), events(ops))
+	return porcupine.CheckOperations(referenceModel(model), events(known)) || porcupine.CheckOperations(referenceModel(model), events(ops))
 }
 
 // loaded returns the only key of a history.
@@ -123,7 +123,7 @@ func loaded(t *testing.T, m *Object, h *checker.History) *keyed {
 	var k *keyed
 	_, err := check(h, checker.Options{}, m.validate, func(only *keyed) finding { k = only; return finding{} })
 	require.NoError(t, err)
-	k.collection, k.limits = m.collection, frontier.Usual
+	k.collection, k.limits = m.collection, frontier.DefaultLimits
 	return k
 }
 
@@ -136,7 +136,7 @@ func TestScripts(t *testing.T) {
 		name := fmt.Sprintf("%s %s", s.model, s.title)
 		m := ByName(s.model)
 		require.NotNil(t, m, name)
-		require.Equal(t, !s.reject, refereedCollection(s.model, s.h.Ops), name)
+		require.Equal(t, !s.reject, referenceAcceptsCollection(s.model, s.h.Ops), name)
 		r, err := m.Check(&s.h, "", checker.Options{})
 		require.NoError(t, err, name)
 		key := loaded(t, m, &s.h)
@@ -170,9 +170,9 @@ func TestScripts(t *testing.T) {
 // Both handwritten and generated ones count.
 const scriptsMin = 60
 
-// TestScriptsAreEnough checks that each model has at least scriptsMin scripts of each verdict, and
+// TestScriptCoverage checks that each model has at least scriptsMin scripts of each verdict, and
 // that no history or title is duplicated.
-func TestScriptsAreEnough(t *testing.T) {
+func TestScriptCoverage(t *testing.T) {
 	t.Parallel()
 	count, names, histories := map[string]int{}, map[string]bool{}, map[string]string{}
 	for _, s := range allScripts(t) {

@@ -32,7 +32,7 @@ func (m Model[S]) search(ops []*checker.Op, limits frontier.Limits) finding {
 		s.Spans = append(s.Spans, span)
 	}
 	answer, at := s.Run(limits)
-	if answer == frontier.Explained {
+	if answer == frontier.Linearizable {
 		return finding{}
 	}
 	o := ops[at]
@@ -42,5 +42,5 @@ func (m Model[S]) search(ops []*checker.Op, limits frontier.Limits) finding {
 	}
 	called := slices.DeleteFunc(slices.Clone(ops), func(b *checker.Op) bool { return b.Invoke > o.Return })
 	return finding{Ops: called, Wrong: o,
-		Message: fmt.Sprintf("%s: the %d operations up to this response are not linearizable", told(o), len(called))}
+		Message: fmt.Sprintf("%s: the %d operations up to this response are not linearizable", describe(o), len(called))}
 }

@@ -101,7 +101,7 @@ func (c *content) outOfOrder() *finding {
 		}
 	}
 	if low, high := bad[0], bad[1]; len(bad) == 2 {
-		return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("%s: %q was removed, although %q was on top of it", told(low.take), low.value, high.value)}
+		return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("%s: %q was removed, although %q was on top of it", describe(low.take), low.value, high.value)}
 	}
 	return &finding{Ops: evidence(bad...), Message: fmt.Sprintf("these %d values cannot have been popped in the reverse order of their pushes", len(bad))}
 }

@@ -8,15 +8,15 @@ import (
 	"ordeal/checker"
 )
 
-// judgeIDs checks that no ID is generated twice.
-func judgeIDs(k *keyed) finding {
+// checkIDs checks that no ID is generated twice.
+func checkIDs(k *keyed) finding {
 	first := map[string]*checker.Op{}
 	for _, o := range completed(k.ops) {
 		if !o.Found {
 			continue
 		}
 		if had := first[o.Read]; had != nil {
-			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had received the same ID by %s", told(o), had.Who(), checker.Clock(had.Return))}
+			return finding{Wrong: o, Ops: []*checker.Op{had, o}, Message: fmt.Sprintf("%s: %s had received the same ID by %s", describe(o), had.ClientName(), checker.Clock(had.Return))}
 		}
 		first[o.Read] = o
 	}
@@ -47,7 +47,7 @@ type stream struct {
 	known []record
 }
 
-func judgeStream(k *keyed) finding {
+func checkStream(k *keyed) finding {
 	s := stream{sent: map[string]*checker.Op{}, times: map[string]int{}}
 	for _, o := range k.ops {
 		if o.Kind == checker.Send {
@@ -59,10 +59,10 @@ func judgeStream(k *keyed) finding {
 		return f
 	}
 	placed := slices.DeleteFunc(slices.Clone(k.ops), func(o *checker.Op) bool { return o.Kind != checker.Send || !o.Found })
-	if highest, o := firstNotRising(placed); o != nil {
+	if highest, o := firstNotIncreasing(placed); o != nil {
 		return finding{Anomaly: "non-increasing offset", Wrong: o, Ops: []*checker.Op{highest, o},
 			Message: fmt.Sprintf("%s: the offset does not exceed that of %s's record at offset %s, which had been acknowledged by %s",
-				told(o), highest.Who(), highest.Read, checker.Clock(highest.Return))}
+				describe(o), highest.ClientName(), highest.Read, checker.Clock(highest.Return))}
 	}
 	last := map[int]record{} // the last record of each client
 	for _, o := range k.ops {
@@ -102,14 +102,14 @@ func (s *stream) learn(ops []*checker.Op) finding {
 			r := record{integer(pair.Key), pair.Value, o}
 			sent := s.sent[r.value]
 			if sent == nil {
-				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never sent", told(o), r.value)}
+				return finding{Wrong: o, Ops: []*checker.Op{o}, Message: fmt.Sprintf("%s: %q was never sent", describe(o), r.value)}
 			}
 			other, known := at[r.at]
 			if known && other.value != r.value {
-				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", told(o), r.at, r.value, other.by.Who(), other.value)}
+				return finding{Anomaly: "two records at one offset", Wrong: o, Ops: []*checker.Op{other.by, o}, Message: fmt.Sprintf("%s: offset %d holds %q, but %s had found %q there", describe(o), r.at, r.value, other.by.ClientName(), other.value)}
 			}
 			if twin, doubled := of[r.value]; doubled && twin.at != r.at && s.times[r.value] == 1 && sent.Outcome == checker.Ok {
-				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", told(o), r.value, twin.at, r.at)}
+				return finding{Anomaly: "duplicate record", Wrong: o, Ops: []*checker.Op{sent, twin.by, o}, Message: fmt.Sprintf("%s: %q is at offsets %d and %d, but was sent once", describe(o), r.value, twin.at, r.at)}
 			}
 			if !known {
 				at[r.at], of[r.value] = r, r
@@ -124,12 +124,12 @@ func (s *stream) learn(ops []*checker.Op) finding {
 // follows returns a violation unless r is the next known record after before.
 func (s *stream) follows(before, r record) finding {
 	if r.at <= before.at {
-		return finding{Anomaly: "record out of order", Wrong: r.by, Ops: []*checker.Op{before.by, r.by}, Message: fmt.Sprintf("%s: offset %d came after offset %d", told(r.by), r.at, before.at)}
+		return finding{Anomaly: "record out of order", Wrong: r.by, Ops: []*checker.Op{before.by, r.by}, Message: fmt.Sprintf("%s: offset %d came after offset %d", describe(r.by), r.at, before.at)}
 	}
 	i, _ := slices.BinarySearchFunc(s.known, before.at+1, func(k record, at int64) int { return cmp.Compare(k.at, at) })
 	if skipped := s.known[i]; skipped.at < r.at {
 		return finding{Anomaly: "skipped record", Wrong: r.by, Ops: []*checker.Op{skipped.by, before.by, r.by}, Message: fmt.Sprintf("%s: %q at offset %d was skipped, between offsets %d and %d",
-			told(r.by), skipped.value, skipped.at, before.at, r.at)}
+			describe(r.by), skipped.value, skipped.at, before.at, r.at)}
 	}
 	return finding{}
 }

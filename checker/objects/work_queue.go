@@ -6,14 +6,14 @@ import (
 	"ordeal/checker"
 )
 
-// judgeWorkQueue checks a work queue, which delivers each message at least once, in any order. A
+// checkWorkQueue checks a work queue, which delivers each message at least once, in any order. A
 // dequeue removes nothing, and may return nothing at any time. An ack removes a message. A drain
 // asserts that no message is left. Values must be unique. The rules are:
 //   - a delivered message was enqueued;
 //   - a message is not delivered to a dequeue that was invoked after its ack had succeeded;
 //   - a message that was enqueued before a drain was invoked has an ack that was invoked before the
 //     drain returned.
-func judgeWorkQueue(k *keyed) finding {
+func checkWorkQueue(k *keyed) finding {
 	enqueued, acked, tried := map[string]*checker.Op{}, map[string]*checker.Op{}, map[string]*checker.Op{}
 	var drains []*checker.Op
 	for _, o := range k.ops {
@@ -43,7 +43,7 @@ func judgeWorkQueue(k *keyed) finding {
 		}
 		if ack := acked[o.Read]; ack != nil && ack.Return < o.Invoke {
 			return finding{Anomaly: "redelivery after ack", Wrong: o, Ops: []*checker.Op{put, ack, o},
-				Message: fmt.Sprintf("%s: the message was redelivered after %s", told(o), told(ack))}
+				Message: fmt.Sprintf("%s: the message was redelivered after %s", describe(o), describe(ack))}
 		}
 	}
 	for _, drain := range drains {
@@ -51,7 +51,7 @@ func judgeWorkQueue(k *keyed) finding {
 			if ack := tried[o.Value]; o.Kind == checker.Enqueue && o.Outcome == checker.Ok && o.Return < drain.Invoke &&
 				(ack == nil || ack.Invoke > drain.Return) {
 				return finding{Anomaly: "lost message", Wrong: drain, Ops: []*checker.Op{o, drain},
-					Message: fmt.Sprintf("%s: the message of %s was lost: no client had acknowledged it", told(drain), told(o))}
+					Message: fmt.Sprintf("%s: the message of %s was lost: no client had acknowledged it", describe(drain), describe(o))}
 			}
 		}
 	}

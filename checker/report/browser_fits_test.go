@@ -37,8 +37,8 @@ const cutDrawings = `[...document.querySelectorAll('.drawn svg, canvas')].filter
 func (b *tab) requireFits(name string) {
 	b.t.Helper()
 	browsertest.OnScreens(b.t, b.ctx, name, func(s browsertest.Screen) {
-		require.Empty(b.t, ask[[]string](b, brokenWords), "%s on %s", name, s.Name)
-		require.Zero(b.t, ask[int](b, cutDrawings), "%s on %s", name, s.Name)
+		require.Empty(b.t, evaluate[[]string](b, brokenWords), "%s on %s", name, s.Name)
+		require.Zero(b.t, evaluate[int](b, cutDrawings), "%s on %s", name, s.Name)
 	})
 }
 
@@ -51,6 +51,6 @@ func TestBrowserFitsOtherReports(t *testing.T) {
 		b := open(t, string(page))
 		b.drawn()
 		b.requireFits(filepath.Base(filepath.Dir(file)))
-		require.Empty(t, b.complaints())
+		require.Empty(t, b.consoleErrors())
 	}
 }

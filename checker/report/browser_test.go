@@ -48,22 +48,22 @@ func open(t *testing.T, page string) *tab {
 	b.ctx = browsertest.Open(t, address, chromedp.WithListener(func(event any) {
 		switch e := event.(type) {
 		case *runtime.EventExceptionThrown:
-			b.complain(e.ExceptionDetails.Text + " " + e.ExceptionDetails.Exception.Description)
+			b.logError(e.ExceptionDetails.Text + " " + e.ExceptionDetails.Exception.Description)
 		case *log.EventEntryAdded:
-			b.complain(e.Entry.Text)
+			b.logError(e.Entry.Text)
 		}
 	}))
 	return b
 }
 
-func (b *tab) complain(text string) {
+func (b *tab) logError(text string) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.console = append(b.console, text)
 }
 
-// complaints returns the errors that the browser has logged so far.
-func (b *tab) complaints() string {
+// consoleErrors returns the errors that the browser has logged so far.
+func (b *tab) consoleErrors() string {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	return strings.Join(b.console, "\n")
@@ -71,14 +71,14 @@ func (b *tab) complaints() string {
 
 func (b *tab) do(actions ...chromedp.Action[chromedp.Void]) {
 	b.t.Helper()
-	require.NoError(b.t, chromedp.Do(b.ctx, actions...), "%s", b.complaints())
+	require.NoError(b.t, chromedp.Do(b.ctx, actions...), "%s", b.consoleErrors())
 }
 
-// ask evaluates a JavaScript expression and returns its value.
-func ask[T any](b *tab, expression string) T {
+// evaluate evaluates a JavaScript expression and returns its value.
+func evaluate[T any](b *tab, expression string) T {
 	b.t.Helper()
 	answer, err := chromedp.Run(b.ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
-	require.NoError(b.t, err, "%s: %s", expression, b.complaints())
+	require.NoError(b.t, err, "%s: %s", expression, b.consoleErrors())
 	return answer
 }
 
@@ -86,7 +86,7 @@ func ask[T any](b *tab, expression string) T {
 func (b *tab) await(expression string) {
 	b.t.Helper()
 	_, err := chromedp.Run(b.ctx, chromedp.Poll[bool](expression, chromedp.WithPollingInterval(20*time.Millisecond), chromedp.WithPollingTimeout(0)))
-	require.NoError(b.t, err, "%s: %s", expression, b.complaints())
+	require.NoError(b.t, err, "%s: %s", expression, b.consoleErrors())
 }
 
 // drawn waits until the timeline has been drawn.
@@ -97,12 +97,12 @@ func (b *tab) drawn() {
 
 // parts returns the visible sections of the page, from top to bottom.
 func (b *tab) parts() []string {
-	return ask[[]string](b, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
+	return evaluate[[]string](b, `[...document.querySelectorAll('header, section')].filter((n) => n.getBoundingClientRect().height > 0)
 		.sort((a, b) => a.getBoundingClientRect().top - b.getBoundingClientRect().top).map((n) => n.id || n.tagName.toLowerCase())`)
 }
 
 func (b *tab) text(selector string) string {
-	return ask[string](b, fmt.Sprintf("document.querySelector(%q).textContent", selector))
+	return evaluate[string](b, fmt.Sprintf("document.querySelector(%q).textContent", selector))
 }
 
 // stretch returns the visible time range, in seconds.
@@ -136,7 +136,7 @@ func (b *tab) shot(name, selector string) image.Image {
 func (b *tab) drag(selector string, from, to float64) {
 	b.t.Helper()
 	b.do(run(fmt.Sprintf("document.querySelector(%q).scrollIntoView({block: 'center'})", selector)))
-	at := ask[struct{ X, Y, W, H float64 }](b, fmt.Sprintf(`(() => { const r = document.querySelector(%q).getBoundingClientRect();
+	at := evaluate[struct{ X, Y, W, H float64 }](b, fmt.Sprintf(`(() => { const r = document.querySelector(%q).getBoundingClientRect();
 		return {X: r.x, Y: r.y, W: r.width, H: r.height} })()`, selector))
 	y := at.Y + at.H/3
 	left := chromedp.ButtonLeft
@@ -163,7 +163,7 @@ func run(script string) chromedp.Action[chromedp.Void] {
 
 // painted returns the number of distinct colors in a canvas.
 func (b *tab) painted(selector string) int {
-	return ask[int](b, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
+	return evaluate[int](b, fmt.Sprintf(`(() => { const c = document.querySelector(%q);
 		return new Set(new Uint32Array(c.getContext('2d').getImageData(0, 0, c.width, c.height).data.buffer)).size })()`, selector))
 }
 
@@ -174,7 +174,7 @@ func TestBrowserShowsAnOKRun(t *testing.T) {
 	require.Equal(t, []string{"header", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.parts())
 	require.Equal(t, "OK", b.text(".badge"))
 	b.requireFits("report-ok")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
 // TestBrowserShowsAFailure checks that the report of a failure shows the violations first, followed
@@ -186,8 +186,8 @@ func TestBrowserShowsAFailure(t *testing.T) {
 	b.drawn()
 	require.Equal(t, []string{"header", "violations", "timeline", "latency", "moves", "faults", "regions", "checks", "run"}, b.parts())
 	require.Equal(t, "FAIL", b.text(".badge"))
-	require.Equal(t, len(d.Violations[0].Ops), ask[int](b, "document.querySelectorAll('.first .drawn g').length"))
-	require.Equal(t, 1, ask[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
+	require.Equal(t, len(d.Violations[0].Ops), evaluate[int](b, "document.querySelectorAll('.first .drawn g').length"))
+	require.Equal(t, 1, evaluate[int](b, "document.querySelectorAll('.first .drawn g.subject').length"))
 	for _, panel := range []string{"faults", "river", "clients", "moves"} {
 		require.Greater(t, b.painted("#panel-"+panel+" canvas"), 4, panel)
 	}
@@ -195,10 +195,10 @@ func TestBrowserShowsAFailure(t *testing.T) {
 		require.Greater(t, b.painted("#plot-"+plot+" canvas"), 4, plot)
 	}
 	b.requireFits("report-fail")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
-func TestBrowserShowsPorcupinesPicture(t *testing.T) {
+func TestBrowserShowsPorcupineVisualization(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
@@ -209,7 +209,7 @@ func TestBrowserShowsPorcupinesPicture(t *testing.T) {
 	b.do(chromedp.Click(chromedp.CSS(".porcupine summary")), chromedp.ScrollIntoView(chromedp.CSS("iframe")))
 	require.Eventually(t, func() bool { return count(b.shot("report-porcupine", "#violations"), porcupineBlue) > 1000 },
 		browsertest.Timeout, 50*time.Millisecond, "pixels in porcupine's color")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
 func TestBrowserZooms(t *testing.T) {
@@ -253,7 +253,7 @@ func TestBrowserZooms(t *testing.T) {
 	requireStretch(10, 15)
 	b.do(chromedp.Click(chromedp.CSS("#fit")))
 	requireStretch(0, 20)
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
 func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
@@ -269,10 +269,10 @@ func TestBrowserShowsAViolationOnTheTimeline(t *testing.T) {
 	require.LessOrEqual(t, shownFrom, from.Seconds())
 	require.GreaterOrEqual(t, shownTo, to.Seconds())
 	require.Less(t, shownTo-shownFrom, 5*to.Sub(from).Seconds()+1)
-	require.Equal(t, d.Violations[0].Key, ask[string](b, "document.querySelector('#key').value"))
+	require.Equal(t, d.Violations[0].Key, evaluate[string](b, "document.querySelector('#key').value"))
 	require.Regexp(t, fmt.Sprintf(`^%d operations of the counterexample, among \d+ on x$`, len(d.Violations[0].Ops)), b.text("#shown"))
 	b.shot("report-violation-zoomed", "")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
 func TestBrowserFilters(t *testing.T) {
@@ -306,10 +306,10 @@ func TestBrowserFilters(t *testing.T) {
 	b.do(choose("kind", "put"))
 	requireShown(func(o *checker.Op) bool { return o.Region == 1003 && o.Kind == checker.Put })
 	require.Equal(t, "get okput okcas okfailedunknown", b.text("#rates"))
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
-func TestBrowserTellsWhatIsUnderThePointer(t *testing.T) {
+func TestBrowserTooltip(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	d := sample(checker.FAIL)
@@ -325,7 +325,7 @@ func TestBrowserTellsWhatIsUnderThePointer(t *testing.T) {
 		}
 	})()`))
 	require.Regexp(t, `^c\d (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`, b.text("#tip"))
-	require.True(t, ask[bool](b, "!document.querySelector('#tip').hidden"))
+	require.True(t, evaluate[bool](b, "!document.querySelector('#tip').hidden"))
 }
 
 func TestBrowserCopies(t *testing.T) {
@@ -343,7 +343,7 @@ func TestBrowserCopies(t *testing.T) {
 		return err
 	}))
 	b.await(`document.querySelector('#key').value === 'go run ./cmd/ordeal replay out/register-7'`)
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
 // TestBrowserShowsALargeRun checks that 100,000 operations are drawn without a DOM element for
@@ -355,27 +355,27 @@ func TestBrowserShowsALargeRun(t *testing.T) {
 	b := open(t, page)
 	b.drawn()
 	require.Equal(t, "100\u202f000 of 100\u202f000 operations", b.text("#shown"))
-	require.Less(t, ask[int](b, "document.querySelectorAll('*').length"), 2000)
-	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10, ask[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
+	require.Less(t, evaluate[int](b, "document.querySelectorAll('*').length"), 2000)
+	t.Logf("%d KiB; drawn %.0f ms after the page was requested", len(page)>>10, evaluate[float64](b, "window.performance.getEntriesByName('drawn')[0].startTime"))
 	b.shot("report-large", "")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }
 
-// TestBrowserTellsOfMistakes checks that page errors appear in the console log, which the other
+// TestBrowserLogsErrors checks that page errors appear in the console log, which the other
 // tests rely on.
-func TestBrowserTellsOfMistakes(t *testing.T) {
+func TestBrowserLogsErrors(t *testing.T) {
 	t.Parallel()
 	page := strings.Replace(render(t, sample(checker.FAIL)), "</body>", `<script>bugInThePage()</script><img src="http://localhost/forbidden"></body>`, 1)
 	b := open(t, page)
 	b.drawn()
 	for _, want := range []string{"bugInThePage", "forbidden"} {
-		require.Contains(t, b.complaints(), want)
+		require.Contains(t, b.consoleErrors(), want)
 	}
 }
 
-// TestBrowserSaysThatATimelineIsDamaged checks that corrupt timeline data produces a message and
+// TestBrowserCorruptTimeline checks that corrupt timeline data produces a message and
 // does not affect the rest of the page.
-func TestBrowserSaysThatATimelineIsDamaged(t *testing.T) {
+func TestBrowserCorruptTimeline(t *testing.T) {
 	testutil.OnlyLong(t)
 	t.Parallel()
 	page := strings.Replace(render(t, sample(checker.FAIL)), `id="packed">"`, `id="packed">"AAAA`, 1)
@@ -383,7 +383,7 @@ func TestBrowserSaysThatATimelineIsDamaged(t *testing.T) {
 	b.await(`document.body.textContent.includes('The timeline cannot be drawn')`)
 	require.Equal(t, "FAIL", b.text(".badge"))
 	require.Contains(t, b.parts(), "violations")
-	require.NotEmpty(t, b.complaints())
+	require.NotEmpty(t, b.consoleErrors())
 }
 
 // porcupineBlue is the color of operations in porcupine's visualization. The rest of the page does

@@ -95,7 +95,7 @@ func eventLinks(v *checker.Violation) (all []link) {
 		if i == len(v.Events)-1 {
 			kind = linkFailure
 		}
-		all = append(all, link{at: e.At, Kind: kind, What: e.What})
+		all = append(all, link{at: e.At, Kind: kind, What: e.Text})
 	}
 	return all
 }
@@ -127,8 +127,8 @@ func faultLinks(d *Data, regions []uint64, rest []link) (all []link) {
 	return all[max(0, len(all)-chainFaultsMax):]
 }
 
-// toldBelow reports whether a reason repeats one of the violations.
-func toldBelow(d *Data, reason string) bool {
+// redundantReason reports whether a reason repeats one of the violations.
+func redundantReason(d *Data, reason string) bool {
 	return slices.ContainsFunc(d.Violations, func(v checker.Violation) bool {
 		return v.Message != "" && strings.Contains(reason, v.Detail()) || v.Headline != "" && strings.Contains(reason, v.Headline)
 	})

@@ -22,7 +22,7 @@ func TestChain(t *testing.T) {
 			fault("merge", 4, "region 7 became part of region 9", true), fault("pause", 4, "", false), fault("wipe", 8, "s1", true),
 		},
 		Violations: []checker.Violation{{Check: "linearizability", Headline: "Stale read", Ops: []checker.Op{{Region: 7, Invoke: 6 * second, Return: 7 * second}},
-			Events: []checker.Event{{At: 6 * second, What: "store 1 acknowledged a put"}, {At: 7 * second, What: "store 2 answered"}}}},
+			Events: []checker.Event{{At: 6 * second, Text: "store 1 acknowledged a put"}, {At: 7 * second, Text: "store 2 answered"}}}},
 		Cause: &checker.Violation{Check: "two leaders", Message: "at 5.000 s: in region 7", At: 5 * second},
 	}
 	var told []string

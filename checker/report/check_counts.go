@@ -2,11 +2,11 @@ package report
 
 import "slices"
 
-// looked lists the checked properties: first the violated ones, then those that were never
+// addChecks lists the checked properties: first the violated ones, then those that were never
 // exercised, and finally those that held.
-func (v *view) looked(d *Data) {
+func (v *view) addChecks(d *Data) {
 	var broken, idle, held []checkRow
-	for _, l := range d.Looked {
+	for _, l := range d.Checked {
 		row := checkRow{Promise: l.Text, Name: l.Title}
 		for i := range d.Violations {
 			row.Broken = row.Broken || d.Violations[i].Check == l.Title

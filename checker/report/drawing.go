@@ -68,7 +68,7 @@ func newDrawing(v *checker.Violation) *drawing {
 	g.Width = right + drawnGap
 	for i := range v.Ops {
 		o := &v.Ops[i]
-		b := drawnOp{X: x[o.Invoke], Call: clipTo(o.Call(), drawnTextMax), Answer: "→ " + clipTo(o.Answer(), drawnTextMax), Clock: drawnClock(o), Class: drawnClass(o)}
+		b := drawnOp{X: x[o.Invoke], Call: clipTo(o.Call(), drawnTextMax), Answer: "→ " + clipTo(o.Response(), drawnTextMax), Clock: drawnClock(o), Class: drawnClass(o)}
 		if b.Open = endless(o); b.Open {
 			b.W = right + drawnGap - b.X
 		} else {
@@ -131,7 +131,7 @@ func lanesOf(v *checker.Violation) (rows []int, lanes []drawnClient) {
 			}
 			rows[i], last[row] = row, o
 		}
-		lanes[first].Name = (&checker.Op{Client: c}).Who()
+		lanes[first].Name = (&checker.Op{Client: c}).ClientName()
 	}
 	return rows, lanes
 }
@@ -168,7 +168,7 @@ func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
 	for _, t := range slices.Compact(moments) {
 		for i := range v.Ops {
 			if o := &v.Ops[i]; !endless(o) && o.Return == t && o.Invoke < t {
-				at = max(at, x[o.Invoke]+roomOf(o))
+				at = max(at, x[o.Invoke]+textWidth(o))
 			}
 		}
 		x[t] = at
@@ -177,7 +177,7 @@ func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
 	right = at - drawnGap
 	for i := range v.Ops {
 		if o := &v.Ops[i]; endless(o) || o.Invoke == o.Return {
-			right = max(right, x[o.Invoke]+roomOf(o))
+			right = max(right, x[o.Invoke]+textWidth(o))
 		}
 	}
 	return x, right
@@ -186,9 +186,9 @@ func placeMoments(v *checker.Violation) (x map[world.Time]int, right int) {
 // endless reports whether an operation may take effect at any later time.
 func endless(o *checker.Op) bool { return o.Outcome == checker.Unknown || o.Return == checker.Never }
 
-// roomOf returns the width of an operation's text.
-func roomOf(o *checker.Op) int {
-	letters := max(utf8.RuneCountInString(clipTo(o.Call(), drawnTextMax)), 2+utf8.RuneCountInString(clipTo(o.Answer(), drawnTextMax)))
+// textWidth returns the width of an operation's text.
+func textWidth(o *checker.Op) int {
+	letters := max(utf8.RuneCountInString(clipTo(o.Call(), drawnTextMax)), 2+utf8.RuneCountInString(clipTo(o.Response(), drawnTextMax)))
 	return int(max(float64(letters)*drawnChar, float64(utf8.RuneCountInString(drawnClock(o)))*drawnSmall)) + drawnPad
 }
 

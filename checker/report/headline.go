@@ -15,18 +15,18 @@ func headline(d *Data) string {
 		return "The history is linearizable and all invariants held."
 	case checker.FAIL:
 		if len(d.Violations) == 0 {
-			return broken
+			return genericFailure
 		}
 		switch v := &d.Violations[0]; {
 		case v.Headline != "":
 			return clip(v.Headline)
 		// the causal chain has the details
 		case len(v.Events) > 0 || d.Cause != nil || len(v.Ops) == 0 && v.At > 0:
-			return checker.Sentence(v.Check)
+			return checker.Capitalize(v.Check)
 		case len(v.Ops) > 0:
 			return clip(v.Title())
 		}
-		return broken
+		return genericFailure
 	case checker.INCONCLUSIVE:
 		return "No violation was found, but the run did not exercise everything that it should have."
 	default:
@@ -34,4 +34,4 @@ func headline(d *Data) string {
 	}
 }
 
-const broken = "The system violated a property."
+const genericFailure = "The system violated a property."

@@ -35,8 +35,8 @@ func TestHeadlines(t *testing.T) {
 		require.Equal(t, checker.FAIL, r.Verdict)
 		require.Equal(t, c.want, headline(&Data{Verdict: checker.FAIL, Violations: r.Violations}), "%q", r.Reasons)
 	}
-	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))
-	require.Equal(t, broken, headline(&Data{Verdict: checker.FAIL}))
+	require.Equal(t, genericFailure, headline(&Data{Verdict: checker.FAIL, Violations: []checker.Violation{{Check: "one leader a term", Message: "two"}}}))
+	require.Equal(t, genericFailure, headline(&Data{Verdict: checker.FAIL}))
 }
 
 // TestPassingHeadlines checks that the headline of a passing run claims only the checked

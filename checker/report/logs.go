@@ -43,26 +43,26 @@ type logColumns struct {
 	Text string `json:"text"`
 }
 
-// stretch is a time range.
-type stretch struct{ from, to world.Time }
+// timeRange is a time range.
+type timeRange struct{ from, to world.Time }
 
 // distance returns the distance of t from the range, or 0 if t is inside it.
-func (s stretch) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
+func (s timeRange) distance(t world.Time) time.Duration { return max(s.from.Sub(t), t.Sub(s.to), 0) }
 
-// stretchOf returns the time range of a violation. known is false if the violation has no time.
-func stretchOf(v *checker.Violation) (s stretch, known bool) {
+// timeRangeOf returns the time range of a violation. known is false if the violation has no time.
+func timeRangeOf(v *checker.Violation) (s timeRange, known bool) {
 	if len(v.Ops) > 0 {
 		s.from, s.to = span(v)
 		return s, true
 	}
-	return stretch{v.At, v.At}, v.At > 0
+	return timeRange{v.At, v.At}, v.At > 0
 }
 
 // logsAround returns the log lines nearest to a violation, sorted by time. It selects the lines of
 // the violation's regions (or of its stores, if it has no region) and lines without a region. If
 // there are none, it uses all nearby lines.
 func logsAround(d *Data, v *checker.Violation) []logRow {
-	when, known := stretchOf(v)
+	when, known := timeRangeOf(v)
 	if !known {
 		return nil
 	}
@@ -86,7 +86,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 		near = others
 	}
 	var rows []logRow
-	for _, i := range nearest(d.Logs, near, []stretch{when}, logAroundMax) {
+	for _, i := range nearest(d.Logs, near, []timeRange{when}, logAroundMax) {
 		l := &d.Logs[i]
 		row := logRow{At: fmt.Sprintf("%.6f s", l.At.Seconds()), Node: clip(l.Node), Text: logText(l)}
 		if l.Region != 0 {
@@ -99,7 +99,7 @@ func logsAround(d *Data, v *checker.Violation) []logRow {
 
 // nearest returns at most limit of the given line indexes, preferring those nearest to any of the
 // ranges, sorted by time.
-func nearest(all []nodelog.Line, of []int, stretches []stretch, limit int) []int {
+func nearest(all []nodelog.Line, of []int, stretches []timeRange, limit int) []int {
 	if len(of) > limit {
 		distance := make([]time.Duration, len(all))
 		for _, i := range of {
@@ -125,14 +125,14 @@ func logText(l *nodelog.Line) string {
 func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	c := &p.Logs
 	*c = logColumns{All: len(d.Logs), Nodes: []string{}, At: []int64{}, Node: []int{}, Region: []int{}}
-	var stretches []stretch
+	var stretches []timeRange
 	for i := range d.Violations {
-		if s, known := stretchOf(&d.Violations[i]); known && len(stretches) < violationsMax {
+		if s, known := timeRangeOf(&d.Violations[i]); known && len(stretches) < violationsMax {
 			stretches = append(stretches, s)
 		}
 	}
 	if len(stretches) == 0 {
-		stretches = []stretch{{checker.Never, checker.Never}}
+		stretches = []timeRange{{checker.Never, checker.Never}}
 	}
 	all, size := make([]int, len(d.Logs)), 0
 	for i := range d.Logs {
@@ -152,8 +152,8 @@ func (p *packed) logs(d *Data, regions *names[uint64], limit int) {
 	var text strings.Builder
 	for _, i := range kept {
 		l := &d.Logs[i]
-		c.At, c.Node = append(c.At, micros(l.At-beginning(d))), append(c.Node, who.place(clip(l.Node)))
-		c.Region = append(c.Region, regions.place(l.Region))
+		c.At, c.Node = append(c.At, micros(l.At-beginning(d))), append(c.Node, who.index(clip(l.Node)))
+		c.Region = append(c.Region, regions.index(l.Region))
 		text.WriteString(logText(l) + "\n")
 	}
 	c.Text = text.String()

@@ -81,5 +81,5 @@ func TestBrowserShowsLogs(t *testing.T) {
 	b.do(choose("region", "1003"), choose("node", "s2"))
 	b.await(`[...document.querySelectorAll('#lines li')].every((l) => l.textContent.includes('s2region 1003'))`)
 	b.requireFits("report-logs")
-	require.Empty(t, b.complaints())
+	require.Empty(t, b.consoleErrors())
 }

@@ -40,7 +40,7 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 		require.Equal(t, o.Client, p.Ops.Clients[p.Ops.Client[i]])
 		require.Equal(t, o.Key, p.Ops.Keys[p.Ops.Key[i]])
 		require.Equal(t, string(o.Outcome), p.Ops.Outcomes[p.Ops.Outcome[i]])
-		require.Equal(t, o.Call()+" → "+o.Answer(), lines[i])
+		require.Equal(t, o.Call()+" → "+o.Response(), lines[i])
 	}
 	require.Len(t, p.Marks, 1)
 	for k, at := range p.Marks[0].Ops {
@@ -48,9 +48,9 @@ func TestPackKeepsEveryOperation(t *testing.T) {
 	}
 }
 
-// TestPackThinsOutWhatWasOk checks that sampling keeps counterexamples and unsuccessful operations,
+// TestPackSamplesSuccessfulOps checks that sampling keeps counterexamples and unsuccessful operations,
 // and that the page reports the sampling.
-func TestPackThinsOutWhatWasOk(t *testing.T) {
+func TestPackSamplesSuccessfulOps(t *testing.T) {
 	t.Parallel()
 	d := sample(checker.FAIL)
 	p := unpacked(t, d, 300)
@@ -71,9 +71,9 @@ func TestPackThinsOutWhatWasOk(t *testing.T) {
 	require.Contains(t, v.Drawn, "operations are drawn: all that were not ok")
 }
 
-// TestRiver checks the leader map of a split and a merge. Region 1 splits at m; region 2 starts
+// TestLeaderMap checks the leader map of a split and a merge. Region 1 splits at m; region 2 starts
 // without a leader, changes its leader, and merges back into region 1.
-func TestRiver(t *testing.T) {
+func TestLeaderMap(t *testing.T) {
 	t.Parallel()
 	d := Data{Virtual: 10e9,
 		Ranges: []Range{{Region: 1, To: 2 * second}, {Region: 1, End: []byte("m"), From: 2 * second, To: 8 * second},
@@ -97,8 +97,8 @@ func TestRiver(t *testing.T) {
 	require.Equal(t, []bool{true, false, true, true, false, false, true}, r.First)
 }
 
-// TestRiverOfManyRegions checks that the leader map includes every region of a large cluster.
-func TestRiverOfManyRegions(t *testing.T) {
+// TestLeaderMapManyRegions checks that the leader map includes every region of a large cluster.
+func TestLeaderMapManyRegions(t *testing.T) {
 	t.Parallel()
 	d := sample(checker.OK)
 	d.Ranges, d.Regions, d.Leaders = nil, nil, nil
@@ -112,9 +112,9 @@ func TestRiverOfManyRegions(t *testing.T) {
 	require.Less(t, len(render(t, d)), 2<<20)
 }
 
-// TestAroundTellsOfOlderStates checks that the report lists the faults around a counterexample, and
+// TestViolationContext checks that the report lists the faults around a counterexample, and
 // identifies a later response from an older state.
-func TestAroundTellsOfOlderStates(t *testing.T) {
+func TestViolationContext(t *testing.T) {
 	t.Parallel()
 	put := checker.Op{Client: 1, Kind: checker.Put, Key: "x", Invoke: 1, Return: 2, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 9}
 	get := checker.Op{Client: 2, Kind: checker.Get, Key: "x", Invoke: 3, Return: 4, Outcome: checker.Ok, Region: 5, Term: 7, ApplyIndex: 8}

@@ -29,7 +29,7 @@ func timed(h *checker.History) bool {
 	first, last := h.Ops[0].Invoke, h.Ops[0].Invoke
 	for i := range h.Ops {
 		o := &h.Ops[i]
-		if _, timeless := checker.Timeless(o.Invoke); timeless {
+		if _, timeless := checker.FilePosition(o.Invoke); timeless {
 			return false
 		}
 		first, last = min(first, o.Invoke), max(last, moment(o))

@@ -122,5 +122,5 @@ func newMoveRow(kind string, all []*Operator) moveRow {
 		rest = append(rest, fmt.Sprintf("%s %s", grouped(others[how]), how))
 	}
 	return moveRow{Kind: clip(kind), Total: grouped(len(all)), Finished: grouped(finished), Other: strings.Join(rest, ", "),
-		Median: seconds(percentile(took, 0.5)), Example: clip(all[0].words())}
+		Median: seconds(percentile(took, 0.5)), Example: clip(all[0].describe())}
 }

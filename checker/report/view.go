@@ -25,10 +25,10 @@ const (
 	moveRowsMax   = 30
 	// regionChoicesMax is the maximum number of regions in the filter.
 	regionChoicesMax = 500
-	// colours is the number of colors that the style sheet defines for stores and fault kinds.
-	colours = 9
-	// wordsMax bounds any caller-supplied text, in bytes.
-	wordsMax = 600
+	// colors is the number of colors that the style sheet defines for stores and fault kinds.
+	colors = 9
+	// textMax bounds any caller-supplied text, in bytes.
+	textMax = 600
 )
 
 // view is the input of the template. All its contents are already selected, formatted and
@@ -141,11 +141,11 @@ func newView(d *Data, size sizes) (*view, error) {
 	v.Order, v.MoreOrder = opRows(&checker.Violation{Ops: d.Order}), d.OrderLost
 	v.failure(d)
 	for _, full := range d.Reasons[:min(len(d.Reasons), reasonsMax)] {
-		if r := clip(full); r != v.Lead && r != v.Headline && !toldBelow(d, full) {
+		if r := clip(full); r != v.Lead && r != v.Headline && !redundantReason(d, full) {
 			v.Reasons = append(v.Reasons, r)
 		}
 	}
-	v.looked(d)
+	v.addChecks(d)
 	v.violations(d, size)
 	v.Kinds = kindRows(d.History)
 	v.Moves = moveRows(d.Operators)
@@ -176,7 +176,7 @@ func (v *view) violations(d *Data, size sizes) {
 	mark, times := -1, map[string]int{}
 	for i := range d.Violations {
 		from := &d.Violations[i]
-		_, timed := stretchOf(from)
+		_, timed := timeRangeOf(from)
 		if timed {
 			mark++
 		}
@@ -241,7 +241,7 @@ func (v *view) timeline(d *Data, size sizes) error {
 }
 
 func newViolation(d *Data, from *checker.Violation, picture bool) violation {
-	v := violation{Check: cmp.Or(from.Anomaly, from.Check), Message: clip(from.Message), Drawing: newDrawing(from), Rows: opRows(from), Promise: from.Promise}
+	v := violation{Check: cmp.Or(from.Anomaly, from.Check), Message: clip(from.Message), Drawing: newDrawing(from), Rows: opRows(from), Promise: from.Guarantee}
 	v.More = len(from.Ops) - len(v.Rows)
 	v.Noted = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.Note != "" })
 	v.Traced = slices.ContainsFunc(v.Rows, func(r opRow) bool { return r.ServedAt != "" })
@@ -268,7 +268,7 @@ func opRows(v *checker.Violation) []opRow {
 	var rows []opRow
 	for i := range v.Ops[:min(len(v.Ops), opsMax)] {
 		o := &v.Ops[i]
-		row := opRow{Who: o.Who(), Call: clip(o.Call()), Answer: clip(o.Answer()), From: checker.Clock(o.Invoke),
+		row := opRow{Who: o.ClientName(), Call: clip(o.Call()), Answer: clip(o.Response()), From: checker.Clock(o.Invoke),
 			To: checker.Clock(o.Return), Class: string(o.Outcome)}
 		if o.Return == checker.Never {
 			row.To = "open"
@@ -298,7 +298,7 @@ func (v *view) faults(d *Data) {
 			kinds = append(kinds, kind)
 		}
 		v.Faults = append(v.Faults, faultRow{Name: clip(f.Fault), From: checker.Clock(f.From()), To: checker.Clock(f.To()),
-			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%colours)})
+			Evidence: clip(f.Evidence), TookEffect: f.TookEffect, Class: fmt.Sprintf("c%d", slices.Index(kinds, kind)%colors)})
 	}
 	v.MoreFaults = len(d.Faults) - len(v.Faults)
 }
@@ -351,8 +351,8 @@ func (v *view) run(d *Data) {
 		v.Run = append(v.Run, pair{"wall time", fmt.Sprintf("%.3f s (%.0f times faster than real time)",
 			d.Wall.Seconds(), d.Virtual.Seconds()/d.Wall.Seconds())})
 	}
-	if len(d.Asleep) > 0 {
-		v.Run = append(v.Run, pair{"hibernating", clip(strings.Join(d.Asleep, ", "))})
+	if len(d.Hibernating) > 0 {
+		v.Run = append(v.Run, pair{"hibernating", clip(strings.Join(d.Hibernating, ", "))})
 	}
 }
 
@@ -361,13 +361,13 @@ func bound(key []byte, none string) string {
 	if len(key) == 0 {
 		return none
 	}
-	return clip(strconv.Quote(string(key[:min(len(key), wordsMax)])))
+	return clip(strconv.Quote(string(key[:min(len(key), textMax)])))
 }
 
 func storeName(n world.NodeID) string { return "s" + strconv.FormatUint(uint64(n), 10) }
 
-// clip truncates s to wordsMax bytes at a rune boundary.
-func clip(s string) string { return clipTo(s, wordsMax) }
+// clip truncates s to textMax bytes at a rune boundary.
+func clip(s string) string { return clipTo(s, textMax) }
 
 func clipTo(s string, limit int) string {
 	if len(s) <= limit {

@@ -214,9 +214,9 @@ func (k *key) greedy() bool {
 
 // search searches for a linearization. If there is none, wrong is the index of the operation that
 // could not take effect.
-func (k *key) search(limits frontier.Limits) (answer frontier.Answer, wrong int) {
+func (k *key) search(limits frontier.Limits) (answer frontier.Result, wrong int) {
 	if k.greedy() {
-		return frontier.Explained, 0
+		return frontier.Linearizable, 0
 	}
 	spans, call := make([]frontier.Span, len(k.ops)), checker.Beginning
 	for i, o := range k.ops {
@@ -227,7 +227,7 @@ func (k *key) search(limits frontier.Limits) (answer frontier.Answer, wrong int)
 		case o.known:
 			call = o.Invoke
 		case o.Outcome == checker.Unknown && o.Kind == checker.Delete && o.If == nil && o.Lease == 0:
-			spans[i].Mode, o.floor = frontier.Alike, -1
+			spans[i].Mode, o.floor = frontier.Interchangeable, -1
 		case o.Outcome == checker.Unknown:
 			spans[i].Mode = frontier.Optional
 		}

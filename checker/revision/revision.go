@@ -150,9 +150,9 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 			keys = append(keys, split...)
 		}
 	}
-	answers, wrong := make([]frontier.Answer, len(keys)), make([]int, len(keys))
-	skipped := opts.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Answer {
-		return func(i int, limits frontier.Limits) frontier.Answer {
+	answers, wrong := make([]frontier.Result, len(keys)), make([]int, len(keys))
+	skipped := opts.SearchKeys(len(keys), func() func(int, frontier.Limits) frontier.Result {
+		return func(i int, limits frontier.Limits) frontier.Result {
 			answers[i], wrong[i] = keys[i].search(limits)
 			return answers[i]
 		}
@@ -160,7 +160,7 @@ func Check(ops []Op, scope Scope, opts checker.Options) checker.Result {
 	for i, k := range keys {
 		if answers[i] == frontier.TooWide || slices.Contains(skipped, i) {
 			r.Lower(checker.UNKNOWN, "key %s: too many possible orders of the operations without a %s", checker.KeyName(k.name), scope)
-		} else if answers[i] == frontier.Unexplained {
+		} else if answers[i] == frontier.NotLinearizable {
 			r.Violations = append(r.Violations, *k.explain(wrong[i]))
 		}
 	}
@@ -226,7 +226,7 @@ func (c *clock) position(o *Op) string {
 }
 
 func (c *clock) describe(o *Op) string {
-	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.Who(), o.Call(), c.position(o)))
+	return strings.TrimSpace(fmt.Sprintf("%s's %s %s", o.ClientName(), o.Call(), c.position(o)))
 }
 
 // separateIncarnations makes the versions of one key comparable across deletes, by placing the

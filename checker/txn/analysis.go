@@ -69,14 +69,14 @@ type analysis struct {
 	// only for registers.
 	newer []inferred
 	sight *proof
-	// asked is the required level, and limit bounds the steps of the search for it.
-	asked Level
-	limit int
+	// required is the required level, and limit bounds the steps of the search for it.
+	required Level
+	limit    int
 	// writesOnly is the argument of analyze.
 	writesOnly bool
 }
 
-func newJudge(h *History) *analysis { return analyze(pack(h), false) }
+func newAnalysis(h *History) *analysis { return analyze(pack(h), false) }
 
 // analyze finds the versions of each key and their uses. With writesOnly, reads of lists only
 // establish the order of the elements.

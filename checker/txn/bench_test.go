@@ -13,10 +13,10 @@ import (
 	"ordeal/world"
 )
 
-// played generates a strictly serializable history by executing transactions serially. Each client
+// serialGenerator generates a strictly serializable history by executing transactions serially. Each client
 // has one open transaction of 1 to 4 operations on 10 active keys. A key is retired after a number
 // of writes. About one transaction in 20 has an unknown outcome.
-type played struct {
+type serialGenerator struct {
 	r       *rand.Rand
 	h       *History
 	clients int
@@ -29,13 +29,13 @@ type played struct {
 }
 
 func play(txns, clients, most int, lists bool, seed uint64) *History {
-	p := newPlayed(clients, most, lists, seed)
+	p := newSerialGenerator(clients, most, lists, seed)
 	p.run(txns)
 	return p.h
 }
 
-func newPlayed(clients, most int, lists bool, seed uint64) *played {
-	p := &played{r: rand.New(rand.NewPCG(seed, 2)), h: &History{Lists: lists}, clients: clients, most: most, next: 10,
+func newSerialGenerator(clients, most int, lists bool, seed uint64) *serialGenerator {
+	p := &serialGenerator{r: rand.New(rand.NewPCG(seed, 2)), h: &History{Lists: lists}, clients: clients, most: most, next: 10,
 		writes: map[int]int{}, store: map[int][]string{}}
 	for k := range p.next {
 		p.keys = append(p.keys, k)
@@ -43,7 +43,7 @@ func newPlayed(clients, most int, lists bool, seed uint64) *played {
 	return p
 }
 
-func (p *played) run(txns int) {
+func (p *serialGenerator) run(txns int) {
 	open := make([]int, p.clients) // 1-based transaction indexes
 	done := make([]bool, p.clients)
 	for at, left := 0, 0; len(p.h.Txns) < txns || left > 0; {
@@ -67,7 +67,7 @@ func (p *played) run(txns int) {
 	}
 }
 
-func (p *played) begin(c, at int) {
+func (p *serialGenerator) begin(c, at int) {
 	t := Txn{Client: strconv.Itoa(c), Invoke: world.Time(at), Index: -1}
 	for range 1 + p.r.IntN(4) {
 		i := p.r.IntN(len(p.keys))
@@ -88,7 +88,7 @@ func (p *played) begin(c, at int) {
 	p.h.Txns = append(p.h.Txns, t)
 }
 
-func (p *played) act(t int) {
+func (p *serialGenerator) act(t int) {
 	for i := range p.h.Txns[t].Ops {
 		o := &p.h.Txns[t].Ops[i]
 		k, _ := strconv.Atoi(o.Key)
@@ -103,7 +103,7 @@ func (p *played) act(t int) {
 	}
 }
 
-func (p *played) end(t int, done bool, at int) {
+func (p *serialGenerator) end(t int, done bool, at int) {
 	txn := &p.h.Txns[t]
 	if txn.Return, txn.Outcome = world.Time(at), checker.Ok; done {
 		return

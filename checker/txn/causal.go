@@ -20,7 +20,7 @@ func (j *analysis) visible(l Level) (answer, *proof) {
 	if len(order) < int(g.nodes) {
 		return no, &proof{graph: g, order: order}
 	}
-	s := &sight{analysis: j, graph: g, order: order}
+	s := &visibility{analysis: j, graph: g, order: order}
 	missed, known := arc{from: none}, true
 	switch {
 	case l == Causal:
@@ -68,16 +68,16 @@ func (j *analysis) visible(l Level) (answer, *proof) {
 	return yes, nil
 }
 
-// sight holds the visibility relation between transactions.
-type sight struct {
+// visibility holds the visibility relation between transactions.
+type visibility struct {
 	*analysis
 	*graph
 	order []int32
 	// Consecutive transactions of one client form a chain, so that observing one implies observing
 	// all its predecessors. chain is the chain of each transaction, and place is its 1-based
 	// position in it.
-	chain, place []int32
-	chains       int
+	chain, position []int32
+	chains          int
 	// seen holds a vector clock for each node: the last visible position in each chain.
 	seen  [][]int32
 	newer []inferred
@@ -90,16 +90,16 @@ type inferred struct {
 	by int32
 }
 
-// sightMax bounds the total size of the vector clocks, in 4-byte entries.
-const sightMax = 1 << 28
+// clockEntriesMax bounds the total size of the vector clocks, in 4-byte entries.
+const clockEntriesMax = 1 << 28
 
 // missed returns a read that lacks a write that had to be visible to it. known is false if the
-// vector clocks would exceed sightMax.
-func (s *sight) missed() (missed arc, known bool) {
-	if s.chainUp(); int(s.nodes)*s.chains > sightMax {
+// vector clocks would exceed clockEntriesMax.
+func (s *visibility) missed() (missed arc, known bool) {
+	if s.buildChains(); int(s.nodes)*s.chains > clockEntriesMax {
 		return missed, false
 	}
-	s.look()
+	s.computeClocks()
 	writers := make([][]int32, len(s.keys)) // sorted by chain and position
 	for t, counts := range s.counts {
 		for _, key := range s.written(int32(t)) {
@@ -110,7 +110,7 @@ func (s *sight) missed() (missed arc, known bool) {
 	}
 	for _, all := range writers {
 		slices.SortFunc(all, func(a, b int32) int {
-			return cmp.Or(cmp.Compare(s.chain[a], s.chain[b]), cmp.Compare(s.place[a], s.place[b]))
+			return cmp.Or(cmp.Compare(s.chain[a], s.chain[b]), cmp.Compare(s.position[a], s.position[b]))
 		})
 	}
 	for i := range s.uses {
@@ -123,9 +123,9 @@ func (s *sight) missed() (missed arc, known bool) {
 			}
 			upTo := s.seen[u.txn][chain]
 			if chain == s.chain[u.txn] {
-				upTo = s.place[u.txn] - 1
+				upTo = s.position[u.txn] - 1
 			}
-			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, place int32) int { return cmp.Compare(s.place[t], place) })
+			last, _ := slices.BinarySearchFunc(all[:n], upTo+1, func(t, place int32) int { return cmp.Compare(s.position[t], place) })
 			if last > 0 && s.isNewer(all[last-1], u) {
 				return arc{from: u.txn, to: all[last-1], key: u.key, rw: true}, true
 			}
@@ -135,34 +135,34 @@ func (s *sight) missed() (missed arc, known bool) {
 	return arc{from: none}, true
 }
 
-// chainUp partitions the transactions into chains.
-func (s *sight) chainUp() {
-	s.chain, s.place = make([]int32, s.txns), make([]int32, s.txns)
+// buildChains partitions the transactions into chains.
+func (s *visibility) buildChains() {
+	s.chain, s.position = make([]int32, s.txns), make([]int32, s.txns)
 	last := map[string][]int32{} // for each client, the last transaction of each of its chains
 	begins, _ := s.byTime()
 	for _, t := range begins {
 		of := last[s.h.Txns[t].Client]
 		if i := slices.IndexFunc(of, func(b int32) bool { return s.ended(b, t) }); i >= 0 {
-			s.chain[t], s.place[t] = s.chain[of[i]], s.place[of[i]]
+			s.chain[t], s.position[t] = s.chain[of[i]], s.position[of[i]]
 			of[i] = t
 		} else {
 			s.chain[t] = int32(s.chains)
 			s.chains++
 			last[s.h.Txns[t].Client] = append(of, t)
 		}
-		s.place[t]++
+		s.position[t]++
 	}
 }
 
-// look computes the vector clocks.
-func (s *sight) look() {
+// computeClocks computes the vector clocks.
+func (s *visibility) computeClocks() {
 	s.seen = make([][]int32, s.nodes)
 	for _, v := range s.order {
 		if s.seen[v] == nil {
 			s.seen[v] = make([]int32, s.chains)
 		}
-		if t := s.txnOf(v); t != none && s.place[t] > 0 {
-			s.seen[v][s.chain[t]] = s.place[t]
+		if t := s.txnOf(v); t != none && s.position[t] > 0 {
+			s.seen[v][s.chain[t]] = s.position[t]
 		}
 		for _, w := range s.next(v) {
 			if s.seen[w] == nil {
@@ -178,7 +178,7 @@ func (s *sight) look() {
 
 // isNewer reports whether t's write is certainly newer than the version that u read. For registers,
 // it also records the inferred order of the two writes.
-func (s *sight) isNewer(t int32, u *use) bool {
+func (s *visibility) isNewer(t int32, u *use) bool {
 	if s.h.Lists {
 		v := s.versionOf(u.key, t)
 		return v == none || v >= u.saw
@@ -186,7 +186,7 @@ func (s *sight) isNewer(t int32, u *use) bool {
 	read := u.saw - 1
 	if read != none && read != t {
 		s.newer = append(s.newer, inferred{arc{from: t, to: read, key: u.key}, u.txn})
-		return s.seen != nil && s.seen[t][s.chain[read]] >= s.place[read]
+		return s.seen != nil && s.seen[t][s.chain[read]] >= s.position[read]
 	}
 	return read == none
 }
@@ -223,7 +223,7 @@ func (j *analysis) versionOf(key, t int32) int32 {
 
 // fracturedRegisters finds a fractured read: a transaction that observed one write of another
 // transaction but missed a second.
-func (s *sight) fracturedRegisters() arc {
+func (s *visibility) fracturedRegisters() arc {
 	reads := make([]*use, len(s.keys))
 	for t := range s.counts {
 		mine := s.uses[s.usesOf[t]:s.usesOf[t+1]]
@@ -249,7 +249,7 @@ func (s *sight) fracturedRegisters() arc {
 
 // fracturedLists is like fracturedRegisters for lists, where a read observes all transactions that
 // have appended so far.
-func (s *sight) fracturedLists() arc {
+func (s *visibility) fracturedLists() arc {
 	type pair struct{ seen, other int32 }
 	// both describes a transaction that appended to two lists. Entries are sorted by the version of
 	// the first list; latest and txn then hold the running maximum of the versions of the second.

@@ -19,7 +19,7 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 		left[v] = false
 	}
 	if l.inTime() {
-		if c := j.againstTime(g, left); c != nil {
+		if c := j.realTimeCycle(g, left); c != nil {
 			return c
 		}
 	}
@@ -55,9 +55,9 @@ func (j *analysis) cycle(g *graph, order []int32, l Level) []int32 {
 	return best
 }
 
-// againstTime returns a cycle for the first transaction that must precede one that ended before it
+// realTimeCycle returns a cycle for the first transaction that must precede one that ended before it
 // began, or nil. One time node represents the whole path between the two.
-func (j *analysis) againstTime(g *graph, left []bool) []int32 {
+func (j *analysis) realTimeCycle(g *graph, left []bool) []int32 {
 	steps := 0
 	for _, t := range j.begins {
 		for _, v := range []int32{g.begin(t), g.commit(t)} {

@@ -82,9 +82,9 @@ func (d *dynamic) visit(v, w, by, end int32) {
 	}
 }
 
-// way returns the path that reaches has just found, with the added edges and the transactions on
+// path returns the path that reaches has just found, with the added edges and the transactions on
 // it.
-func (d *dynamic) way(to int32) (arcs []arc, added, txns []int32) {
+func (d *dynamic) path(to int32) (arcs []arc, added, txns []int32) {
 	for v := to; ; v = d.via[v] {
 		if t := d.txnOf(v); t != none {
 			txns = append(txns, t)
@@ -129,8 +129,8 @@ func (d *dynamic) put(e addedEdge, rewind func(place int32)) {
 	d.last[e.from] = int32(len(d.added))
 }
 
-// takeBack removes the added edges at index first and later.
-func (d *dynamic) takeBack(first int32) {
+// removeFrom removes the added edges at index first and later.
+func (d *dynamic) removeFrom(first int32) {
 	for i := int32(len(d.added)) - 1; i >= first; i-- {
 		d.last[d.added[i].from] = d.added[i].before
 	}
@@ -138,9 +138,9 @@ func (d *dynamic) takeBack(first int32) {
 	d.added = d.added[:first]
 }
 
-// behind returns the transitive causes of the given added edges: the guesses among them, in order,
+// causes returns the transitive causes of the given added edges: the guesses among them, in order,
 // and all transactions involved.
-func (d *dynamic) behind(edges, near []int32) (guesses, txns []int32) {
+func (d *dynamic) causes(edges, near []int32) (guesses, txns []int32) {
 	known := map[int32]bool{}
 	txns = near
 	for len(edges) > 0 {

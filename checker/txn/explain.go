@@ -15,7 +15,7 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 	var way []arc
 	var seen []edge
 	if p.missed != nil {
-		way = append(p.way(p.missed.to, p.missed.from), *p.missed)
+		way = append(p.path(p.missed.to, p.missed.from), *p.missed)
 	} else {
 		nodes := j.cycle(p.graph, p.order, l)
 		for i, v := range nodes {
@@ -23,7 +23,7 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 			for _, n := range p.newer {
 				if n.from == p.txnOf(a.from) && n.to == p.txnOf(a.to) && a.from == p.commit(n.from) {
 					if a = n.arc; n.by != none {
-						seen = append(seen, j.edges(p.sight.graph, p.sight.way(n.from, n.by))...)
+						seen = append(seen, j.edges(p.sight.graph, p.sight.path(n.from, n.by))...)
 					}
 					break
 				}
@@ -36,8 +36,8 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 		a.Txns, a.Keys = append(a.Txns, e.From, e.To), append(a.Keys, e.Key)
 	}
 	j.nameCycle(&a)
-	t := teller{analysis: j}
-	a.Message = t.tellNamed(&a)
+	t := describer{analysis: j}
+	a.Message = t.describeAnomaly(&a)
 	if p.missed != nil && !j.h.Lists {
 		t.addOlder(&a, p)
 	}
@@ -45,11 +45,11 @@ func (j *analysis) explain(l Level, p *proof) anomaly {
 	return a
 }
 
-// way returns a path between two nodes. One must exist.
-func (p *proof) way(from, to int32) []arc {
+// path returns a path between two nodes. One must exist.
+func (p *proof) path(from, to int32) []arc {
 	d := newDynamic(p.graph, p.order)
 	d.reaches(from, to)
-	way, _, _ := d.way(to)
+	way, _, _ := d.path(to)
 	return way
 }
 
@@ -65,17 +65,17 @@ func (j *analysis) explainClash(l Level, p *proof) anomaly {
 		a.Txns = append(a.Txns, int(txn))
 	}
 	j.addWitnesses(&a)
-	t := teller{analysis: j}
+	t := describer{analysis: j}
 	if !c.or.rw {
 		for _, e := range j.edges(p.graph, c.eitherWay) {
 			a.Keys = append(a.Keys, e.Key)
 		}
 		a.Name, a.Elle = "write conflict", ""
-		a.Message = t.tellConflict(p)
+		a.Message = t.describeConflict(p)
 		return a
 	}
-	if a.Message = t.tellNamed(&a); c.either.from != none && a.Name != lostUpdate {
-		a.Message += "; " + t.tellVersions(p)
+	if a.Message = t.describeAnomaly(&a); c.either.from != none && a.Name != lostUpdate {
+		a.Message += "; " + t.describeVersions(p)
 	}
 	return a
 }

@@ -39,7 +39,7 @@ var classes = []struct {
 // strongest returns the strongest levels that the oracle accepts.
 func strongest(h *History) (holds []Level) {
 	for l := range levels {
-		if !slices.ContainsFunc(holds, func(s Level) bool { return s.Implies(l) }) && referee(h, l) {
+		if !slices.ContainsFunc(holds, func(s Level) bool { return s.Implies(l) }) && oracle(h, l) {
 			holds = append(holds, l)
 		}
 	}
@@ -58,8 +58,8 @@ func TestGenerated(t *testing.T) {
 		for _, lists := range []bool{true, false} {
 			known := map[string]bool{}
 			for seed := uint64(0); len(known) < c.many/2; seed++ {
-				h := invent(rand.New(rand.NewPCG(27, seed)), lists)
-				if repeated(h) || !endedWell(h) || !slices.Equal(strongest(h), c.holds) {
+				h := randomHistory(rand.New(rand.NewPCG(27, seed)), lists)
+				if repeated(h) || !anyCommitted(h) || !slices.Equal(strongest(h), c.holds) {
 					continue
 				}
 				least := 2 + int(seed%3)
@@ -105,7 +105,7 @@ func smaller(h *History, holds []Level, least int) *History {
 			for k := range fewer.Txns {
 				ops += len(fewer.Txns[k].Ops)
 			}
-			if ops >= least && endedWell(fewer) && slices.Equal(strongest(fewer), holds) {
+			if ops >= least && anyCommitted(fewer) && slices.Equal(strongest(fewer), holds) {
 				return smaller(fewer, holds, least)
 			}
 		}
@@ -113,6 +113,6 @@ func smaller(h *History, holds []Level, least int) *History {
 	return h
 }
 
-func endedWell(h *History) bool {
+func anyCommitted(h *History) bool {
 	return slices.ContainsFunc(h.Txns, func(t Txn) bool { return t.Outcome == checker.Ok })
 }

@@ -73,9 +73,9 @@ func (l Level) Implies(o Level) bool {
 // began.
 func (l Level) inTime() bool { return l == StrictSerializable || l == StrongSnapshotIsolation }
 
-// InTime reports whether the level depends on real time, so that checking it requires the start and
+// RealTime reports whether the level depends on real time, so that checking it requires the start and
 // end times of transactions.
-func (l Level) InTime() bool { return l.inTime() }
+func (l Level) RealTime() bool { return l.inTime() }
 
 // inSessions reports whether the level requires a transaction to observe its client's earlier
 // transactions.

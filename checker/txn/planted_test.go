@@ -10,8 +10,8 @@ import (
 	"ordeal/internal/testutil"
 )
 
-// plantedMistakes lists bugs that each disable one rule of the checker.
-var plantedMistakes = []testutil.PlantedMistake{
+// plantedBugs lists bugs that each disable one rule of the checker.
+var plantedBugs = []testutil.PlantedBug{
 	{"pack.go", "if p.failed(p.writes[id].txn) {", "if planted(N, p.failed(p.writes[id].txn), false) {"},
 	{"analysis.go", "if !j.counts[w] {", "if planted(N, !j.counts[w], !j.counts[w] && j.h.Txns[w].Outcome == checker.Ok) {"},
 	{"analysis.go", "case !missing && u.saw == version:", "case !missing && planted(N, u.saw == version, true):"},
@@ -53,21 +53,21 @@ var plantedMistakes = []testutil.PlantedMistake{
 	{"causal.go", "if n > 0 && of[n-1].latest >= b.saw {", "if n > 0 && planted(N, of[n-1].latest >= b.saw, false) {"},
 }
 
-// TestPlantedMistakes checks that the comparison with the oracle finds every planted bug. The short
+// TestPlantedBugs checks that the comparison with the oracle finds every planted bug. The short
 // form tries a sample.
-func TestPlantedMistakes(t *testing.T) {
+func TestPlantedBugs(t *testing.T) {
 	t.Parallel()
 	if testutil.InsidePlanted() {
 		t.Skip("running inside a binary with planted bugs")
 	}
-	program := testutil.BuildPlanted(t, plantedMistakes, map[string]string{"": "txn"})
+	program := testutil.BuildPlanted(t, plantedBugs, map[string]string{"": "txn"})
 	run := func(n int, args ...string) (string, error) {
 		return program.Run(n, append(args, "-test.run=^TestAgreesWithOracle$", "-test.failfast", "-test.parallel=1")...)
 	}
 	sound, err := run(-1, fmt.Sprint("-histories=", testutil.Size(5000, 60_000)))
 	require.NoError(t, err, "with no bug enabled: %s", sound)
-	for n := 0; n < len(plantedMistakes); n += testutil.Size(5, 1) {
-		m := plantedMistakes[n]
+	for n := 0; n < len(plantedBugs); n += testutil.Size(5, 1) {
+		m := plantedBugs[n]
 		t.Run(fmt.Sprint(n), func(t *testing.T) {
 			// a bug may cause an endless loop
 			out, err := run(n, "-histories=60000", "-test.timeout=1m")

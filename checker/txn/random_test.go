@@ -22,8 +22,8 @@ var (
 	firstSeed = flag.Uint64("seed", 1, "seed of the random histories")
 )
 
-// invented generates small histories of a store that may have any of several bugs.
-type invented struct {
+// faultyStore generates small histories of a store that may have any of several bugs.
+type faultyStore struct {
 	r *rand.Rand
 	// past holds the state after each commit. A new transaction takes one of the last lag states as
 	// its snapshot.
@@ -31,13 +31,13 @@ type invented struct {
 	lag  int
 	// On average, one in odd reads is corrupted; 0 means none.
 	odd     int
-	written [refereeKeys]int
+	written [oracleKeys]int
 	// repeats allows values to be written twice.
 	repeats bool
 }
 
 // value returns the next value to write to a key.
-func (g *invented) value(k int) string {
+func (g *faultyStore) value(k int) string {
 	if g.repeats && g.r.IntN(4) == 0 {
 		return strconv.Itoa(1 + g.r.IntN(g.written[k]+1))
 	}
@@ -45,11 +45,13 @@ func (g *invented) value(k int) string {
 	return strconv.Itoa(g.written[k])
 }
 
-func invent(r *rand.Rand, lists bool) *History { return inventSome(r, lists, 2+r.IntN(4)) }
+func randomHistory(r *rand.Rand, lists bool) *History {
+	return randomHistoryOfSize(r, lists, 2+r.IntN(4))
+}
 
-// inventSome returns a random history of n transactions.
-func inventSome(r *rand.Rand, lists bool, n int) *History {
-	g := &invented{r: r, past: []state{{}}, lag: 1 + r.IntN(4), repeats: r.IntN(8) == 0}
+// randomHistoryOfSize returns a random history of n transactions.
+func randomHistoryOfSize(r *rand.Rand, lists bool, n int) *History {
+	g := &faultyStore{r: r, past: []state{{}}, lag: 1 + r.IntN(4), repeats: r.IntN(8) == 0}
 	if r.IntN(2) == 0 {
 		g.odd = 3
 	}
@@ -97,7 +99,7 @@ func moments(r *rand.Rand, n int) []int {
 }
 
 // run generates and executes the operations of a transaction at its end.
-func (g *invented) run(h *History, t *Txn, snapshot, keys int) {
+func (g *faultyStore) run(h *History, t *Txn, snapshot, keys int) {
 	r, now := g.r, g.past[len(g.past)-1]
 	view := g.past[snapshot]
 	if r.IntN(6) == 0 {
@@ -130,7 +132,7 @@ func (g *invented) run(h *History, t *Txn, snapshot, keys int) {
 	}
 }
 
-func (g *invented) garble(saw, now []string, k int) []string {
+func (g *faultyStore) garble(saw, now []string, k int) []string {
 	if g.odd == 0 || g.r.IntN(g.odd) > 0 {
 		return saw
 	}
@@ -156,7 +158,7 @@ func (g *invented) garble(saw, now []string, k int) []string {
 func disagreement(h *History) (text string, has [levels]bool) {
 	r := Check(h, Options{})
 	for l := range levels {
-		if has[l] = referee(h, l); (l == Causal || l == ReadAtomic) && repeated(h) {
+		if has[l] = oracle(h, l); (l == Causal || l == ReadAtomic) && repeated(h) {
 			continue // the oracle assumes that a read observed the first writer of a value
 		}
 		found := slices.ContainsFunc(r.Holds, func(s Level) bool { return s.Implies(l) })
@@ -172,7 +174,7 @@ func disagreement(h *History) (text string, has [levels]bool) {
 		}
 	}
 	for i := range r.anomalies {
-		if wrong := mistold(h, &r, &r.anomalies[i]); wrong != "" {
+		if wrong := invalidAnomaly(h, &r, &r.anomalies[i]); wrong != "" {
 			text = fmt.Sprintf("%s: %+v", wrong, r.anomalies[i])
 		}
 	}
@@ -199,8 +201,8 @@ func repeatedAmong(h *History, failed bool) bool {
 	return false
 }
 
-// mistold returns a description of an inconsistency in an anomaly, or "".
-func mistold(h *History, r *Result, a *anomaly) string {
+// invalidAnomaly returns a description of an inconsistency in an anomaly, or "".
+func invalidAnomaly(h *History, r *Result, a *anomaly) string {
 	for _, l := range r.Holds {
 		if l.Implies(a.Breaks) {
 			return fmt.Sprintf("violates %s, which holds", a.Breaks)
@@ -241,7 +243,7 @@ func TestAgreesWithOracle(t *testing.T) {
 				if failed.Load() {
 					t.Skip("the other subtest has already failed")
 				}
-				h := invent(rand.New(rand.NewPCG(*firstSeed, uint64(i))), lists)
+				h := randomHistory(rand.New(rand.NewPCG(*firstSeed, uint64(i))), lists)
 				text, has := disagreement(h)
 				failed.CompareAndSwap(false, text != "")
 				require.Empty(t, text, "history %d\n%s", i, asScript(h))
@@ -267,7 +269,7 @@ func TestRegistersOfLists(t *testing.T) {
 	held, told := 0, 0
 	for i := range *histories / 10 {
 		r := rand.New(rand.NewPCG(*firstSeed+2, uint64(i)))
-		lists := inventSome(r, true, 6+r.IntN(20))
+		lists := randomHistoryOfSize(r, true, 6+r.IntN(20))
 		if repeated(lists) {
 			continue
 		}
@@ -293,7 +295,7 @@ func TestRegistersOfLists(t *testing.T) {
 			if len(a.Cycle) > 0 && len(a.Txns) <= 6 {
 				told++
 				part := only(registers, a.Txns)
-				require.False(t, referee(part, a.Breaks), "history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message, asScript(part))
+				require.False(t, oracle(part, a.Breaks), "history %d: the oracle accepts the counterexample for %s: %s\n%s", i, a.Breaks, a.Message, asScript(part))
 			}
 		}
 	}

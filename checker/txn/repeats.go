@@ -22,13 +22,13 @@ func (j *analysis) repeated(answers *[levels]answer) {
 	}
 	strongest := [...]Level{StrictSerializable, Serializable}
 	for _, l := range strongest {
-		if answers[l] != unknown || l == Serializable && j.asked == StrictSerializable || j.h.Untimed && l.inTime() {
+		if answers[l] != unknown || l == Serializable && j.required == StrictSerializable || j.h.Untimed && l.inTime() {
 			continue
 		}
 		a, at := j.play(l.inTime())
 		if answers[l] = a; a == no {
 			j.report(none, anomaly{Name: "no order", Breaks: l, Txns: []int{at}, Keys: j.keysOf(at),
-				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", j.when(at))})
+				Message: fmt.Sprintf("no serial order of the transactions is consistent with the reads of %s", j.txnLabel(at))})
 		}
 		if a != yes {
 			continue
@@ -38,7 +38,7 @@ func (j *analysis) repeated(answers *[levels]answer) {
 				answers[o] = yes
 			}
 		}
-		if answers[j.asked] == yes {
+		if answers[j.required] == yes {
 			j.doubts = 0
 		}
 		return
@@ -72,8 +72,8 @@ func (j *analysis) play(inTime bool) (a answer, at int) {
 		}
 	}
 	search.Step = func(state uint64, i int32) (uint64, bool) { return p.step(state, txns[i]) }
-	switch result, i := search.Run(frontier.Usual); result {
-	case frontier.Unexplained:
+	switch result, i := search.Run(frontier.DefaultLimits); result {
+	case frontier.NotLinearizable:
 		return no, int(txns[i])
 	case frontier.TooWide:
 		return unknown, 0

@@ -78,7 +78,7 @@ func (n *node) heatMap(ctx context.Context, others bool) (*heatMap, error) {
 	if !others {
 		return nil, errNotLeader
 	}
-	if h, err := fromFirst[heatMap](ctx, n.asker, n.places.Load().PD, heatPath+hereQuery); err == nil {
+	if h, err := fromFirst[heatMap](ctx, n.status, n.topology.Load().PD, heatPath+hereQuery); err == nil {
 		return h, nil
 	}
 	return &heatMap{Samples: []heatSample{}}, nil // the view reports a missing PD leader

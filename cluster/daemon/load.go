@@ -69,7 +69,7 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 			})
 			errs = append(errs, fmt.Errorf("%s: unknown setting %q (valid: %s)", path, name, strings.Join(known, ", ")))
 		case !set[name]:
-			if err := fs.Set(name, words(values[name])); err != nil {
+			if err := fs.Set(name, flagValue(values[name])); err != nil {
 				errs = append(errs, fmt.Errorf("%s: %s: %w", path, name, err))
 			}
 		}
@@ -77,8 +77,8 @@ func loadFile(fs *flag.FlagSet, path string, set map[string]bool) error {
 	return errors.Join(errs...)
 }
 
-// words formats a TOML value as a flag value.
-func words(value any) string {
+// flagValue formats a TOML value as a flag value.
+func flagValue(value any) string {
 	list, ok := value.([]any)
 	if !ok {
 		return fmt.Sprint(value)

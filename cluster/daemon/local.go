@@ -23,8 +23,8 @@ import (
 )
 
 const (
-	// PlacesFile is the file in a cluster's directory that lists the addresses of its nodes.
-	PlacesFile = "cluster.json"
+	// TopologyFile is the file in a cluster's directory that lists the addresses of its nodes.
+	TopologyFile = "cluster.json"
 	// nodes is the number of PD members, and also of stores.
 	nodes = 3
 	// tick gives an election timeout of 0.5 s to 1 s.
@@ -57,25 +57,25 @@ type LocalOptions struct {
 // process. Processes that exit are not restarted, so users can kill one and watch the cluster
 // continue.
 type LocalCluster struct {
-	Places Topology
-	lock   *os.File
-	all    []*process
+	Topology Topology
+	lock     *os.File
+	all      []*process
 	// changed receives each process that exits unexpectedly.
 	changed chan *process
 }
 
 // process is the operating system process of one node.
 type process struct {
-	name  string
-	args  []string
-	at    NodeAddrs
-	log   string
-	cmd   *exec.Cmd
-	stdin io.Closer
-	ended chan struct{}
-	err   error
-	// told is true if the process was asked to stop, so its exit is not reported.
-	told atomic.Bool
+	name   string
+	args   []string
+	at     NodeAddrs
+	log    string
+	cmd    *exec.Cmd
+	stdin  io.Closer
+	exited chan struct{}
+	err    error
+	// stopping is true if the process was asked to stop, so its exit is not reported.
+	stopping atomic.Bool
 }
 
 // StartLocal starts the processes of a local cluster. If o.Dir holds the data of an earlier
@@ -86,26 +86,26 @@ func StartLocal(o LocalOptions) (*LocalCluster, error) {
 		return nil, err
 	}
 	c := &LocalCluster{lock: lock, changed: make(chan *process, 2*nodes)}
-	if c.Places, err = choosePorts(o.Port); err != nil {
+	if c.Topology, err = choosePorts(o.Port); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	c.Places.PD = slices.DeleteFunc(c.Places.PD, func(p NodeAddrs) bool {
+	c.Topology.PD = slices.DeleteFunc(c.Topology.PD, func(p NodeAddrs) bool {
 		return Removed(filepath.Join(o.Dir, fmt.Sprintf("%s%d", RolePD, p.ID)))
 	})
-	if len(c.Places.PD) == 0 {
+	if len(c.Topology.PD) == 0 {
 		return nil, errors.Join(fmt.Errorf("all PD members in %s were removed: start their "+
 			"replacements with `ordeal pd`, and the stores with `ordeal store`", o.Dir), lock.Close())
 	}
-	if earlier, err := ReadPlaces(filepath.Join(o.Dir, PlacesFile)); err == nil {
-		c.Places.Cluster = earlier.Cluster
+	if earlier, err := ReadTopology(filepath.Join(o.Dir, TopologyFile)); err == nil {
+		c.Topology.Cluster = earlier.Cluster
 	}
-	if err := c.Places.Write(filepath.Join(o.Dir, PlacesFile)); err != nil {
+	if err := c.Topology.Write(filepath.Join(o.Dir, TopologyFile)); err != nil {
 		return nil, errors.Join(err, lock.Close())
 	}
-	for _, p := range c.Places.PD {
+	for _, p := range c.Topology.PD {
 		err = errors.Join(err, c.start(o, RolePD, p))
 	}
-	for _, p := range c.Places.Stores {
+	for _, p := range c.Topology.Stores {
 		err = errors.Join(err, c.start(o, Store, p))
 	}
 	if err != nil {
@@ -161,10 +161,10 @@ func choosePorts(first int) (Topology, error) {
 func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 	name := fmt.Sprintf("%s%d", role, at.ID)
 	var pdMembers, clients, stores []string
-	for _, p := range c.Places.PD {
+	for _, p := range c.Topology.PD {
 		pdMembers, clients = append(pdMembers, fmt.Sprintf("%d=%s", p.ID, p.Peers)), append(clients, p.Clients)
 	}
-	for _, p := range c.Places.Stores {
+	for _, p := range c.Topology.Stores {
 		stores = append(stores, fmt.Sprintf("%d=%s", p.ID, p.Peers))
 	}
 	config := filepath.Join(o.Dir, name+".toml")
@@ -190,10 +190,10 @@ func (c *LocalCluster) start(o LocalOptions, role Role, at NodeAddrs) error {
 func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.Replicas = nodes, nodes
-	for _, at := range c.Places.PD {
+	for _, at := range c.Topology.PD {
 		cfg.PDNodes = append(cfg.PDNodes, PDNode(at.ID))
 	}
-	remote := cluster.NewRemote(cfg, c.Places.Listen(), func(world.NodeID) bool { return true })
+	remote := cluster.NewRemote(cfg, c.Topology.Listen(), func(world.NodeID) bool { return true })
 	defer remote.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
@@ -221,7 +221,7 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 			return c.keepClusterID(ctx, o.Dir)
 		case p := <-c.changed:
 			if !p.removed() { // a member may exit on learning of an earlier removal
-				return fmt.Errorf("%s exited before the cluster was ready: %s", p.name, p.lastWords())
+				return fmt.Errorf("%s exited before the cluster was ready: %s", p.name, p.lastLogLine())
 			}
 		}
 	}
@@ -230,11 +230,11 @@ func (c *LocalCluster) Ready(ctx context.Context, o LocalOptions) error {
 // keepClusterID records the cluster ID in TopologyFile, because another cluster may reuse the ports
 // later.
 func (c *LocalCluster) keepClusterID(ctx context.Context, dir string) (err error) {
-	for _, at := range c.Places.Stores {
+	for _, at := range c.Topology.Stores {
 		var told Topology
-		if err = NewAsker(nil).JSON(ctx, at.Clients, PlacesPath, &told); err == nil {
-			c.Places.Cluster = told.Cluster
-			return c.Places.Write(filepath.Join(dir, PlacesFile))
+		if err = NewStatusClient(nil).JSON(ctx, at.Clients, TopologyPath, &told); err == nil {
+			c.Topology.Cluster = told.Cluster
+			return c.Topology.Write(filepath.Join(dir, TopologyFile))
 		}
 	}
 	return fmt.Errorf("get cluster ID: %w", err)
@@ -257,8 +257,8 @@ func (c *LocalCluster) Stop() error {
 // removed reports whether the process is a member that was removed from PD.
 func (p *process) removed() bool { return Removed(filepath.Join(filepath.Dir(p.log), p.name)) }
 
-// lastWords returns the last log line of a process that has exited.
-func (p *process) lastWords() string {
+// lastLogLine returns the last log line of a process that has exited.
+func (p *process) lastLogLine() string {
 	text, err := os.ReadFile(p.log)
 	if err != nil {
 		return p.err.Error()
@@ -270,10 +270,10 @@ func (p *process) lastWords() string {
 func (p *process) stop() {
 	p.stdin.Close()
 	select {
-	case <-p.ended:
+	case <-p.exited:
 	case <-time.After(stopMax):
 		_ = p.cmd.Process.Kill() // it may have exited already
-		<-p.ended
+		<-p.exited
 	}
 }
 

@@ -35,7 +35,7 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	for path, what := range map[string]any{
 		ViewPath: view, doctorPath: diagnose(view, findings{silent: []uint64{1}}), heatPath: new(heatMap).with(began, view.Regions[:1]).with(began, view.Regions),
 	} {
-		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { tellJSON(w, what) })
+		mux.HandleFunc("GET "+path, func(w http.ResponseWriter, _ *http.Request) { writeJSON(w, what) })
 	}
 	mux.HandleFunc("GET /{$}", servePage)
 	mux.HandleFunc("POST /pd/api/v1/operators", func(w http.ResponseWriter, r *http.Request) {
@@ -53,9 +53,9 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 		browsertest.Await(t, ctx, fmt.Sprintf("document.getElementById(%q).textContent.includes(%q)", id, want))
 	}
 	require.Equal(t, []string{"cell replica", "cell down", "cell leader", "cell ", "cell replica", "cell replica", "cell pending", "cell leader"},
-		browsertest.Ask[[]string](t, ctx, "[...document.querySelectorAll('.cell')].map((c) => c.className)"))
+		browsertest.Eval[[]string](t, ctx, "[...document.querySelectorAll('.cell')].map((c) => c.className)"))
 	browsertest.OnScreens(t, ctx, "cluster", func(s browsertest.Screen) {
-		hot := browsertest.Ask[[]bool](t, ctx, `[[.9, .2], [.9, .7], [.4, .7]].map(([x, y]) => {
+		hot := browsertest.Eval[[]bool](t, ctx, `[[.9, .2], [.9, .7], [.4, .7]].map(([x, y]) => {
 			const c = $('heat'), pixel = c.getContext('2d').getImageData(x * c.width, y * c.height, 1, 1).data;
 			return pixel[2] - pixel[0] > 50 })`)
 		require.Equal(t, []bool{false, true, false}, hot, "only the second region of the second sample has load, on %s", s.Name)
@@ -64,11 +64,11 @@ func TestBrowserShowsTheCluster(t *testing.T) {
 	require.NoError(t, chromedp.Do(ctx, chromedp.Click(chromedp.CSS(`[title="transfer the leader of region 7 to store 3"]`))))
 	require.JSONEq(t, `{"name": "transfer-leader", "region_id": 7, "to_store_id": 3}`, <-orders)
 	browsertest.Await(t, ctx, "$('answer').textContent === 'Refused: s3 is not up'")
-	browsertest.Ask[bool](t, ctx, `document.querySelector('[title="split region 1 in half"]').click() ?? true`)
+	browsertest.Eval[bool](t, ctx, `document.querySelector('[title="split region 1 in half"]').click() ?? true`)
 	require.JSONEq(t, `{"name": "split-region", "region_id": 1}`, <-orders)
-	browsertest.Ask[bool](t, ctx, `Object.assign(document.querySelector('#regions select'), {value: '3,2'}).dispatchEvent(new Event('change'))`)
+	browsertest.Eval[bool](t, ctx, `Object.assign(document.querySelector('#regions select'), {value: '3,2'}).dispatchEvent(new Event('change'))`)
 	require.JSONEq(t, `{"name": "transfer-peer", "region_id": 7, "from_store_id": 3, "to_store_id": 2}`, <-orders)
-	require.Empty(t, browsertest.Ask[string](t, ctx, "$('error').textContent"))
+	require.Empty(t, browsertest.Eval[string](t, ctx, "$('error').textContent"))
 }
 
 // TestHeatMapIsBounded checks that many regions are merged into few ranges without losing load, and

@@ -20,24 +20,24 @@ import (
 )
 
 const (
-	// lookMax bounds a status query to the node's event loop. A normal iteration is much shorter.
-	lookMax = time.Second
+	// inspectTimeout bounds a status query to the node's event loop. A normal iteration is much shorter.
+	inspectTimeout = time.Second
 	// headerMax and headerBytesMax bound the read time and size of a monitoring request's header.
 	headerMax, headerBytesMax = 5 * time.Second, 16 << 10
 	// monitorConnsMax bounds the connections to the monitoring listener, and monitorMax the
 	// duration of one request.
 	monitorConnsMax, monitorMax = 256, 10 * time.Second
-	// filesKept is the number of file descriptors reserved for storage and peer connections.
-	filesKept = 4096
+	// reservedFiles is the number of file descriptors reserved for storage and peer connections.
+	reservedFiles = 4096
 )
 
 // These are the HTTP paths at which every node serves the cluster's View, Topology, heat map and
 // diagnosis.
 const (
-	ViewPath   = "/cluster.json"
-	PlacesPath = "/places.json"
-	heatPath   = "/heat.json"
-	doctorPath = "/doctor.json"
+	ViewPath     = "/cluster.json"
+	TopologyPath = "/places.json"
+	heatPath     = "/heat.json"
+	doctorPath   = "/doctor.json"
 	// hereQuery tells a node not to forward the request to other nodes.
 	hereQuery = "?here=1"
 )
@@ -47,7 +47,7 @@ func (n *node) serve() (stop func(), err error) {
 	cfg := server.Config{World: n.part.World, Node: n.id(), HTTP: n.pages(), Identity: n.identity, Insecure: n.Insecure,
 		ConnsMax: clientsMax(), Members: n.pdMembersForClients}
 	if n.Role == Store {
-		cfg.IsStore, cfg.Answered = true, n.counts.call
+		cfg.IsStore, cfg.OnResponse = true, n.counts.call
 	}
 	s, err := server.New(cfg)
 	if err != nil {
@@ -86,14 +86,14 @@ func clientsMax() int {
 	if syscall.Getrlimit(syscall.RLIMIT_NOFILE, &files) != nil {
 		return server.ConnsMaxDefault
 	}
-	most := max(files.Cur, filesKept) - filesKept
+	most := max(files.Cur, reservedFiles) - reservedFiles
 	return int(min(max(most, files.Cur/2, 1), server.ConnsMaxDefault))
 }
 
 // monitoring registers the endpoints that reveal no user data.
 func (n *node) monitoring(mux *http.ServeMux) {
-	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { answer(w, n.healthy(r.Context())) })
-	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { answer(w, n.ready(r.Context())) })
+	mux.HandleFunc("GET /healthz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.healthy(r.Context())) })
+	mux.HandleFunc("GET /readyz", func(w http.ResponseWriter, r *http.Request) { writeStatus(w, n.ready(r.Context())) })
 	mux.Handle("GET /metrics", n.metrics())
 }
 
@@ -101,17 +101,17 @@ func (n *node) monitoring(mux *http.ServeMux) {
 func (n *node) pages() http.Handler {
 	mux := http.NewServeMux()
 	n.monitoring(mux)
-	mux.HandleFunc("GET "+PlacesPath, func(w http.ResponseWriter, _ *http.Request) {
-		places := *n.places.Load()
+	mux.HandleFunc("GET "+TopologyPath, func(w http.ResponseWriter, _ *http.Request) {
+		places := *n.topology.Load()
 		places.Cluster = n.part.World.ClusterID()
-		tellJSON(w, places)
+		writeJSON(w, places)
 	})
 	mux.HandleFunc("GET "+ViewPath, fromLeader(n.view))
 	mux.HandleFunc("GET "+heatPath, fromLeader(n.heatMap))
 	mux.HandleFunc("GET "+doctorPath, func(w http.ResponseWriter, r *http.Request) {
 		// probe reads would prevent hibernation
-		found, _ := n.asker.Diagnose(r.Context(), *n.places.Load(), nil)
-		tellJSON(w, append([]string{}, found...))
+		found, _ := n.status.Diagnose(r.Context(), *n.topology.Load(), nil)
+		writeJSON(w, append([]string{}, found...))
 	})
 	mux.HandleFunc("GET /{$}", servePage)
 	return mux
@@ -123,20 +123,20 @@ func fromLeader[T any](get func(ctx context.Context, others bool) (*T, error)) h
 	return func(w http.ResponseWriter, r *http.Request) {
 		v, err := get(r.Context(), r.URL.RawQuery == "")
 		if err != nil {
-			answer(w, err)
+			writeStatus(w, err)
 			return
 		}
-		tellJSON(w, v)
+		writeJSON(w, v)
 	}
 }
 
-func tellJSON(w http.ResponseWriter, what any) {
+func writeJSON(w http.ResponseWriter, what any) {
 	w.Header().Set("Content-Type", "application/json")
 	_ = json.NewEncoder(w).Encode(what) // the client may have disconnected
 }
 
-// answer responds with "ok", or with err and status 503.
-func answer(w http.ResponseWriter, err error) {
+// writeStatus responds with "ok", or with err and status 503.
+func writeStatus(w http.ResponseWriter, err error) {
 	if err != nil {
 		http.Error(w, err.Error(), http.StatusServiceUnavailable)
 		return
@@ -147,10 +147,10 @@ func answer(w http.ResponseWriter, err error) {
 // healthy returns an error if the node's event loop is unresponsive. Such a node should be
 // restarted.
 func (n *node) healthy(ctx context.Context) error {
-	ctx, cancel := context.WithTimeout(ctx, lookMax)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	if n.part.Look(ctx, func(*store.Store, *pd.Member) {}) != nil {
-		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", lookMax)
+	if n.part.Inspect(ctx, func(*store.Store, *pd.Member) {}) != nil {
+		return fmt.Errorf("no progress for %v: the disk may be stalled, or the machine overloaded", inspectTimeout)
 	}
 	return nil
 }
@@ -161,16 +161,16 @@ func (n *node) ready(ctx context.Context) error {
 	if n.stopping.Load() {
 		return errors.New("shutting down")
 	}
-	ctx, cancel := context.WithTimeout(ctx, lookMax)
+	ctx, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
 	var why error
-	err := n.part.Look(ctx, func(s *store.Store, m *pd.Member) {
+	err := n.part.Inspect(ctx, func(s *store.Store, m *pd.Member) {
 		if s == nil {
-			why = votes(m, n.id())
+			why = checkVoter(m, n.id())
 			return
 		}
 		for _, v := range s.Peers() {
-			if !v.Initialised || v.Leads == 0 && !v.Leader {
+			if !v.Initialized || v.Leads == 0 && !v.Leader {
 				why = fmt.Errorf("region %d has no known leader", v.Region.GetId())
 				return
 			}
@@ -189,7 +189,7 @@ func (n *node) ready(ctx context.Context) error {
 func (n *node) pdLeads(ctx context.Context) error {
 	got := make(chan error, 1)
 	n.part.World.Go(cluster.ProbeNode, "ready", func(p world.Proc) {
-		c := n.client(p, kvclient.Options{CallTimeout: lookMax / 2, OpTimeout: lookMax})
+		c := n.client(p, kvclient.Options{CallTimeout: inspectTimeout / 2, OpTimeout: inspectTimeout})
 		_, err := c.Stores()
 		got <- err
 	})
@@ -207,9 +207,9 @@ var errNotLeader = errors.New("node is not the PD leader")
 // true, it fetches the view from that node.
 func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	var v *View
-	look, cancel := context.WithTimeout(ctx, lookMax)
+	look, cancel := context.WithTimeout(ctx, inspectTimeout)
 	defer cancel()
-	_ = n.part.Look(look, func(_ *store.Store, m *pd.Member) {
+	_ = n.part.Inspect(look, func(_ *store.Store, m *pd.Member) {
 		if m != nil && m.Term() > 0 {
 			v = n.viewOf(m)
 		}
@@ -221,5 +221,5 @@ func (n *node) view(ctx context.Context, others bool) (*View, error) {
 	if !others {
 		return nil, errNotLeader
 	}
-	return n.asker.View(ctx, n.places.Load().PD, hereQuery)
+	return n.status.View(ctx, n.topology.Load().PD, hereQuery)
 }

@@ -99,7 +99,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 			continue
 		}
 		v.Stores = append(v.Stores, StoreView{
-			ID: s.ID(), Clients: PlaceOf(s.Meta).Clients, State: s.State.String(), Alive: s.Alive,
+			ID: s.ID(), Clients: StoreAddrs(s.Meta).Clients, State: s.State.String(), Alive: s.Alive,
 			Leaders: s.Counts.Leaders, Replicas: s.Counts.Regions, Size: s.Counts.Size,
 			Capacity: s.Stats.GetCapacity(), Available: s.Stats.GetAvailable(), LowSpace: s.LowSpace(),
 		})
@@ -114,8 +114,8 @@ func (n *node) viewOf(m *pd.Member) *View {
 	for i := len(ends) - 1; i >= 0 && len(v.Ended) < endedMax; i-- {
 		e := ends[i]
 		o := operatorView(e.Operator, wall(e.Operator.Start))
-		if o.Ended, o.Outcome = wall(e.At), fmt.Sprint(e.Outcome); e.Why != "" {
-			o.Outcome += " (" + e.Why + ")"
+		if o.Ended, o.Outcome = wall(e.At), fmt.Sprint(e.Outcome); e.Reason != "" {
+			o.Outcome += " (" + e.Reason + ")"
 		}
 		v.Ended = append(v.Ended, o)
 	}
@@ -123,7 +123,7 @@ func (n *node) viewOf(m *pd.Member) *View {
 }
 
 func operatorView(o *schedule.Operator, began time.Time) OperatorView {
-	return OperatorView{Region: o.Region, Kind: string(o.Kind), Reason: o.Why, Steps: o.StepsText(), Began: began}
+	return OperatorView{Region: o.Region, Kind: string(o.Kind), Reason: o.Reason, Steps: o.StepsText(), Began: began}
 }
 
 func regionView(r *core.RegionInfo) RegionView {

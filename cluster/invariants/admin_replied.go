@@ -4,13 +4,13 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkAnswered = property("admin request acknowledged too early",
+var checkAdminReply = property("admin request acknowledged too early",
 	"A request to change a region is acknowledged only after the change has been applied.")
 
 func watchAdminReplies(v *Observer) {
 	// A change that is only proposed could be lost in a leader change.
 	v.AdminReplied.On(func(e event.AdminReplied) {
-		v.countCheck(checkAnswered)
+		v.countCheck(checkAdminReply)
 		id, at := e.Region.GetId(), epochOf(e.Region)
 		if r := v.regions[id]; r != nil {
 			_, rangeKnown := r.ranges.find(at.Version)
@@ -19,7 +19,7 @@ func watchAdminReplies(v *Observer) {
 				return // applied, or older than the recorded history
 			}
 		}
-		v.fail(checkAnswered, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
+		v.fail(checkAdminReply, v.eventNow("an admin request for region %d was acknowledged with epoch (%s)", id, at),
 			earlier("no store had applied it yet"))
 	})
 }

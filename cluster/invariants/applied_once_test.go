@@ -8,15 +8,15 @@ import (
 
 func TestAppliedOnce(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"two entries write the same value", checkOnce, func(v *Observer) {
-			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("c1-1")})
-			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 14, Key: []byte("k"), Value: []byte("c1-1")})
+			v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("c1-1")})
+			v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 14, Key: []byte("k"), Value: []byte("c1-1")})
 		}},
 		{"same value on all replicas and under another key", nil, func(v *Observer) {
-			v.Wrote.Tell(event.Wrote{Store: 1, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("1")})
-			v.Wrote.Tell(event.Wrote{Store: 2, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("1")})
-			v.Wrote.Tell(event.Wrote{Store: 1, Region: 8, Index: 12, Key: []byte("l"), Value: []byte("1")})
+			v.Wrote.Publish(event.Wrote{Store: 1, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("1")})
+			v.Wrote.Publish(event.Wrote{Store: 2, Region: 7, Index: 12, Key: []byte("k"), Value: []byte("1")})
+			v.Wrote.Publish(event.Wrote{Store: 1, Region: 8, Index: 12, Key: []byte("l"), Value: []byte("1")})
 		}},
 	})
 }

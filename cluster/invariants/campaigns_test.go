@@ -10,31 +10,31 @@ func TestCampaigns(t *testing.T) {
 	t.Parallel()
 	lose := func(v *Observer, elections uint64) {
 		for term := uint64(5); term < 5+elections; term++ {
-			v.Campaigned.Tell(event.Campaigned{Store: 1, Region: 7, Term: term})
-			v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: term, Vote: 71})
+			v.Campaigned.Publish(event.Campaigned{Store: 1, Region: 7, Term: term})
+			v.HardState.Publish(event.HardState{Store: 1, Region: 7, Term: term, Vote: 71})
 		}
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"peer repeatedly loses elections", checkCampaigns, func(v *Observer) {
 			v.View = view{}
 			lose(v, campaignsMax)
 		}},
 		{"votes lost or delayed by slow disks", nil, func(v *Observer) {
-			v.View = view{sick: true}
+			v.View = view{faulty: true}
 			lose(v, 2*campaignsMax)
 		}},
 		{"peer wins or another peer campaigns", nil, func(v *Observer) {
 			for term := uint64(5); term < 5+4*campaignsMax; term++ {
 				switch term % 5 {
 				case 0:
-					v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: term, Vote: 72})
+					v.HardState.Publish(event.HardState{Store: 1, Region: 7, Term: term, Vote: 72})
 					continue
 				case 3:
-					v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: term})
+					v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: term})
 				}
-				v.Campaigned.Tell(event.Campaigned{Store: 1, Region: 7, Term: term})
-				v.HardState.Tell(event.HardState{Store: 1, Region: 7, Term: term, Vote: 71})
-				v.Campaigned.Tell(event.Campaigned{Store: 1, Region: 7, Term: term})
+				v.Campaigned.Publish(event.Campaigned{Store: 1, Region: 7, Term: term})
+				v.HardState.Publish(event.HardState{Store: 1, Region: 7, Term: term, Vote: 71})
+				v.Campaigned.Publish(event.Campaigned{Store: 1, Region: 7, Term: term})
 			}
 		}},
 	})

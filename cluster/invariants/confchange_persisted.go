@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkChangeKept = property("membership change persisted with a stale commit index",
+var checkChangePersisted = property("membership change persisted with a stale commit index",
 	"A peer that persists a membership change also persists that the previous one is committed, so it uses the right voters after a crash.")
 
 // After a crash, a peer uses the membership implied by its persisted commit index. If two changes
@@ -13,9 +13,9 @@ var checkChangeKept = property("membership change persisted with a stale commit 
 func watchPersistedConfChanges(v *Observer) {
 	v.ConfChangePersisted.On(func(e event.ConfChangePersisted) {
 		p := v.peer(e.Store, e.Region)
-		v.countCheck(checkChangeKept)
+		v.countCheck(checkChangePersisted)
 		if p.changeKept > e.Commit {
-			v.fail(checkChangeKept,
+			v.fail(checkChangePersisted,
 				earlier("store %d had a membership change of region %d at log index %d", e.Store, e.Region, p.changeKept),
 				v.eventNow("it persisted the next change, at index %d, with commit index %d", e.Index, e.Commit))
 		}

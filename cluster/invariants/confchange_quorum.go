@@ -28,7 +28,7 @@ func watchConfChangeQuorum(v *Observer) {
 		for _, r := range halves {
 			silent, voters := 0, region.Voters(r)
 			for _, m := range r.GetPeers() {
-				if world.NodeID(m.GetStoreId()) != e.Store && region.Votes(m) &&
+				if world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) &&
 					v.View.Silence(e.Store, r.GetId(), m.GetId()) >= silenceMax {
 					silent++
 				}

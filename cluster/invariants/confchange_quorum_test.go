@@ -11,9 +11,9 @@ func TestConfChangeQuorum(t *testing.T) {
 	t.Parallel()
 	change := func(v *Observer, before, after []*metapb.Peer, silent ...uint64) {
 		v.View = view{silent: silent}
-		v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7, before...), After: regionOf(7, after...)})
+		v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7, before...), After: regionOf(7, after...)})
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"change leaves too few responsive voters", checkQuorum, func(v *Observer) {
 			change(v, voting(1, 2, 3), voting(1, 2), 2)
 		}},

@@ -8,25 +8,25 @@ import (
 
 func TestConfchange(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"transfer with a pending change", checkHandover, func(v *Observer) {
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
-			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 11, Peer: 2})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
+			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 11, Peer: 2})
 		}},
 		{"transfer after the change is applied or in a later term", nil, func(v *Observer) {
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
-			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 12, Peer: 2})
-			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 3, Region: 7, Term: 6, Applied: 11, Peer: 2})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 11})
+			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Applied: 12, Peer: 2})
+			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 3, Region: 7, Term: 6, Applied: 11, Peer: 2})
 		}},
 		{"two membership changes at once", checkOneChange, func(v *Observer) {
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 9})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 9})
 		}},
 		{"sequential changes or changes by another leader", nil, func(v *Observer) {
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 10})
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 2, Before: regionOf(7), Index: 12, Term: 6, Applied: 11})
-			v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 2, Before: regionOf(8), Index: 13, Term: 6, Applied: 11})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 10, Term: 5, Applied: 9})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7), Index: 12, Term: 5, Applied: 10})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 2, Before: regionOf(7), Index: 12, Term: 6, Applied: 11})
+			v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 2, Before: regionOf(8), Index: 13, Term: 6, Applied: 11})
 		}},
 	})
 }

@@ -10,12 +10,12 @@ import (
 	"ordeal/world"
 )
 
-var checkMajorityKeeps = property("committed entry not durable on a majority",
+var checkMajorityDurable = property("committed entry not durable on a majority",
 	"An entry is committed only after it is durable on a majority.")
 
-// stretch is a run of a peer's log entries that ends at index last, and the engine commit that
+// logRun is a run of a peer's log entries that ends at index last, and the engine commit that
 // writes it to disk.
-type stretch struct {
+type logRun struct {
 	last, commit uint64
 }
 
@@ -24,7 +24,7 @@ type stretch struct {
 type storedLog struct {
 	// kept is the last durable index, and stretches holds the entries after it.
 	kept      uint64
-	stretches []stretch
+	stretches []logRun
 }
 
 // diskGone is the log of a peer that is missing after its store restarted. If the disk was wiped,
@@ -40,7 +40,7 @@ func (l *storedLog) put(index, commit uint64) {
 		n--
 	}
 	if n < len(l.stretches) { // a replaced stretch may start before index
-		part := stretch{index - 1, l.stretches[n].commit}
+		part := logRun{index - 1, l.stretches[n].commit}
 		if l.stretches = l.stretches[:n]; index-1 > l.end() {
 			l.stretches = append(l.stretches, part)
 		}
@@ -49,7 +49,7 @@ func (l *storedLog) put(index, commit uint64) {
 		l.stretches[n-1].last = index
 		return
 	}
-	l.stretches = append(l.stretches, stretch{index, commit})
+	l.stretches = append(l.stretches, logRun{index, commit})
 }
 
 // end returns the last index of the log.
@@ -106,11 +106,11 @@ func (v *Observer) checkMajorityHas(e entryCommitted) {
 	if v.commits == nil || len(r.members.at) == 0 {
 		return
 	}
-	v.countCheck(checkMajorityKeeps)
+	v.countCheck(checkMajorityDurable)
 	need, have := r.majority(), 0
 	for _, p := range r.peers {
 		made, durable := v.commits(p.store)
-		if p.truth.log.sync(durable); made == 0 || p.truth.log.kept >= e.index {
+		if p.state.log.sync(durable); made == 0 || p.state.log.kept >= e.index {
 			have++
 		}
 	}
@@ -119,9 +119,9 @@ func (v *Observer) checkMajorityHas(e entryCommitted) {
 	}
 	var kept []string
 	for _, p := range r.peers {
-		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.truth.log.kept))
+		kept = append(kept, fmt.Sprintf("store %d up to %d", p.store, p.state.log.kept))
 	}
-	v.fail(checkMajorityKeeps,
+	v.fail(checkMajorityDurable,
 		earlier("entry %d of region %d was acknowledged before it was synced (synced: %s)", e.index,
 			e.region, strings.Join(kept, ", ")),
 		v.eventNow("it was applied while durable on %d stores; a majority is %d", have, need))

@@ -14,9 +14,9 @@ import (
 var checkEntryEpoch = property("entry applied at the wrong epoch",
 	"An entry takes effect only on the region and at the epoch that it was proposed for.")
 
-// madeFor describes a peer's latest entry that carries an epoch: the entry's epoch, and the
+// proposedEpoch describes a peer's latest entry that carries an epoch: the entry's epoch, and the
 // region's epoch when it was applied.
-type madeFor struct {
+type proposedEpoch struct {
 	index      uint64
 	epoch, was checker.Epoch
 }
@@ -24,20 +24,20 @@ type madeFor struct {
 func watchEntryEpochs(v *Observer) {
 	v.EntryEpoch.On(func(e event.EntryEpoch) {
 		p := v.peer(e.Store, e.Region)
-		p.made = madeFor{e.Index, checker.Epoch{ConfVer: e.Epoch.GetConfVer(), Version: e.Epoch.GetVersion()}, p.epoch}
+		p.made = proposedEpoch{e.Index, checker.Epoch{ConfVer: e.Epoch.GetConfVer(), Version: e.Epoch.GetVersion()}, p.epoch}
 	})
-	v.Wrote.On(func(e event.Wrote) { v.checkMadeFor(e.Store, e.Region, e.Index, true) })
+	v.Wrote.On(func(e event.Wrote) { v.checkProposedEpoch(e.Store, e.Region, e.Index, true) })
 	v.RegionState.On(func(e event.RegionState) {
 		if e.Changed {
-			v.checkMadeFor(e.Store, e.Region, e.Index, false)
+			v.checkProposedEpoch(e.Store, e.Region, e.Index, false)
 		}
 	})
 }
 
-// checkMadeFor checks an effect of the entry at index, either on data or on the region, whose epoch
+// checkProposedEpoch checks an effect of the entry at index, either on data or on the region, whose epoch
 // may have changed as a result. A write requires a matching version, a membership change a matching
 // conf version, and a range change both.
-func (v *Observer) checkMadeFor(store world.NodeID, region, index uint64, wrote bool) {
+func (v *Observer) checkProposedEpoch(store world.NodeID, region, index uint64, wrote bool) {
 	p := v.peer(store, region)
 	m := p.made
 	if m.index != index {

@@ -21,7 +21,7 @@ func (h hardState) String() string {
 
 func watchHardStates(v *Observer) {
 	v.HardState.On(func(e event.HardState) {
-		v.forward(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, hardState{e.Term, e.Vote, e.Commit})
+		v.checkHardStateOrder(e.Store, e.Region, "had", v.peer(e.Store, e.Region).hard, hardState{e.Term, e.Vote, e.Commit})
 	})
 	v.HardStateDurable.On(func(e event.HardStateDurable) {
 		p := v.peer(e.Store, e.Region)
@@ -29,18 +29,18 @@ func watchHardStates(v *Observer) {
 			e.Commit = p.durable.commit
 		}
 		next := hardState{e.Term, e.Vote, e.Commit}
-		v.forward(e.Store, e.Region, "had persisted", p.durable, next)
+		v.checkHardStateOrder(e.Store, e.Region, "had persisted", p.durable, next)
 		p.durable = next
 	})
 	v.Started.On(func(e event.Started) { // state that was not durable may be lost
 		id := e.Region.GetId()
-		v.forward(e.Store, id, "restarted after persisting", v.peer(e.Store, id).durable,
+		v.checkHardStateOrder(e.Store, id, "restarted after persisting", v.peer(e.Store, id).durable,
 			hardState{e.Term, e.Vote, e.Commit})
 	})
 }
 
-// forward checks that to is a valid successor of the hard state from.
-func (v *Observer) forward(store world.NodeID, region uint64, had string, from, to hardState) {
+// checkHardStateOrder checks that to is a valid successor of the hard state from.
+func (v *Observer) checkHardStateOrder(store world.NodeID, region uint64, had string, from, to hardState) {
 	if from != (hardState{}) {
 		v.countCheck(checkHardState)
 	}

@@ -5,7 +5,7 @@ import (
 	"ordeal/world"
 )
 
-var checkSleep = property("region hibernates with a lagging peer",
+var checkHibernation = property("region hibernates with a lagging peer",
 	"A region hibernates only when all of its peers have the whole log.")
 
 // A lagging follower would never catch up while the region hibernates. Entries that a follower has
@@ -19,11 +19,11 @@ func watchHibernation(v *Observer) {
 			return
 		}
 		id := e.Region.GetId()
-		v.countCheck(checkSleep)
+		v.countCheck(checkHibernation)
 		for _, m := range e.Region.GetPeers() {
 			on := world.NodeID(m.GetStoreId())
-			if p := v.peer(on, id); p.tombstone < m.GetId() && p.most < e.Applied {
-				v.fail(checkSleep, earlier("store %d had applied region %d only up to index %d", on, id, p.most),
+			if p := v.peer(on, id); p.tombstone < m.GetId() && p.maxApplied < e.Applied {
+				v.fail(checkHibernation, earlier("store %d had applied region %d only up to index %d", on, id, p.maxApplied),
 					v.eventNow("its leader on store %d, at index %d, let the region hibernate", e.Store, e.Applied))
 				return
 			}

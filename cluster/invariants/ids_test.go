@@ -4,9 +4,9 @@ import (
 	"testing"
 )
 
-func TestIds(t *testing.T) {
+func TestIDs(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"same ID for two peers of a region", checkIDs, func(v *Observer) {
 			v.IDUsed(7, 7, 0)
 			v.IDUsed(8, 7, 1)

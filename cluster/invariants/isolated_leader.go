@@ -19,7 +19,7 @@ func watchIsolatedLeaders(v *Observer) {
 	}
 	type silence struct{ first, last uint64 } // first and last observed value, in ticks
 	all := map[leadership]silence{}
-	v.look.On(func(c *sight) {
+	v.polled.On(func(c *pollState) {
 		next := map[leadership]silence{}
 		for _, p := range c.peers {
 			if p.QuorumSilence == 0 {

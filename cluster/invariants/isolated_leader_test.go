@@ -8,14 +8,14 @@ func TestIsolatedLeaders(t *testing.T) {
 	t.Parallel()
 	silent := func(ticks func(second int) uint64) func(*Observer) {
 		return func(v *Observer) {
-			lookOn(v, func(s int) view {
+			pollView(v, func(s int) view {
 				all := threeOf(7, 1)
 				all[0].QuorumSilence = ticks(s)
 				return view{peers: all}
 			})
 		}
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"isolated leader does not step down", checkIsolatedLeader, silent(func(s int) uint64 { return uint64(5 * s) })},
 		{"isolation within the limit", nil, silent(func(s int) uint64 { return uint64(2 * s) })},
 		{"long silence after hibernation", nil, silent(func(s int) uint64 { return 100 })},

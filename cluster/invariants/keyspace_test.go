@@ -31,7 +31,7 @@ func TestKeySpace(t *testing.T) {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
 			v := New(nil, &event.Bus{})
-			v.Split.Tell(event.Split{Store: 1, Parts: c.regions})
+			v.Split.Publish(event.Split{Store: 1, Parts: c.regions})
 			if c.want == "" {
 				require.Empty(t, v.Violations())
 				return

@@ -9,34 +9,34 @@ import (
 
 func TestLeaderContact(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"only a minority confirmed after the request", checkConfirmed, func(v *Observer) {
 			leadThree(v)
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-			v.LeaderAnswered.Tell(event.LeaderAnswered{Store: 1, Region: 7, Term: 5, Asked: 20})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+			v.LeaderAnswered.Publish(event.LeaderAnswered{Store: 1, Region: 7, Term: 5, Asked: 20})
 		}},
 		{"request arrived in an earlier term", checkConfirmed, func(v *Observer) {
 			leadThree(v)
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 3, Region: 7, Term: 6})
-			v.LeaderAnswered.Tell(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 3, Region: 7, Term: 6})
+			v.LeaderAnswered.Publish(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
 		}},
 		{"store was not leader when the request arrived", checkConfirmed, func(v *Observer) {
 			leadThree(v)
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-			v.LeaderAnswered.Tell(event.LeaderAnswered{Store: 1, Region: 7})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+			v.LeaderAnswered.Publish(event.LeaderAnswered{Store: 1, Region: 7})
 		}},
 		{"majority confirmed after the request", nil, func(v *Observer) {
 			leadThree(v)
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
-			v.LeaderAnswered.Tell(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 6})
+			v.LeaderAnswered.Publish(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
 		}},
 		{"confirming store loses its disk before the response", nil, func(v *Observer) {
 			leadThree(v)
-			v.LeaderMessage.Tell(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
-			v.Loaded.Tell(event.Loaded{Store: 2})
-			v.LeaderAnswered.Tell(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
+			v.LeaderMessage.Publish(event.LeaderMessage{Store: 2, Region: 7, Term: 5})
+			v.Loaded.Publish(event.Loaded{Store: 2})
+			v.LeaderAnswered.Publish(event.LeaderAnswered{Store: 1, Region: 7, Term: 5})
 		}},
 	})
 }
@@ -44,6 +44,6 @@ func TestLeaderContact(t *testing.T) {
 // leadThree publishes a region with three voters.
 func leadThree(v *Observer) {
 	for _, p := range peers {
-		v.RegionChanged.Tell(event.RegionChanged{Store: world.NodeID(p.GetStoreId()), Region: regionAt(7, nil, nil, 1, 1, peers)})
+		v.RegionChanged.Publish(event.RegionChanged{Store: world.NodeID(p.GetStoreId()), Region: regionAt(7, nil, nil, 1, 1, peers)})
 	}
 }

@@ -16,8 +16,8 @@ var checkLeaderless = property("region without a leader",
 const LeaderlessMax = 10
 
 func watchLeaderless(v *Observer) {
-	since := lasting[uint64]{}
-	v.look.On(func(c *sight) {
+	since := durationTracker[uint64]{}
+	v.polled.On(func(c *pollState) {
 		if !c.Healthy() {
 			return
 		}

@@ -42,7 +42,7 @@ func watchLeases(v *Observer) {
 				leaders.value[n-1], id, leaders.at[n-1]), answered())
 		}
 		if merge.into != 0 {
-			v.fail(checkLease, merge.joined(id), answered())
+			v.fail(checkLease, merge.mergedEvent(id), answered())
 		}
 	})
 }
@@ -50,7 +50,7 @@ func watchLeases(v *Observer) {
 // freeVoters returns the number of other voters that would vote for a different leader right now.
 func (v *Observer) freeVoters(e event.LeaseRead) (free int) {
 	for _, m := range e.Region.GetPeers() {
-		if v.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.Votes(m) && v.View.MayElect(e.Region.GetId(), m) {
+		if v.View != nil && world.NodeID(m.GetStoreId()) != e.Store && region.IsVoter(m) && v.View.MayElect(e.Region.GetId(), m) {
 			free++
 		}
 	}

@@ -11,37 +11,37 @@ func TestLeases(t *testing.T) {
 	t.Parallel()
 	read := func(v *Observer, store world.NodeID, region, term uint64, free ...uint64) {
 		v.View = view{free: free}
-		v.LeaseRead.Tell(event.LeaseRead{Store: store, Region: regionOf(region, peers...), Term: term})
+		v.LeaseRead.Publish(event.LeaseRead{Store: store, Region: regionOf(region, peers...), Term: term})
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"lease read after another leader was elected", checkLease, func(v *Observer) {
-			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
-			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 6})
+			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
+			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
 			read(v, 1, 7, 5, 2)
 		}},
 		{"lease read by the latest leader", nil, func(v *Observer) {
-			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
 			read(v, 1, 7, 5, 2)
-			v.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: 6})
+			v.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: 6})
 			read(v, 2, 7, 6, 3)
 			read(v, 1, 8, 5, 2)
 		}},
 		{"lease read without promises", checkPromise, func(v *Observer) {
-			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
 			read(v, 1, 7, 5, 2, 3)
 		}},
 		{"lease read with just enough promises", nil, func(v *Observer) {
-			v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: 5})
+			v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: 5})
 			v.View = view{free: []uint64{2, 3}}
-			v.LeaseRead.Tell(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1, 2, 3, 4)...), Term: 5})
-			v.LeaseRead.Tell(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1)...), Term: 5})
+			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1, 2, 3, 4)...), Term: 5})
+			v.LeaseRead.Publish(event.LeaseRead{Store: 1, Region: regionOf(7, voting(1)...), Term: 5})
 		}},
 		{"lease read during a leader transfer", checkPromise, func(v *Observer) {
-			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
+			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
 			read(v, 1, 7, 5)
 		}},
 		{"lease read in the next term", nil, func(v *Observer) {
-			v.LeaderTransferStarted.Tell(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
+			v.LeaderTransferStarted.Publish(event.LeaderTransferStarted{Store: 1, Region: 7, Term: 5, Peer: 2})
 			read(v, 1, 7, 6)
 		}},
 	})

@@ -6,7 +6,7 @@ import (
 
 func TestLeftoverData(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"store keeps the data of a former region", checkStray, func(v *Observer) { v.LeftoverData(1, "data of k") }},
 	})
 }

@@ -14,13 +14,13 @@ var all = []struct {
 	{watchCampaigns, []*check{checkCampaigns}},
 	{watchConfChanges, []*check{checkOneChange, checkHandover}},
 	{watchConfChangeQuorum, []*check{checkQuorum}},
-	{watchPersistedConfChanges, []*check{checkChangeKept}},
+	{watchPersistedConfChanges, []*check{checkChangePersisted}},
 	{watchPromotions, []*check{checkPromoted}},
 	{watchLogs, []*check{checkLogMatch, checkCommitted, checkOrder}},
 	{watchAppendOnly, []*check{checkAppendOnly}},
-	{watchDurableLogs, []*check{checkMajorityKeeps}},
+	{watchDurableLogs, []*check{checkMajorityDurable}},
 	{watchVotes, []*check{checkElected}},
-	{watchInherited, []*check{checkInherited}},
+	{watchLeaderCompleteness, []*check{checkLeaderCompleteness}},
 	{watchHardStates, []*check{checkHardState}},
 	{watchTombstones, []*check{checkTombstone}},
 	{watchRegions, []*check{checkEpoch, checkRange, checkMembers}},
@@ -30,25 +30,25 @@ var all = []struct {
 	{watchIDs, []*check{checkIDs}},
 	{watchKeySpace, []*check{checkKeySpace}},
 	{watchAppliedOnce, []*check{checkOnce}},
-	{watchTransactions, []*check{checkOneEnd, checkPassedLock}},
-	{watchSplits, []*check{checkBorn}},
+	{watchTransactions, []*check{checkOneOutcome, checkPassedLock}},
+	{watchSplits, []*check{checkSplitJoint}},
 	{watchEntryEpochs, []*check{checkEntryEpoch}},
-	{watchNotExecuted, []*check{checkDenied}},
+	{watchNotExecuted, []*check{checkNotExecuted}},
 	{watchNothing, []*check{checkStray, checkRefusal}},
 	{watchHashes, []*check{checkHashes, checkMajority}},
-	{watchRegionData, []*check{checkFound, checkSnapshot}},
+	{watchRegionData, []*check{checkRecovered, checkSnapshot}},
 	{watchRegionStates, []*check{checkState}},
 	{watchQueues, []*check{checkQueues}},
 	{watchLongLogs, nil}, // reported as checkQueues
 	{watchQuarantines, []*check{checkIntact, checkRepaired, checkQuarantine}},
 	{watchAddressees, []*check{checkAddressee}},
-	{watchAdminReplies, []*check{checkAnswered}},
-	{watchHibernation, []*check{checkSleep}},
+	{watchAdminReplies, []*check{checkAdminReply}},
+	{watchHibernation, []*check{checkHibernation}},
 	{watchIsolatedLeaders, []*check{checkIsolatedLeader}},
 	{watchLeaderless, []*check{checkLeaderless}},
 	// more specific than the next, which fails at the same poll
-	{watchStalledLeaders, []*check{checkStuck}},
-	{watchStalledWrites, []*check{checkUnserved}},
+	{watchStalledLeaders, []*check{checkStalledLeader}},
+	{watchStalledWrites, []*check{checkStalledWrites}},
 	{watchStaleHibernation, []*check{checkStaleHibernation}},
 	{watchMerges, []*check{checkMerge, checkFrozen}},
 	{watchMergeLogs, []*check{checkMergeLog}},
@@ -57,8 +57,8 @@ var all = []struct {
 	{watchMergeHistory, []*check{checkMergeHistory}},
 	{watchMemory, []*check{checkMemoryMatchesDisk}},
 	{watchReads, []*check{checkReadIndex, checkOwnTerm}},
-	{watchPDRequests, []*check{checkAsked}},
-	{watchStaleWaiters, []*check{checkWaits}},
+	{watchPDRequests, []*check{checkRequestID}},
+	{watchStaleWaiters, []*check{checkStaleWaiters}},
 }
 
 // watchNothing is the watcher for invariants that are checked only on request.
@@ -67,7 +67,7 @@ func watchNothing(*Observer) {}
 // check is an invariant together with its index in an Observer's counters.
 type check struct {
 	checker.Property
-	place int
+	index int
 }
 
 // checks is the number of declared invariants.

@@ -22,8 +22,8 @@ type scenario struct {
 	do    func(v *Observer)
 }
 
-// try runs each scenario against all invariants.
-func try(t *testing.T, all []scenario) {
+// runScenarios runs each scenario against all invariants.
+func runScenarios(t *testing.T, all []scenario) {
 	for _, c := range all {
 		t.Run(c.name, func(t *testing.T) {
 			t.Parallel()
@@ -36,7 +36,7 @@ func try(t *testing.T, all []scenario) {
 			}
 			require.Equal(t, 1, v.Count(), "%v", v.Violations())
 			require.Equal(t, c.check.Title, v.Violations()[0].Check)
-			requireTold(t, v.Violations()[0])
+			requireWellFormed(t, v.Violations()[0])
 			require.Equal(t, checker.FAIL, v.Result().Verdict)
 		})
 	}
@@ -54,7 +54,7 @@ type view struct {
 	machines map[world.NodeID]event.Machine
 	down     map[world.NodeID]time.Duration
 	known    []uint64
-	sick     bool
+	faulty   bool
 	// blocked are the messages that no link delivers.
 	blocked []event.Message
 }
@@ -65,29 +65,29 @@ func (v view) Delivers(from, to world.NodeID, m event.Message) bool {
 
 func (v view) Peers([]event.Peer) []event.Peer      { return v.peers }
 func (v view) Down() map[world.NodeID]time.Duration { return v.down }
-func (v view) LinksHealthy() bool                   { return !v.sick }
-func (v view) OnlyDisksFail() bool                  { return !v.sick }
+func (v view) LinksHealthy() bool                   { return !v.faulty }
+func (v view) OnlyDisksFail() bool                  { return !v.faulty }
 func (v view) PDRegions() (world.NodeID, []uint64)  { return 100, v.known }
 
 func (v view) Machine(on world.NodeID) event.Machine {
 	if m, odd := v.machines[on]; odd {
 		return m
 	}
-	return event.Machine{Up: time.Hour, Hearing: time.Hour, Healthy: true}
+	return event.Machine{Up: time.Hour, Responsive: time.Hour, Healthy: true}
 }
 
 // threeOf returns the peers of a region on stores 1 to 3. A leader of 0 means that there is none.
 func threeOf(region uint64, leader world.NodeID) (all []event.Peer) {
 	for on := world.NodeID(1); on <= 3; on++ {
 		r := regionAt(region, nil, nil, 1, 1, peers)
-		all = append(all, event.Peer{Store: on, Region: r, Peer: uint64(on), Initialised: true, Leader: on == leader, Term: 5,
+		all = append(all, event.Peer{Store: on, Region: r, Peer: uint64(on), Initialized: true, Leader: on == leader, Term: 5,
 			Leads: leader})
 	}
 	return all
 }
 
-// lookOn polls the cluster once per second, for ten seconds or until a violation is found.
-func lookOn(v *Observer, see func(second int) view) {
+// pollView polls the cluster once per second, for ten seconds or until a violation is found.
+func pollView(v *Observer, see func(second int) view) {
 	now := world.Time(0)
 	v.now = func() world.Time { return now }
 	v.Limits = Limits{Election: 200 * time.Millisecond, Isolated: 20, WakeUp: time.Second, PDView: time.Second,
@@ -95,14 +95,14 @@ func lookOn(v *Observer, see func(second int) view) {
 	for s := 0; s < 10 && v.Count() == 0; s++ {
 		now = world.Time(0).Add(time.Duration(s+1) * time.Second)
 		v.View = see(s)
-		v.Look(false)
+		v.Poll(false)
 	}
 }
 
 func (v view) MayElect(_ uint64, p *metapb.Peer) bool              { return slices.Contains(v.free, p.GetId()) }
 func (v view) Waiting(world.NodeID, uint64) int                    { return v.waiting }
 func (v view) MayReadCorruption(world.NodeID, *metapb.Region) bool { return v.damaged }
-func (v view) Healthy() bool                                       { return !v.sick }
+func (v view) Healthy() bool                                       { return !v.faulty }
 
 func (v view) Silence(_ world.NodeID, _, peer uint64) uint64 {
 	if slices.Contains(v.silent, peer) {
@@ -154,14 +154,14 @@ func TestProperties(t *testing.T) {
 	}
 }
 
-// requireTold checks that a violation has a guarantee and two or three well-formed events.
-func requireTold(t *testing.T, v checker.Violation) {
+// requireWellFormed checks that a violation has a guarantee and two or three well-formed events.
+func requireWellFormed(t *testing.T, v checker.Violation) {
 	t.Helper()
-	require.NotEmpty(t, v.Promise, v.Check)
+	require.NotEmpty(t, v.Guarantee, v.Check)
 	require.GreaterOrEqual(t, len(v.Events), 2, "%s: %v", v.Check, v.Events)
 	require.LessOrEqual(t, len(v.Events), 3, v.Check)
 	for _, e := range v.Events {
-		require.NotContains(t, e.What, "%!", v.Check)
-		require.NotEmpty(t, e.What, v.Check)
+		require.NotContains(t, e.Text, "%!", v.Check)
+		require.NotEmpty(t, e.Text, v.Check)
 	}
 }

@@ -79,8 +79,8 @@ func (r *regionModel) prune() {
 	}
 	lowest := ^uint64(0)
 	for _, p := range r.peers {
-		if p.truth.inOrder && !p.truth.gone {
-			lowest = min(lowest, p.truth.applied)
+		if p.state.inOrder && !p.state.gone {
+			lowest = min(lowest, p.state.applied)
 		}
 	}
 	end := l.first + uint64(len(l.slots))
@@ -114,7 +114,7 @@ func (v *Observer) appended(e event.Appended) {
 	}
 	put := entry{e.Term, e.Hash}
 	v.countCheck(checkLogMatch)
-	if other, differs := s.meet(put); differs {
+	if other, differs := s.observe(put); differs {
 		v.fail(checkLogMatch, earlier("the log of region %d had %s at index %d", e.Region, other, e.Index),
 			v.eventNow("store %d appended %s there, a different entry of the same term", e.Store, put))
 	}
@@ -126,9 +126,9 @@ func (v *Observer) appended(e event.Appended) {
 	r.prune()
 }
 
-// meet records e and returns the entry first seen with the same term, and whether it differs from
+// observe records e and returns the entry first seen with the same term, and whether it differs from
 // e.
-func (s *logSlot) meet(e entry) (other entry, differs bool) {
+func (s *logSlot) observe(e entry) (other entry, differs bool) {
 	if s.seen == (entry{}) {
 		s.seen = e
 	}
@@ -171,7 +171,7 @@ func (v *Observer) agree(e event.Applied) {
 	if !s.known {
 		s.known, s.committed, s.by, s.at = true, one, e.Store, v.clock()
 		s.more = nil
-		v.committed.Tell(entryCommitted{e.Region, e.Index, e.Term})
+		v.committed.Publish(entryCommitted{e.Region, e.Index, e.Term})
 		return
 	}
 	v.countCheck(checkCommitted)

@@ -28,12 +28,12 @@ type logOrder struct {
 	// latest holds, for each region, the operation with the highest index among those that returned
 	// before the latest invocation. The map is never iterated.
 	latest map[uint64]*checker.Op
-	// truth is the observer of the stores. It may be nil.
-	truth *Observer
-	found []checker.Violation
-	total int
-	// looked is the number of responses that could be checked.
-	looked uint64
+	// observer is the observer of the stores. It may be nil.
+	observer *Observer
+	found    []checker.Violation
+	total    int
+	// checked is the number of responses that could be checked.
+	checked uint64
 }
 
 // CheckLogOrder checks the log positions of a history that is sorted by invocation time. It also
@@ -41,11 +41,11 @@ type logOrder struct {
 // reflect every entry that any store had applied when the operation was invoked, even if no client
 // had seen it yet.
 func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker.CheckCount) {
-	w := &logOrder{latest: map[uint64]*checker.Op{}, truth: truth}
+	w := &logOrder{latest: map[uint64]*checker.Op{}, observer: truth}
 	for i := range h.Ops {
 		w.check(&h.Ops[i])
 	}
-	return w.result(), checker.CheckCount{Property: checkLogOrder.Property, Times: w.looked}
+	return w.result(), checker.CheckCount{Property: checkLogOrder.Property, Times: w.checked}
 }
 
 // check checks one operation. Operations must be passed in invocation order.
@@ -61,34 +61,34 @@ func (w *logOrder) check(o *checker.Op) {
 	}
 	w.open.Push(o.Return, 0, o)
 	early := w.latest[o.Region]
-	if early != nil || w.truth != nil {
-		w.looked++
+	if early != nil || w.observer != nil {
+		w.checked++
 	}
-	if early != nil && behind(o, early.ApplyIndex) {
-		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", server(early), early.Who(),
+	if early != nil && isStale(o, early.ApplyIndex) {
+		first := eventAt(early.Return, "%s served %s's %s (region %d, term %d, index %d)", server(early), early.ClientName(),
 			early.Call(),
 			early.Region, early.Term, early.ApplyIndex)
-		w.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.Who(), early.Kind,
+		w.fail(o, early.ApplyIndex, fmt.Sprintf("when %s's %s returned at %s, before", early.ClientName(), early.Kind,
 			checker.Clock(early.Return)), first, *early, *o)
 		return
 	}
-	if w.truth == nil {
+	if w.observer == nil {
 		return
 	}
-	if r := w.truth.reachedBefore(o.Region, o.Invoke); behind(o, r.index) {
+	if r := w.observer.reachedBefore(o.Region, o.Invoke); isStale(o, r.index) {
 		w.fail(o, r.index, "by some store before",
 			eventAt(r.at, "store %d had applied region %d up to index %d", r.store, o.Region, r.index), *o)
 	}
-	if m := w.truth.endOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
-		w.add(o, m.joined(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
+	if m := w.observer.endOf(o.Region); m.into != 0 && o.ApplyIndex >= m.commit {
+		w.add(o, m.mergedEvent(o.Region), fmt.Sprintf("it had been merged into region %d", m.into),
 			fmt.Sprintf("%s's %s was served at index %d of region %d, which had been frozen at index %d for "+
 				"a merge into region %d",
-				o.Who(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
+				o.ClientName(), o.Kind, o.ApplyIndex, o.Region, m.commit, m.into), *o)
 	}
 }
 
-// behind reports whether o was served before the entry at index or, if o is a write, at that entry.
-func behind(o *checker.Op, index uint64) bool {
+// isStale reports whether o was served before the entry at index or, if o is a write, at that entry.
+func isStale(o *checker.Op, index uint64) bool {
 	return o.ApplyIndex < index || o.ApplyIndex == index && o.Kind.Writes()
 }
 
@@ -97,7 +97,7 @@ func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first check
 	w.add(o, first, fmt.Sprintf("index %d had been reached", index),
 		fmt.Sprintf("%s's %s was served at index %d of region %d, although index %d had been reached "+
 			"there %s it was invoked at %s",
-			o.Who(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
+			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
 
 // add records that o was served from a state that the event first had superseded. The ended
@@ -107,11 +107,11 @@ func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}
 		found.Headline = fmt.Sprintf("Stale read: %s served index %d of region %d after %s", server(o),
 			o.ApplyIndex, o.Region, ended)
-		found.Of(checkLogOrder.Property)
+		found.SetProperty(checkLogOrder.Property)
 		found.Anomaly = "stale read"
 		found.SetEvents(first, eventAt(o.Return, "%s served %s's %s, which was invoked at %s (region %d, term %d, "+
 			"index %d)", server(o),
-			o.Who(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))
+			o.ClientName(), o.Call(), checker.Clock(o.Invoke), o.Region, o.Term, o.ApplyIndex))
 		w.found = append(w.found, found)
 	}
 }

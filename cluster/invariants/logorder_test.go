@@ -47,17 +47,17 @@ func TestServedAtOrder(t *testing.T) {
 	}
 }
 
-// TestServedAtTruth checks that a response must reflect all entries that a store had applied at
+// TestLogOrderWithObserver checks that a response must reflect all entries that a store had applied at
 // invocation, even if no client had seen them.
-func TestServedAtTruth(t *testing.T) {
+func TestLogOrderWithObserver(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
 	truth := New(func() world.Time { return now }, &event.Bus{})
 	for i, at := range []time.Duration{1000, 1200, 5000, 9000} {
 		// the first two are in the same millisecond
 		now = world.Time(at * time.Microsecond)
-		truth.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
-		truth.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
+		truth.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: uint64(i + 10), Term: 5})
+		truth.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: uint64(i + 10), Term: 5})
 	}
 	require.Zero(t, truth.reachedBefore(8, now))
 	require.Zero(t, truth.reachedBefore(7, world.Time(1200*time.Microsecond)), "only strictly earlier times count")
@@ -78,12 +78,12 @@ func TestServedAtTruth(t *testing.T) {
 	}
 }
 
-// TestServedAtOfMerged checks that no response may come from a merged region at or after its freeze
+// TestLogOrderAfterMerge checks that no response may come from a merged region at or after its freeze
 // index.
-func TestServedAtOfMerged(t *testing.T) {
+func TestLogOrderAfterMerge(t *testing.T) {
 	t.Parallel()
 	truth := New(nil, &event.Bus{})
-	truth.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
+	truth.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(8), Source: regionOf(7), Commit: 20})
 	for _, c := range []struct {
 		region, index uint64
 		bad           bool

@@ -23,7 +23,7 @@ func watchLongLogs(v *Observer) {
 		entries uint64
 	}
 	all := map[log]growth{}
-	v.look.On(func(c *sight) {
+	v.polled.On(func(c *pollState) {
 		next := map[log]growth{}
 		for _, p := range c.peers {
 			n := p.Applied - min(p.Truncated, p.Applied)

@@ -8,7 +8,7 @@ func TestLongLogs(t *testing.T) {
 	t.Parallel()
 	grow := func(entries, truncated func(second int) uint64) func(*Observer) {
 		return func(v *Observer) {
-			lookOn(v, func(s int) view {
+			pollView(v, func(s int) view {
 				all := threeOf(7, 1)
 				all[0].Applied, all[0].Truncated = entries(s), truncated(s)
 				return view{peers: all}
@@ -16,7 +16,7 @@ func TestLongLogs(t *testing.T) {
 		}
 	}
 	fast := func(s int) uint64 { return uint64(100 * (s + 1)) }
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"a log grows and is not compacted", checkQueues, grow(fast, func(int) uint64 { return 5 })},
 		{"a log grows and is compacted", nil, grow(fast, func(s int) uint64 { return fast(s) - 90 })},
 		{"a long log does not grow", nil, grow(func(int) uint64 { return 1000 }, func(int) uint64 { return 5 })},

@@ -8,10 +8,10 @@ import (
 
 func TestMemoryDiff(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"memory differs from disk state", checkMemoryMatchesDisk, func(v *Observer) {
-			v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 7, Diff: "members differ"})
+			v.MemoryCompared.Publish(event.MemoryCompared{Store: 1, Region: 7, Diff: "members differ"})
 		}},
-		{"memory matches disk", nil, func(v *Observer) { v.MemoryCompared.Tell(event.MemoryCompared{Store: 1, Region: 0, Diff: ""}) }},
+		{"memory matches disk", nil, func(v *Observer) { v.MemoryCompared.Publish(event.MemoryCompared{Store: 1, Region: 0, Diff: ""}) }},
 	})
 }

@@ -15,8 +15,8 @@ var checkFrozen = property("merge source not fully applied",
 // mergeModel records the merge events that stores reported for one source region. A merge is
 // identified by the index of the entry that froze the region.
 type mergeModel struct {
-	// thawed maps each of the latest rollbacksMax rolled-back merges to the store that reported it.
-	thawed boundedMap[world.NodeID]
+	// rolledBack maps each of the latest rollbacksMax rolled-back merges to the store that reported it.
+	rolledBack boundedMap[world.NodeID]
 	// into is the region that this one was merged into, or 0. The other fields identify that merge
 	// and its first report.
 	into, commit uint64
@@ -24,8 +24,8 @@ type mergeModel struct {
 	at           world.Time
 }
 
-// joined returns the event that describes the region's merge.
-func (m *mergeModel) joined(region uint64) checker.Event {
+// mergedEvent returns the event that describes the region's merge.
+func (m *mergeModel) mergedEvent(region uint64) checker.Event {
 	return eventAt(m.at, "store %d merged region %d, frozen at index %d, into region %d", m.by, region, m.commit, m.into)
 }
 
@@ -37,7 +37,7 @@ func watchMerges(v *Observer) {
 		// a lagging store may report this long after the merge has completed elsewhere
 		v.countCheck(checkMerge)
 		if m := &v.region(e.Region.GetId()).merge; m.into != 0 && e.Commit > m.commit {
-			v.fail(checkMerge, m.joined(e.Region.GetId()),
+			v.fail(checkMerge, m.mergedEvent(e.Region.GetId()),
 				v.eventNow("store %d froze it again at index %d for another merge", e.Store, e.Commit))
 		}
 	})
@@ -45,10 +45,10 @@ func watchMerges(v *Observer) {
 		m := &v.region(e.Region.GetId()).merge
 		v.countCheck(checkMerge)
 		if m.into != 0 && e.Commit >= m.commit {
-			v.fail(checkMerge, m.joined(e.Region.GetId()),
+			v.fail(checkMerge, m.mergedEvent(e.Region.GetId()),
 				v.eventNow("store %d rolled back the merge and serves the region again", e.Store))
 		}
-		m.thawed.put(e.Commit, e.Store, rollbacksMax, v.clock())
+		m.rolledBack.put(e.Commit, e.Store, rollbacksMax, v.clock())
 	})
 	v.MergeCommitted.On(v.mergeCommitted)
 }
@@ -62,14 +62,14 @@ func (v *Observer) mergeCommitted(e event.MergeCommitted) {
 	made := func() checker.Event {
 		return v.eventNow("store %d merged region %d, frozen at index %d, into region %d", e.Store, source, e.Commit, into)
 	}
-	if i, found := m.thawed.find(e.Commit); found {
+	if i, found := m.rolledBack.find(e.Commit); found {
 		v.fail(checkMerge,
-			eventAt(m.thawed.since[i], "store %d rolled back the merge of region %d, prepared at index %d",
-				m.thawed.value[i], source, e.Commit),
+			eventAt(m.rolledBack.since[i], "store %d rolled back the merge of region %d, prepared at index %d",
+				m.rolledBack.value[i], source, e.Commit),
 			made())
 	}
 	if m.into != 0 && (m.into != into || m.commit != e.Commit) {
-		v.fail(checkMerge, m.joined(source), made())
+		v.fail(checkMerge, m.mergedEvent(source), made())
 	}
 	if p := v.peer(e.Store, source); p.inOrder && p.applied < e.Commit {
 		v.fail(checkFrozen, earlier("store %d had applied region %d only up to index %d", e.Store, source, p.applied), made())

@@ -12,8 +12,8 @@ const MergeMax = 15
 
 func watchMergeEnds(v *Observer) {
 	type merge struct{ region, version, into uint64 } // the version distinguishes a region's merges
-	since := lasting[merge]{}
-	v.look.On(func(c *sight) {
+	since := durationTracker[merge]{}
+	v.polled.On(func(c *pollState) {
 		if !c.Healthy() {
 			return
 		}

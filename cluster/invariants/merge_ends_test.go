@@ -15,12 +15,12 @@ func TestMergeEnds(t *testing.T) {
 		}
 		return append(all, threeOf(8, 2)...)
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"a region stays frozen", checkMergeEnds, func(v *Observer) {
-			lookOn(v, func(int) view { return view{peers: frozen(8)} })
+			pollView(v, func(int) view { return view{peers: frozen(8)} })
 		}},
 		{"region is frozen briefly", nil, func(v *Observer) {
-			lookOn(v, func(s int) view {
+			pollView(v, func(s int) view {
 				if s%4 == 3 { // seconds; MergeMax allows three
 					return view{peers: append(threeOf(7, 1), threeOf(8, 2)...)}
 				}
@@ -28,10 +28,10 @@ func TestMergeEnds(t *testing.T) {
 			})
 		}},
 		{"target region is unavailable", nil, func(v *Observer) {
-			lookOn(v, func(int) view { return view{peers: frozen(9)} })
+			pollView(v, func(int) view { return view{peers: frozen(9)} })
 		}},
 		{"faults are active", nil, func(v *Observer) {
-			lookOn(v, func(int) view { return view{peers: frozen(8), sick: true} })
+			pollView(v, func(int) view { return view{peers: frozen(8), faulty: true} })
 		}},
 	})
 }

@@ -13,9 +13,9 @@ var checkMergeHistory = property("merge missing from the merge history",
 // mergesMax is the number of recent merges that are checked against the regions' merge histories.
 const mergesMax = 64
 
-// swallowed is a merge that regions must remember: source was merged into region into, which then
+// mergeRecord is a merge that regions must remember: source was merged into region into, which then
 // had the given version and keys.
-type swallowed struct {
+type mergeRecord struct {
 	source, into, version uint64
 	keys                  keyRange
 }
@@ -25,10 +25,10 @@ type swallowed struct {
 // the same way. A store that was offline would then be told that the merge never happened.
 
 func watchMergeHistory(v *Observer) {
-	var merges []swallowed
+	var merges []mergeRecord
 	v.MergeCommitted.On(func(e event.MergeCommitted) {
-		one := swallowed{e.Source.GetId(), e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)}
-		if slices.ContainsFunc(merges, func(s swallowed) bool { return s.source == one.source }) {
+		one := mergeRecord{e.Source.GetId(), e.Region.GetId(), e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)}
+		if slices.ContainsFunc(merges, func(s mergeRecord) bool { return s.source == one.source }) {
 			return
 		}
 		if merges = append(merges, one); len(merges) > mergesMax {
@@ -42,7 +42,7 @@ func watchMergeHistory(v *Observer) {
 		version, keys := e.Region.GetRegionEpoch().GetVersion(), keysOf(e.Region)
 		for _, s := range merges {
 			knows := func(m *ordealpb.MergedRegion) bool { return m.GetId() == s.source }
-			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.meets(s.keys) &&
+			if version >= s.version && e.Merged.GetForgotten() < s.version && keys.overlaps(s.keys) &&
 				!slices.ContainsFunc(e.Merged.GetRegions(), knows) {
 				v.fail(checkMergeHistory,
 					earlier("region %d was merged into region %d at version %d, with range %s", s.source, s.into, s.version, s.keys),

@@ -9,7 +9,7 @@ import (
 // It rarely does even with a bug, so this invariant instead checks whether the store could have
 // been certain.
 
-var checkDenied = property("write reported as not executed may still commit",
+var checkNotExecuted = property("write reported as not executed may still commit",
 	"A store reports a write as not executed only if the write can no longer take effect.")
 
 func watchNotExecuted(v *Observer) { v.WriteNotExecuted.On(v.notExecuted) }
@@ -23,7 +23,7 @@ func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 	if !p.inOrder || p.applied == e.Index {
 		return
 	}
-	v.countCheck(checkDenied)
+	v.countCheck(checkNotExecuted)
 	denied := func() checker.Event {
 		return v.eventNow("store %d reported a write as not executed: region %d, index %d, term %d",
 			e.Store, e.Region, e.Index, e.Term)
@@ -31,11 +31,11 @@ func (v *Observer) notExecuted(e event.WriteNotExecuted) {
 	l := &v.region(e.Region).log
 	switch there, known := l.committed(e.Index); {
 	case known && there.term == e.Term:
-		v.fail(checkDenied, earlier("that entry was committed"), denied())
+		v.fail(checkNotExecuted, earlier("that entry was committed"), denied())
 	case known, p.applied > e.Index: // replaced, or older than the remembered log
 	default:
 		if last, known := l.committed(p.applied); known && last.term <= e.Term {
-			v.fail(checkDenied,
+			v.fail(checkNotExecuted,
 				denied(),
 				earlier("the log is committed up to index %d, term %d, so that entry may still commit", p.applied, last.term))
 		}

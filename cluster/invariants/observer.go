@@ -36,10 +36,10 @@ type Observer struct {
 	// commits returns the number of commits on a store's disk, and how many of them are durable. It
 	// may be nil.
 	commits func(world.NodeID) (made, durable uint64)
-	// looked counts how often each invariant was evaluated.
-	looked     []uint64
-	violations []checker.Violation
-	count      int
+	// checkCounts counts how often each invariant was evaluated.
+	checkCounts []uint64
+	violations  []checker.Violation
+	count       int
 	// parent, if not nil, receives this observer's violations after rename has rewritten their
 	// messages.
 	parent *Observer
@@ -61,10 +61,10 @@ type Observer struct {
 	mergeTargets map[uint64]uint64
 	// ids maps each allocated ID to its user.
 	ids boundedMap[idOwner]
-	// look publishes each full poll, and anyPolled every poll, even in runs with many regions.
+	// polled publishes each full poll, and anyPolled every poll, even in runs with many regions.
 	// lastPoll is the latest poll.
-	look, anyLook event.Topic[*sight]
-	sight         sight
+	polled, anyPolled event.Topic[*pollState]
+	lastPoll          pollState
 	// pairs holds the hash of every existing key-value pair, by key.
 	pairs btree.Map[string, uint64]
 }
@@ -72,7 +72,7 @@ type Observer struct {
 // New returns an Observer that subscribes to the events of all stores. The now function timestamps
 // violations and may be nil.
 func New(now func() world.Time, stores *event.Bus) *Observer {
-	v := &Observer{Bus: stores, now: now, looked: make([]uint64, checks), regions: map[uint64]*regionModel{},
+	v := &Observer{Bus: stores, now: now, checkCounts: make([]uint64, checks), regions: map[uint64]*regionModel{},
 		peers: map[peerKey]*peerState{}, on: map[world.NodeID][]uint64{}, mergeTargets: map[uint64]uint64{}}
 	for _, one := range all {
 		one.watch(v)
@@ -86,7 +86,7 @@ func New(now func() world.Time, stores *event.Bus) *Observer {
 // names in a message with the names used by those groups.
 func (v *Observer) Of(rename func(text string) string, members *event.Bus) *Observer {
 	of := New(v.now, members)
-	of.commits, of.looked, of.parent, of.rename = v.commits, v.looked, v, rename
+	of.commits, of.checkCounts, of.parent, of.rename = v.commits, v.checkCounts, v, rename
 	return of
 }
 
@@ -118,14 +118,14 @@ func (v *Observer) CheckCounts() []checker.CheckCount {
 	var counts []checker.CheckCount
 	for _, one := range all {
 		for _, c := range one.checks {
-			counts = append(counts, checker.CheckCount{Property: c.Property, Times: v.looked[c.place]})
+			counts = append(counts, checker.CheckCount{Property: c.Property, Times: v.checkCounts[c.index]})
 		}
 	}
 	return counts
 }
 
 // countCheck counts one evaluation of an invariant.
-func (v *Observer) countCheck(c *check) { v.looked[c.place]++ }
+func (v *Observer) countCheck(c *check) { v.checkCounts[c.index]++ }
 
 // fail records a violation with the events that led to it.
 func (v *Observer) fail(c *check, events ...checker.Event) {
@@ -133,7 +133,7 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 	if v.parent != nil {
 		to = v.parent
 		for i := range events {
-			events[i].What = v.rename(events[i].What)
+			events[i].Text = v.rename(events[i].Text)
 		}
 	}
 	to.count++
@@ -143,9 +143,9 @@ func (v *Observer) fail(c *check, events ...checker.Event) {
 		}
 	}
 	found := checker.Violation{At: v.clock(), Count: 1}
-	found.Of(c.Property)
+	found.SetProperty(c.Property)
 	found.SetEvents(events...)
-	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.What })
+	texts := xslices.Map(found.Events, func(e checker.Event) string { return e.Text })
 	if found.At != 0 {
 		about = "at " + checker.Clock(found.At) + ": "
 	}
@@ -166,7 +166,7 @@ func (v *Observer) before(ago time.Duration) world.Time { return max(0, v.clock(
 
 // eventAt returns an event at the given time. A time of 0 means unknown.
 func eventAt(at world.Time, format string, args ...any) checker.Event {
-	return checker.Event{At: at, What: fmt.Sprintf(format, args...)}
+	return checker.Event{At: at, Text: fmt.Sprintf(format, args...)}
 }
 
 // earlier returns an event at an unknown time.

@@ -9,20 +9,20 @@ import (
 	"ordeal/world"
 )
 
-// TestInvariantsForget checks that the observer's memory does not grow with the run, and that
+// TestObserverMemoryIsBounded checks that the observer's memory does not grow with the run, and that
 // entries that peers may apply again are kept.
-func TestInvariantsForget(t *testing.T) {
+func TestObserverMemoryIsBounded(t *testing.T) {
 	t.Parallel()
 	v := New(func() world.Time { return 4_210_000_000 }, &event.Bus{})
 	const entries = 200_000
 	for i := uint64(1); i <= entries; i++ {
 		for _, store := range []world.NodeID{1, 2, 3} {
-			v.Appended.Tell(event.Appended{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
-			v.Applied.Tell(event.Applied{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
+			v.Appended.Publish(event.Appended{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
+			v.Applied.Publish(event.Applied{Store: store, Region: 7, Index: i, Term: 5, Hash: i})
 		}
-		v.Elected.Tell(event.Elected{Store: 1, Region: 7, Term: i})
+		v.Elected.Publish(event.Elected{Store: 1, Region: 7, Term: i})
 		if i%100 == 0 {
-			v.RegionChanged.Tell(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, i, i, voting(entries+i))})
+			v.RegionChanged.Publish(event.RegionChanged{Store: 1, Region: regionAt(7, nil, nil, i, i, voting(entries+i))})
 		}
 	}
 	require.Empty(t, v.Violations())
@@ -31,39 +31,39 @@ func TestInvariantsForget(t *testing.T) {
 	require.LessOrEqual(t, len(r.leaders.at), termsMax)
 	require.LessOrEqual(t, len(r.ranges.at), versionsMax)
 
-	v.Started.Tell(event.Started{Store: 2, Region: regionOf(7), Applied: entries - logKeep, Term: 5, Commit: entries - logKeep})
-	v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
+	v.Started.Publish(event.Started{Store: 2, Region: regionOf(7), Applied: entries - logKeep, Term: 5, Commit: entries - logKeep})
+	v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: entries - logKeep + 1, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, v.Violations()[0].Check, "a recent entry is still compared")
 	require.Contains(t, v.Violations()[0].Message, "at 4.210 s: store 1 had committed (term 5")
 
 	w := New(nil, &event.Bus{})
-	w.Applied.Tell(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
+	w.Applied.Publish(event.Applied{Store: 9, Region: 7, Index: 1, Term: 5, Hash: 1}) // this store never reports again
 	for i := uint64(1); i <= entries; i++ {
-		w.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
+		w.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: i, Term: 5, Hash: i})
 	}
 	require.LessOrEqual(t, len(w.regions[7].log.slots), logMax+2*logKeep, "a lost peer must not prevent pruning")
 	for i := range uint64(100) {
-		w.Elected.Tell(event.Elected{Store: 1, Region: 8, Term: i})
-		w.Elected.Tell(event.Elected{Store: 2, Region: 8, Term: i})
+		w.Elected.Publish(event.Elected{Store: 1, Region: 8, Term: i})
+		w.Elected.Publish(event.Elected{Store: 2, Region: 8, Term: i})
 	}
 	require.Equal(t, 100, w.Count())
 	require.Len(t, w.Violations(), repeatsMax)
 }
 
-// TestInvariantsForgetRegions checks that the full state of recently ended regions is kept, and
+// TestObserverPrunesEndedRegions checks that the full state of recently ended regions is kept, and
 // only the tombstones of older ones.
-func TestInvariantsForgetRegions(t *testing.T) {
+func TestObserverPrunesEndedRegions(t *testing.T) {
 	t.Parallel()
 	v := New(nil, &event.Bus{})
 	const regions = 10 * endedMax
 	for r := uint64(1); r <= regions; r++ {
 		for _, store := range []world.NodeID{1, 2} {
-			v.PeerCreated.Tell(event.PeerCreated{Store: store, Region: r, Peer: 10 * r})
-			v.Appended.Tell(event.Appended{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
-			v.Applied.Tell(event.Applied{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
+			v.PeerCreated.Publish(event.PeerCreated{Store: store, Region: r, Peer: 10 * r})
+			v.Appended.Publish(event.Appended{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
+			v.Applied.Publish(event.Applied{Store: store, Region: r, Index: 1, Term: 5, Hash: 1})
 		}
-		v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
-		v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 2, Region: r, Peer: 10 * r})
+		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
+		v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 2, Region: r, Peer: 10 * r})
 	}
 	require.Len(t, v.ended, endedMax)
 	slots := 0
@@ -73,31 +73,31 @@ func TestInvariantsForgetRegions(t *testing.T) {
 	require.Equal(t, endedMax, slots)
 	require.Empty(t, v.Violations())
 
-	v.Appended.Tell(event.Appended{Store: 3, Region: regions, Index: 1, Term: 5, Hash: 666})
+	v.Appended.Publish(event.Appended{Store: 3, Region: regions, Index: 1, Term: 5, Hash: 666})
 	require.Equal(t, checkLogMatch.Title, v.Violations()[0].Check, "recently ended region")
-	v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 1, Peer: 10})
+	v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 1, Peer: 10})
 	require.Equal(t, checkTombstone.Title, v.Violations()[1].Check, "region that ended long ago")
 
 	// A store that restarts without a peer has lost it in a crash, and no longer keeps that region
 	// alive.
-	v.Applied.Tell(event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
-	v.Applied.Tell(event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
-	v.Loaded.Tell(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
+	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 1, Index: 1, Term: 5, Hash: 1})
+	v.Applied.Publish(event.Applied{Store: 1, Region: regions + 2, Index: 1, Term: 5, Hash: 1})
+	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
 	require.Equal(t, uint64(regions+1), v.ended[len(v.ended)-1])
-	v.Loaded.Tell(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
+	v.Loaded.Publish(event.Loaded{Store: 1, Regions: []uint64{regions + 2}})
 	require.Len(t, v.ended, endedMax)
 	require.NotContains(t, v.ended[:len(v.ended)-1], uint64(regions+1), "a region ends only once")
 	require.Len(t, v.Violations(), 2)
 
 	// An ended region that reappears on another store is kept.
 	w := New(nil, &event.Bus{})
-	w.Applied.Tell(event.Applied{Store: 1, Region: 1, Index: 1, Term: 5, Hash: 1})
-	w.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 1, Peer: 10})
-	w.Applied.Tell(event.Applied{Store: 2, Region: 1, Index: 2, Term: 5, Hash: 2})
+	w.Applied.Publish(event.Applied{Store: 1, Region: 1, Index: 1, Term: 5, Hash: 1})
+	w.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 1, Peer: 10})
+	w.Applied.Publish(event.Applied{Store: 2, Region: 1, Index: 2, Term: 5, Hash: 2})
 	for r := uint64(2); r <= regions; r++ {
-		w.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
+		w.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: r, Peer: 10 * r})
 	}
-	w.Applied.Tell(event.Applied{Store: 3, Region: 1, Index: 2, Term: 5, Hash: 666})
+	w.Applied.Publish(event.Applied{Store: 3, Region: 1, Index: 2, Term: 5, Hash: 666})
 	require.Equal(t, checkCommitted.Title, w.Violations()[0].Check)
 }
 
@@ -105,8 +105,8 @@ func BenchmarkInvariantsEntry(b *testing.B) {
 	v := New(nil, &event.Bus{})
 	for i := uint64(1); b.Loop(); i++ {
 		for _, store := range []world.NodeID{1, 2, 3} {
-			v.Appended.Tell(event.Appended{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
-			v.Applied.Tell(event.Applied{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
+			v.Appended.Publish(event.Appended{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
+			v.Applied.Publish(event.Applied{Store: store, Region: i % 16, Index: i / 16, Term: 5, Hash: i})
 		}
 	}
 	if v.Count() > 0 {

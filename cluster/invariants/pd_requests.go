@@ -11,29 +11,29 @@ import (
 // response to a new request, so request IDs must be unique across restarts. The IDs are checked
 // directly because such a delayed response is rare.
 
-var checkAsked = property("request ID reused after a restart",
+var checkRequestID = property("request ID reused after a restart",
 	"A store never mistakes the response to a request from before its restart for the response to a new one.")
 
-// livesMax is the number of recent incarnations that are remembered per store.
-const livesMax = 64
+// incarnationsMax is the number of recent incarnations that are remembered per store.
+const incarnationsMax = 64
 
-// questions is the range of consecutive request IDs that one incarnation of a store used.
-type questions struct{ first, last uint64 }
+// requestIDRange is the range of consecutive request IDs that one incarnation of a store used.
+type requestIDRange struct{ first, last uint64 }
 
 func watchPDRequests(v *Observer) {
-	all := map[world.NodeID][]questions{} // one range per incarnation
+	all := map[world.NodeID][]requestIDRange{} // one range per incarnation
 	v.PDRequestSent.On(func(e event.PDRequestSent) {
-		v.countCheck(checkAsked)
+		v.countCheck(checkRequestID)
 		ranges := all[e.Store]
 		if n := len(ranges); n > 0 && ranges[n-1].last+1 == e.ID {
 			ranges[n-1].last = e.ID
 			return
 		}
-		if slices.ContainsFunc(ranges, func(q questions) bool { return q.first <= e.ID && e.ID <= q.last }) {
-			v.fail(checkAsked,
+		if slices.ContainsFunc(ranges, func(q requestIDRange) bool { return q.first <= e.ID && e.ID <= q.last }) {
+			v.fail(checkRequestID,
 				earlier("store %d sent PD a request with ID %d and restarted", e.Store, e.ID),
 				v.eventNow("it used the same ID for a new request, so it would accept a late response to the old one"))
 		}
-		all[e.Store] = append(ranges[max(0, len(ranges)+1-livesMax):], questions{e.ID, e.ID})
+		all[e.Store] = append(ranges[max(0, len(ranges)+1-incarnationsMax):], requestIDRange{e.ID, e.ID})
 	})
 }

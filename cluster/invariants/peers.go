@@ -28,7 +28,7 @@ type regionModel struct {
 	log     regionLog
 	// newest is the last entry that any store has reported as committed.
 	newest entryAt
-	held   holding
+	held   regionData
 	merge  mergeModel
 	// reached records when each index was first applied.
 	reached []reachedAt
@@ -41,7 +41,7 @@ type regionModel struct {
 // peerOf is an element of a region's peer list.
 type peerOf struct {
 	store world.NodeID
-	truth *peerState
+	state *peerState
 }
 
 // peerState holds the state that one store has reported for its peer of one region.
@@ -52,11 +52,11 @@ type peerState struct {
 	// applied is the last applied index. It is valid only if inOrder is true.
 	applied uint64
 	inOrder bool
-	// most is the highest index ever applied, across restarts.
-	most uint64
+	// maxApplied is the highest index ever applied, across restarts.
+	maxApplied uint64
 	// epoch is the region's newest epoch. initialEpoch is its epoch when the peer was created, to
 	// which a crash can revert.
-	epoch, born checker.Epoch
+	epoch, initialEpoch checker.Epoch
 	// tombstone is the highest peer ID destroyed on the store, and durableTombstone the highest
 	// whose destruction is durable.
 	tombstone, durableTombstone uint64
@@ -74,13 +74,13 @@ type peerState struct {
 	log   storedLog
 	votes []voteRecord
 	// made is the latest entry that carries an epoch.
-	made madeFor
+	made proposedEpoch
 	// quarantined is the most recently quarantined peer.
 	quarantined quarantineRecord
 	// changeKept is the log index of the last membership change, or 0 if it was overwritten.
 	changeKept uint64
-	// asked holds the minimum read indexes of the recent reads since the store started.
-	asked []askedAt
+	// reads holds the minimum read indexes of the recent reads since the store started.
+	reads []readBound
 }
 
 func (v *Observer) region(id uint64) *regionModel {
@@ -117,20 +117,20 @@ func (v *Observer) peer(store world.NodeID, region uint64) *peerState {
 func (v *Observer) followPeers() {
 	v.Started.On(func(e event.Started) {
 		p, h := v.peer(e.Store, e.Region.GetId()), hardState{e.Term, e.Vote, e.Commit}
-		p.hard, p.durable, p.commit, p.gone, p.written, p.asked = h, h, 0, false, nil, nil
-		p.applied, p.inOrder, p.most = e.Applied, true, max(p.most, e.Applied)
+		p.hard, p.durable, p.commit, p.gone, p.written, p.reads = h, h, 0, false, nil, nil
+		p.applied, p.inOrder, p.maxApplied = e.Applied, true, max(p.maxApplied, e.Applied)
 		p.epoch = epochOf(e.Region)
 	})
 	v.HardState.On(func(e event.HardState) { v.peer(e.Store, e.Region).hard = hardState{e.Term, e.Vote, e.Commit} })
 	v.Applied.On(func(e event.Applied) {
 		p, r := v.peer(e.Store, e.Region), v.region(e.Region)
-		p.applied, p.inOrder, p.most, p.commit = e.Index, true, max(p.most, e.Index), max(p.commit, e.Index)
+		p.applied, p.inOrder, p.maxApplied, p.commit = e.Index, true, max(p.maxApplied, e.Index), max(p.commit, e.Index)
 		v.reach(r, e.Store, e.Index)
 		r.prune()
 	})
 	v.SnapshotApplied.On(func(e event.SnapshotApplied) {
 		p := v.peer(e.Store, e.Region.GetId())
-		p.applied, p.inOrder, p.gone, p.most = e.Index, true, false, max(p.most, e.Index)
+		p.applied, p.inOrder, p.gone, p.maxApplied = e.Index, true, false, max(p.maxApplied, e.Index)
 		p.commit = max(p.commit, e.Index)
 	})
 	v.RegionChanged.On(func(e event.RegionChanged) {
@@ -141,7 +141,7 @@ func (v *Observer) followPeers() {
 	v.PeerCreated.On(func(e event.PeerCreated) {
 		p := v.peer(e.Store, e.Region)
 		*p = peerState{tombstone: max(p.tombstone, e.Peer-1), durableTombstone: p.durableTombstone, epoch: p.epoch,
-			born: p.epoch, votes: p.votes}
+			initialEpoch: p.epoch, votes: p.votes}
 	})
 	v.PeerDestroyed.On(func(e event.PeerDestroyed) {
 		p := v.peer(e.Store, e.Region)
@@ -162,7 +162,7 @@ func (v *Observer) loaded(e event.Loaded) {
 		p := v.peer(e.Store, id)
 		p.tombstone = p.durableTombstone
 		if _, there := slices.BinarySearch(e.Regions, id); !there && !p.gone {
-			*p = peerState{tombstone: p.durableTombstone, durableTombstone: p.durableTombstone, epoch: p.born, most: p.most,
+			*p = peerState{tombstone: p.durableTombstone, durableTombstone: p.durableTombstone, epoch: p.initialEpoch, maxApplied: p.maxApplied,
 				gone: true, log: diskGone}
 			v.end(id)
 		}
@@ -180,22 +180,22 @@ func epochOf(r *metapb.Region) checker.Epoch {
 // endedMax is the number of ended regions whose full state is kept.
 const endedMax = 64
 
-// deserted reports whether all known peers of a region are gone.
-func (r *regionModel) deserted() bool {
-	return !slices.ContainsFunc(r.peers, func(p peerOf) bool { return !p.truth.gone })
+// allPeersGone reports whether all known peers of a region are gone.
+func (r *regionModel) allPeersGone() bool {
+	return !slices.ContainsFunc(r.peers, func(p peerOf) bool { return !p.state.gone })
 }
 
 // end records that a region lost a peer. A region without peers has ended. The full state of
 // recently ended regions is kept, because a lagging store may still create a peer. Older ones keep
 // only their tombstones and merge state.
 func (v *Observer) end(region uint64) {
-	if !v.region(region).deserted() {
+	if !v.region(region).allPeersGone() {
 		return
 	}
 	if v.ended = append(v.ended, region); len(v.ended) <= endedMax {
 		return
 	}
-	if r := v.region(v.ended[0]); r.deserted() {
+	if r := v.region(v.ended[0]); r.allPeersGone() {
 		*r = regionModel{peers: r.peers, merge: r.merge}
 	}
 	v.ended = slices.Delete(v.ended, 0, 1)

@@ -17,7 +17,7 @@ func watchPromotions(v *Observer) {
 	v.ConfChangeProposed.On(func(e event.ConfChangeProposed) {
 		for _, m := range e.After.GetPeers() {
 			was := region.FindPeerByID(e.Before, m.GetId())
-			if v.commits == nil || !region.Votes(m) || was.GetRole() != metapb.PeerRole_Learner {
+			if v.commits == nil || !region.IsVoter(m) || was.GetRole() != metapb.PeerRole_Learner {
 				continue
 			}
 			v.countCheck(checkPromoted)

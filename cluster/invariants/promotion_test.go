@@ -12,24 +12,24 @@ func TestPromotions(t *testing.T) {
 	t.Parallel()
 	promote := func(v *Observer, applied uint64) {
 		learner := &metapb.Peer{Id: 2, StoreId: 2, Role: metapb.PeerRole_Learner}
-		v.ConfChangeProposed.Tell(event.ConfChangeProposed{Store: 1, Before: regionOf(7, peerOn(1, 1), learner),
+		v.ConfChangeProposed.Publish(event.ConfChangeProposed{Store: 1, Before: regionOf(7, peerOn(1, 1), learner),
 			After: regionOf(7, voting(1, 2)...), Applied: applied, PromoteLagMax: 64})
 	}
 	disks := func(world.NodeID) (made, durable uint64) { return 4, 4 }
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"learner without data is promoted", checkPromoted, func(v *Observer) {
 			v.WatchDisks(disks)
 			promote(v, 100)
 		}},
 		{"promoted learner lags slightly or is ahead", nil, func(v *Observer) {
 			v.WatchDisks(disks)
-			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
+			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 2, Region: regionOf(7), Index: 36, Term: 5})
 			promote(v, 100)
 			promote(v, 20)
 		}},
 		{"promoted learner crashed before reporting its first snapshot", nil, func(v *Observer) {
 			v.WatchDisks(disks)
-			v.Recovered.Tell(event.Recovered{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
+			v.Recovered.Publish(event.Recovered{Store: 2, Region: 7, Index: 99, Pairs: pairsOf()})
 			promote(v, 100)
 		}},
 	})

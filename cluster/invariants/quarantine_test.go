@@ -9,31 +9,31 @@ import (
 
 func TestQuarantine(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"quarantined replica returns to service", checkQuarantine, func(v *Observer) {
 			v.WatchDisks(func(world.NodeID) (made, durable uint64) { return 4, 4 })
 			v.View = view{damaged: true}
-			v.Quarantined.Tell(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 3, Why: "corrupt block"})
-			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7, peerOn(1, 3))})
+			v.Quarantined.Publish(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 3, Why: "corrupt block"})
+			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7, peerOn(1, 3))})
 		}},
 		{"quarantine undone by a crash, and a later peer", nil, func(v *Observer) {
 			made := uint64(4)
 			v.WatchDisks(func(world.NodeID) (uint64, uint64) { return made, 3 })
 			v.View = view{damaged: true}
-			v.Quarantined.Tell(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 3, Why: "corrupt block"})
+			v.Quarantined.Publish(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 3, Why: "corrupt block"})
 			made = 3
-			v.Started.Tell(event.Started{Store: 1, Region: regionOf(7, peerOn(1, 3))})
+			v.Started.Publish(event.Started{Store: 1, Region: regionOf(7, peerOn(1, 3))})
 			v.View = view{damaged: true}
-			v.Quarantined.Tell(event.Quarantined{Store: 1, Region: regionOf(8), Peer: 3, Why: "corrupt block"})
-			v.Started.Tell(event.Started{Store: 1, Region: regionOf(8, peerOn(1, 4))})
+			v.Quarantined.Publish(event.Quarantined{Store: 1, Region: regionOf(8), Peer: 3, Why: "corrupt block"})
+			v.Started.Publish(event.Started{Store: 1, Region: regionOf(8, peerOn(1, 4))})
 		}},
 		{"quarantined without corruption", checkIntact, func(v *Observer) {
 			v.View = view{}
-			v.Quarantined.Tell(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 2001, Why: "suspected corruption"})
+			v.Quarantined.Publish(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 2001, Why: "suspected corruption"})
 		}},
 		{"corrupt replica is quarantined and repaired", nil, func(v *Observer) {
 			v.View = view{damaged: true}
-			v.Quarantined.Tell(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 2001, Why: "suspected corruption"})
+			v.Quarantined.Publish(event.Quarantined{Store: 1, Region: regionOf(7), Peer: 2001, Why: "suspected corruption"})
 			v.CheckRepaired(1, "corrupt block", nil)
 		}},
 		{"undetected corruption", checkRepaired, func(v *Observer) { v.CheckRepaired(1, "corrupt block", []uint64{7}) }},

@@ -6,7 +6,7 @@ import (
 
 func TestQueue(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"queue over its bound", checkQueues, func(v *Observer) { v.Queue(1, "requests", 5, 4) }},
 		{"a full queue", nil, func(v *Observer) { v.Queue(1, "requests", 4, 4) }},
 	})

@@ -17,12 +17,12 @@ var checkReadIndex = property("stale read index",
 var checkOwnTerm = property("read served before the leader committed in its term",
 	"A new leader serves reads only after it has committed an entry of its own term.")
 
-// askedMax is the number of readBound records kept per peer. A record is added only when the
+// readBoundsMax is the number of readBound records kept per peer. A record is added only when the
 // minimum index rises. Older reads cannot be checked.
-const askedMax = 64
+const readBoundsMax = 64
 
-// askedAt records the index that had been applied when a peer received the reads starting at token.
-type askedAt struct {
+// readBound records the index that had been applied when a peer received the reads starting at token.
+type readBound struct {
 	token uint64
 	reachedAt
 }
@@ -30,23 +30,23 @@ type askedAt struct {
 func watchReads(v *Observer) {
 	v.ReadReceived.On(func(e event.ReadReceived) {
 		r, p := v.region(e.Region), v.peer(e.Store, e.Region)
-		last, n := len(r.reached)-1, len(p.asked)
-		if last < 0 || n > 0 && p.asked[n-1].index == r.reached[last].index {
+		last, n := len(r.reached)-1, len(p.reads)
+		if last < 0 || n > 0 && p.reads[n-1].index == r.reached[last].index {
 			return
 		}
-		if n == askedMax {
-			p.asked = slices.Delete(p.asked, 0, askedMax/2)
+		if n == readBoundsMax {
+			p.reads = slices.Delete(p.reads, 0, readBoundsMax/2)
 		}
-		p.asked = append(p.asked, askedAt{e.Token, r.reached[last]})
+		p.reads = append(p.reads, readBound{e.Token, r.reached[last]})
 	})
 	v.ReadConfirmed.On(func(e event.ReadConfirmed) {
 		p := v.peer(e.Store, e.Region)
-		i := sort.Search(len(p.asked), func(i int) bool { return p.asked[i].token > e.Token })
+		i := sort.Search(len(p.reads), func(i int) bool { return p.reads[i].token > e.Token })
 		if i == 0 {
 			return
 		}
 		v.countCheck(checkReadIndex)
-		if was := p.asked[i-1]; e.Index < was.index {
+		if was := p.reads[i-1]; e.Index < was.index {
 			v.fail(checkReadIndex,
 				eventAt(was.at, "store %d had applied region %d up to index %d", was.store, e.Region, was.index),
 				v.eventNow("store %d serves a later read as soon as it has applied index %d", e.Store, e.Index))

@@ -29,8 +29,8 @@ type keyRange struct {
 	start, end string
 }
 
-// meets reports whether two ranges overlap.
-func (r keyRange) meets(o keyRange) bool {
+// overlaps reports whether two ranges overlap.
+func (r keyRange) overlaps(o keyRange) bool {
 	return (o.end == "" || r.start < o.end) && (r.end == "" || o.start < r.end)
 }
 
@@ -86,7 +86,7 @@ func (v *Observer) compareRegion(store world.NodeID, now *metapb.Region) {
 	}
 	var members []RegionPeer
 	for _, m := range now.GetPeers() {
-		members = append(members, RegionPeer{ID: m.GetId(), Votes: region.Votes(m)})
+		members = append(members, RegionPeer{ID: m.GetId(), Votes: region.IsVoter(m)})
 	}
 	slices.SortFunc(members, func(a, b RegionPeer) int { return cmp.Compare(a.ID, b.ID) })
 	v.countCheck(checkMembers)

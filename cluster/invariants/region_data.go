@@ -14,21 +14,21 @@ import (
 // reported by the first store to apply each entry. The data that a store finds at startup must
 // match its applied index.
 
-var checkFound = property("recovered data differs from the applied index",
+var checkRecovered = property("recovered data differs from the applied index",
 	"The data on a store's disk matches its applied index before the store replays any entry.")
 
 var checkSnapshot = property("snapshot differs from its applied index",
 	"A snapshot contains exactly the data that its region held at the snapshot's index.")
 
-// holding is a region's data as of the latest entry that any store has applied.
-type holding struct {
+// regionData is a region's data as of the latest entry that any store has applied.
+type regionData struct {
 	keys    keyRange
 	version uint64
 	// applied is the index of that entry, or 0 if there is none yet. sum is the checksum of all
 	// pairs.
 	applied, sum uint64
-	// born is the region's initial data, at the index before its first entry.
-	born heldAt
+	// initial is the region's initial data, at the index before its first entry.
+	initial heldAt
 	// lost is true if entries were missed, so that the data is no longer known.
 	lost bool
 }
@@ -60,7 +60,7 @@ func watchRegionData(v *Observer) {
 	})
 	v.Deleted.On(v.deleted)
 	v.Recovered.On(func(e event.Recovered) {
-		v.compareData(checkFound, e.Store, e.Region, e.Index, e.Pairs,
+		v.compareData(checkRecovered, e.Store, e.Region, e.Index, e.Pairs,
 			"store %d restarted with region %d at applied index %d")
 	})
 	v.SnapshotBuilt.On(func(e event.SnapshotBuilt) {
@@ -123,7 +123,7 @@ func (r *regionModel) follow(p *peerState, index uint64) {
 	case p.outside || h.version == 0 || index <= h.applied:
 		return
 	case h.applied == 0:
-		h.born = heldAt{index - 1, h.sum}
+		h.initial = heldAt{index - 1, h.sum}
 	case index != h.applied+1:
 		h.lost = true
 	default:
@@ -168,8 +168,8 @@ func (r *regionModel) heldAt(index uint64) (sum uint64, known bool) {
 		return 0, false
 	case h.applied == 0 || index == h.applied:
 		return h.sum, true
-	case index == h.born.index:
-		return h.born.sum, true
+	case index == h.initial.index:
+		return h.initial.sum, true
 	case index < r.log.first || index-r.log.first >= uint64(len(r.log.slots)):
 		return 0, false
 	}

@@ -10,24 +10,24 @@ import (
 	"ordeal/world"
 )
 
-// story feeds an observer the events of region 7 on two stores, and checks the data that the second
+// dataTest feeds an observer the events of region 7 on two stores, and checks the data that the second
 // store recovers.
-type story struct {
+type dataTest struct {
 	t *testing.T
 	v *Observer
 }
 
-func newStory(t *testing.T) story {
-	s := story{t, New(nil, &event.Bus{})}
+func newDataTest(t *testing.T) dataTest {
+	s := dataTest{t, New(nil, &event.Bus{})}
 	s.covers(1, 7, nil, nil, 1)
 	s.covers(2, 7, nil, nil, 1)
 	return s
 }
 
 // covers publishes the key range of a store's peer.
-func (s story) covers(store world.NodeID, region uint64, start, end []byte, version uint64) {
+func (s dataTest) covers(store world.NodeID, region uint64, start, end []byte, version uint64) {
 	peers := []*metapb.Peer{peerOn(1, 10*region+1), peerOn(2, 10*region+2)}
-	s.v.RegionChanged.Tell(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
+	s.v.RegionChanged.Publish(event.RegionChanged{Store: store, Region: regionAt(region, start, end, 1, version, peers)})
 }
 
 // pairsOf returns an iterator over the given keys and values, in reverse order.
@@ -41,111 +41,111 @@ func pairsOf(pairs ...string) event.Pairs {
 }
 
 // put publishes that a store applied an entry that writes a pair.
-func (s story) put(store world.NodeID, region, index uint64, key, value string) {
-	s.v.Applied.Tell(event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
-	s.v.Wrote.Tell(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
+func (s dataTest) put(store world.NodeID, region, index uint64, key, value string) {
+	s.v.Applied.Publish(event.Applied{Store: store, Region: region, Index: index, Term: 5, Hash: index})
+	s.v.Wrote.Publish(event.Wrote{Store: store, Region: region, Index: index, Key: []byte(key), Value: []byte(value)})
 }
 
-// finds publishes that store 2 recovered the given keys and values, and reports whether the
+// recovers publishes that store 2 recovered the given keys and values, and reports whether the
 // observer accepts them.
-func (s story) finds(region, applied uint64, pairs ...string) bool {
+func (s dataTest) recovers(region, applied uint64, pairs ...string) bool {
 	before := s.v.Count()
-	s.v.Recovered.Tell(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
+	s.v.Recovered.Publish(event.Recovered{Store: 2, Region: region, Index: applied, Pairs: pairsOf(pairs...)})
 	return s.v.Count() == before
 }
 
-// TestSnapshotOfAnotherTime checks that a snapshot must contain exactly the region's data at its
+// TestSnapshotData checks that a snapshot must contain exactly the region's data at its
 // index.
-func TestSnapshotOfAnotherTime(t *testing.T) {
+func TestSnapshotData(t *testing.T) {
 	t.Parallel()
-	s := newStory(t)
+	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
 	made := func(index uint64, pairs ...string) int {
 		before := s.v.Count()
-		s.v.SnapshotBuilt.Tell(event.SnapshotBuilt{Store: 1, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
-		s.v.SnapshotDataApplied.Tell(event.SnapshotDataApplied{Store: 2, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
+		s.v.SnapshotBuilt.Publish(event.SnapshotBuilt{Store: 1, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
+		s.v.SnapshotDataApplied.Publish(event.SnapshotDataApplied{Store: 2, Region: regionOf(7), Index: index, Pairs: pairsOf(pairs...)})
 		return s.v.Count() - before
 	}
 	require.Zero(t, made(7, "a", "1", "b", "1"))
 	require.Zero(t, made(6, "a", "1"))
 	require.Equal(t, 2, made(7, "a", "1"), "snapshot lacks the last entry's write")
 	require.Equal(t, 2, made(6, "a", "1", "b", "1"), "snapshot includes a later write")
-	requireTold(t, s.v.Violations()[0])
+	requireWellFormed(t, s.v.Violations()[0])
 }
 
-// TestFoundAfterACrash checks that recovered data must match the applied index, regardless of later
+// TestRecoveredData checks that recovered data must match the applied index, regardless of later
 // entries.
-func TestFoundAfterACrash(t *testing.T) {
+func TestRecoveredData(t *testing.T) {
 	t.Parallel()
-	s := newStory(t)
-	require.True(t, s.finds(7, 5))
+	s := newDataTest(t)
+	require.True(t, s.recovers(7, 5))
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
 	s.put(2, 7, 6, "a", "1") // a lagging store repeats a known entry
 	s.put(1, 7, 8, "a", "2")
-	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
-	s.v.Deleted.Tell(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
-	require.True(t, s.finds(7, 5))
-	require.True(t, s.finds(7, 6, "a", "1"))
-	require.True(t, s.finds(7, 7, "a", "1", "b", "1"))
-	require.True(t, s.finds(7, 8, "a", "2", "b", "1"))
-	require.True(t, s.finds(7, 9, "b", "1"))
-	require.False(t, s.finds(7, 7, "a", "2", "b", "1"), "data includes the next entry")
-	require.False(t, s.finds(7, 8, "a", "1", "b", "2"), "values are swapped")
-	require.False(t, s.finds(7, 9), "all data is missing")
-	require.True(t, s.finds(8, 9, "a", "1"), "unknown region")
-	requireTold(t, s.v.Violations()[0])
+	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	s.v.Deleted.Publish(event.Deleted{Store: 1, Region: 7, Index: 9, Start: []byte("a"), End: []byte("a\x00")})
+	require.True(t, s.recovers(7, 5))
+	require.True(t, s.recovers(7, 6, "a", "1"))
+	require.True(t, s.recovers(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.recovers(7, 8, "a", "2", "b", "1"))
+	require.True(t, s.recovers(7, 9, "b", "1"))
+	require.False(t, s.recovers(7, 7, "a", "2", "b", "1"), "data includes the next entry")
+	require.False(t, s.recovers(7, 8, "a", "1", "b", "2"), "values are swapped")
+	require.False(t, s.recovers(7, 9), "all data is missing")
+	require.True(t, s.recovers(8, 9, "a", "1"), "unknown region")
+	requireWellFormed(t, s.v.Violations()[0])
 }
 
-// TestFoundAfterHalfAnEntry covers a crash of the first store to apply an entry, in the middle of
+// TestRecoveredDataAfterPartialApply covers a crash of the first store to apply an entry, in the middle of
 // that entry.
-func TestFoundAfterHalfAnEntry(t *testing.T) {
+func TestRecoveredDataAfterPartialApply(t *testing.T) {
 	t.Parallel()
-	s := newStory(t)
+	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
 	s.put(2, 7, 6, "a", "1")
-	s.v.Wrote.Tell(event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
+	s.v.Wrote.Publish(event.Wrote{Store: 2, Region: 7, Index: 6, Key: []byte("b"), Value: []byte("1")})
 	s.put(2, 7, 7, "c", "1")
-	require.True(t, s.finds(7, 6, "a", "1", "b", "1"))
+	require.True(t, s.recovers(7, 6, "a", "1", "b", "1"))
 }
 
-// TestFoundAfterSplitsAndMerges checks that pairs move between regions with splits and merges.
-func TestFoundAfterSplitsAndMerges(t *testing.T) {
+// TestRecoveredDataAfterSplitsAndMerges checks that pairs move between regions with splits and merges.
+func TestRecoveredDataAfterSplitsAndMerges(t *testing.T) {
 	t.Parallel()
-	s := newStory(t)
+	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
 	s.put(1, 7, 7, "b", "1")
-	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
+	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.covers(1, 7, nil, keyB, 2)
 	s.covers(1, 9, keyB, nil, 2)
 	s.put(1, 9, 6, "b", "2")
-	require.True(t, s.finds(7, 7, "a", "1", "b", "1"))
-	require.True(t, s.finds(7, 8, "a", "1"))
-	require.True(t, s.finds(9, 5, "b", "1"))
-	require.True(t, s.finds(9, 6, "b", "2"))
+	require.True(t, s.recovers(7, 7, "a", "1", "b", "1"))
+	require.True(t, s.recovers(7, 8, "a", "1"))
+	require.True(t, s.recovers(9, 5, "b", "1"))
+	require.True(t, s.recovers(9, 6, "b", "2"))
 
-	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
+	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9})
 	s.covers(1, 7, nil, nil, 3)
-	s.v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
+	s.v.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionOf(7), Source: regionOf(9), Commit: 6})
 	s.put(1, 7, 10, "b", "3")
 	s.covers(2, 9, keyB, nil, 2) // a lagging store
-	require.True(t, s.finds(9, 5, "b", "1"))
-	require.True(t, s.finds(7, 9, "a", "1", "b", "2"))
-	require.True(t, s.finds(7, 10, "a", "1", "b", "3"))
+	require.True(t, s.recovers(9, 5, "b", "1"))
+	require.True(t, s.recovers(7, 9, "a", "1", "b", "2"))
+	require.True(t, s.recovers(7, 10, "a", "1", "b", "3"))
 	require.Empty(t, s.v.Violations())
 }
 
-// TestFoundByARemovedPeer covers a removed peer, which follows the log but writes nothing.
-func TestFoundByARemovedPeer(t *testing.T) {
+// TestRecoveredDataOfRemovedPeer covers a removed peer, which follows the log but writes nothing.
+func TestRecoveredDataOfRemovedPeer(t *testing.T) {
 	t.Parallel()
-	s := newStory(t)
+	s := newDataTest(t)
 	s.put(1, 7, 6, "a", "1")
-	s.v.RegionChanged.Tell(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)})})
-	s.v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
-	s.v.Applied.Tell(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
+	s.v.RegionChanged.Publish(event.RegionChanged{Store: 2, Region: regionAt(7, nil, nil, 2, 1, []*metapb.Peer{peerOn(1, 71)})})
+	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 7, Term: 5, Hash: 7})
+	s.v.Applied.Publish(event.Applied{Store: 2, Region: 7, Index: 8, Term: 5, Hash: 8})
 	s.put(1, 7, 7, "a", "2")
-	require.True(t, s.finds(7, 7, "a", "2"))
-	s.v.Applied.Tell(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
-	require.True(t, s.finds(7, 7, "b", "2"))
+	require.True(t, s.recovers(7, 7, "a", "2"))
+	s.v.Applied.Publish(event.Applied{Store: 1, Region: 7, Index: 9, Term: 5, Hash: 9}) // an entry was skipped
+	require.True(t, s.recovers(7, 7, "b", "2"))
 }

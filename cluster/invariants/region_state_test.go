@@ -8,29 +8,29 @@ import (
 
 func TestRegionState(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"one entry yields different states", checkState, func(v *Observer) {
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 10, Changed: true, State: "unfrozen"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 10, Changed: true, State: "unfrozen"})
 		}},
 		{"snapshot omits the merge state", checkState, func(v *Observer) {
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: false, State: "frozen"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 12, Changed: false, State: "unfrozen"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "frozen"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 12, Changed: false, State: "frozen"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 12, Changed: false, State: "unfrozen"})
 		}},
 		{"state on disk is older than the applied index", checkState, func(v *Observer) {
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: false, State: "v2"})
 		}},
 		{"states match their entries", nil, func(v *Observer) {
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
-			v.RegionState.Tell(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
-			v.RegionState.Tell(event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 9, Changed: false, State: "v1"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 10, Changed: true, State: "v2"})
+			v.RegionState.Publish(event.RegionState{Store: 1, Region: 7, Index: 20, Changed: true, State: "v3"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 19, Changed: false, State: "v2"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 20, Changed: true, State: "v3"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 7, Index: 8, Changed: false, State: "v1"})
+			v.RegionState.Publish(event.RegionState{Store: 2, Region: 8, Index: 20, Changed: false, State: "v8"})
 		}},
 	})
 }

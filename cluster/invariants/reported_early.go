@@ -38,26 +38,26 @@ func watchReportedEarly(v *Observer) {
 	v.RegionReported.On(func(e event.RegionReported) {
 		p, epoch := v.peers[peerKey{e.Store, e.Region.GetId()}], epochOf(e.Region)
 		v.countCheck(checkReportedEarly)
-		if v.commits != nil && p != nil && !v.keeps(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
+		if v.commits != nil && p != nil && !v.isDurable(e.Store, p, func(has checker.Epoch) bool { return has == epoch }) {
 			v.fail(checkReportedEarly,
 				earlier("region %d reached epoch (%s) on store %d, which had not synced it", e.Region.GetId(), epoch, e.Store),
 				v.eventNow("PD received a heartbeat with that epoch, which a crash can still undo"))
 		}
 	})
-	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecond(e.Store, e.Region, e.Peer) })
+	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
 }
 
-// keeps reports whether the peer's epoch that matches had would survive a crash of the store now. A
+// isDurable reports whether the peer's epoch that matches had would survive a crash of the store now. A
 // destroyed machine has no disk and cannot crash again, but its earlier messages may still arrive.
-func (v *Observer) keeps(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
+func (v *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
 	made, durable := v.commits(store)
 	i := slices.IndexFunc(p.written, func(w onDisk) bool { return had(w.epoch) })
 	return i < 0 || p.written[i].commit <= durable || made == 0
 }
 
-// checkSecond checks that when one of two voters is destroyed, the other has durably applied the
+// checkSecondVoterRemoval checks that when one of two voters is destroyed, the other has durably applied the
 // removal. Otherwise, after a crash, it would wait forever for the destroyed peer's vote.
-func (v *Observer) checkSecond(store world.NodeID, region, peerID uint64) {
+func (v *Observer) checkSecondVoterRemoval(store world.NodeID, region, peerID uint64) {
 	r := v.region(region)
 	n := len(r.members.at)
 	if v.commits == nil || n < 2 || r.merge.into != 0 || !secondVoter(peerID, r.members.value[n-2],
@@ -66,7 +66,7 @@ func (v *Observer) checkSecond(store world.NodeID, region, peerID uint64) {
 	}
 	alone := func(e checker.Epoch) bool { return e.ConfVer >= r.members.at[n-1] }
 	for _, o := range r.peers {
-		if o.store != store && !o.truth.gone && alone(o.truth.epoch) && v.keeps(o.store, o.truth, alone) {
+		if o.store != store && !o.state.gone && alone(o.state.epoch) && v.isDurable(o.store, o.state, alone) {
 			return
 		}
 	}

@@ -8,10 +8,10 @@ import (
 
 func TestReporter(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
-		{"region reported by a removed peer", checkReporter, func(v *Observer) { v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
+	runScenarios(t, []scenario{
+		{"region reported by a removed peer", checkReporter, func(v *Observer) { v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7)}) }},
 		{"a region is reported by a member", nil, func(v *Observer) {
-			v.RegionReported.Tell(event.RegionReported{Store: 1, Region: regionOf(7, voting(1)...)})
+			v.RegionReported.Publish(event.RegionReported{Store: 1, Region: regionOf(7, voting(1)...)})
 		}},
 	})
 }

@@ -5,7 +5,7 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-var checkBorn = property("split in a joint configuration",
+var checkSplitJoint = property("split in a joint configuration",
 	"A region does not split during a membership change.")
 
 func watchSplits(v *Observer) {
@@ -13,9 +13,9 @@ func watchSplits(v *Observer) {
 	// itself.
 	v.Split.On(func(e event.Split) {
 		for _, r := range e.Parts {
-			v.countCheck(checkBorn)
+			v.countCheck(checkSplitJoint)
 			if region.Joint(r) {
-				v.fail(checkBorn, earlier("a region on store %d entered a joint configuration", e.Store),
+				v.fail(checkSplitJoint, earlier("a region on store %d entered a joint configuration", e.Store),
 					v.eventNow("it split before leaving it, so region %d started in a joint configuration", r.GetId()))
 			}
 		}

@@ -9,10 +9,12 @@ import (
 
 func TestSplitJoint(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
-		{"region starts in a joint configuration", checkBorn, func(v *Observer) {
-			v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, &metapb.Peer{Id: 1, Role: metapb.PeerRole_IncomingVoter})}})
+	runScenarios(t, []scenario{
+		{"region starts in a joint configuration", checkSplitJoint, func(v *Observer) {
+			v.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, &metapb.Peer{Id: 1, Role: metapb.PeerRole_IncomingVoter})}})
 		}},
-		{"a region with one set of voters", nil, func(v *Observer) { v.Split.Tell(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, peers...)}}) }},
+		{"a region with one set of voters", nil, func(v *Observer) {
+			v.Split.Publish(event.Split{Store: 1, Parts: []*metapb.Region{regionOf(7, peers...)}})
+		}},
 	})
 }

@@ -10,7 +10,7 @@ var checkStaleHibernation = property("peer hibernates although its leader is dow
 
 func watchStaleHibernation(v *Observer) {
 	var peers []event.Peer // reused
-	v.anyLook.On(func(c *sight) {
+	v.anyPolled.On(func(c *pollState) {
 		down := c.Down()
 		if len(down) == 0 {
 			return
@@ -26,7 +26,7 @@ func watchStaleHibernation(v *Observer) {
 					continue
 				}
 				v.countCheck(checkStaleHibernation)
-				if lasts := min(since, c.Machine(p.Store).Hearing); lasts > v.Limits.WakeUp {
+				if lasts := min(since, c.Machine(p.Store).Responsive); lasts > v.Limits.WakeUp {
 					v.fail(checkStaleHibernation,
 						eventAt(v.before(lasts), "store %d, which hosts the leader or a follower of region %d, went down", gone, p.Region.GetId()),
 						v.eventNow("the peer on store %d still hibernates and starts no election", p.Store))

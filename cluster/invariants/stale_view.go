@@ -22,8 +22,8 @@ func watchStaleViews(v *Observer) {
 		node         world.NodeID
 		region, into uint64
 	}
-	since := lasting[staleView]{}
-	v.look.On(func(c *sight) {
+	since := durationTracker[staleView]{}
+	v.polled.On(func(c *pollState) {
 		pd, known := c.PDRegions()
 		if pd == 0 || !c.LinksHealthy() {
 			return

@@ -9,28 +9,28 @@ import (
 func TestStaleViews(t *testing.T) {
 	t.Parallel()
 	merge := func(v *Observer) {
-		v.MergeCommitted.Tell(event.MergeCommitted{Store: 1, Region: regionAt(8, nil, nil, 1, 2, nil), Source: regionOf(7)})
+		v.MergeCommitted.Publish(event.MergeCommitted{Store: 1, Region: regionAt(8, nil, nil, 1, 2, nil), Source: regionOf(7)})
 	}
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"PD keeps a merged region", checkStaleView, func(v *Observer) {
 			merge(v)
-			lookOn(v, func(int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}} })
+			pollView(v, func(int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}} })
 		}},
 		{"store keeps a removed peer", checkStaleView, func(v *Observer) {
-			left := event.Peer{Store: 4, Region: regionAt(8, nil, nil, 1, 1, others), Peer: 4, Initialised: true}
-			lookOn(v, func(int) view { return view{peers: append(threeOf(8, 1), left)} })
+			left := event.Peer{Store: 4, Region: regionAt(8, nil, nil, 1, 1, others), Peer: 4, Initialized: true}
+			pollView(v, func(int) view { return view{peers: append(threeOf(8, 1), left)} })
 		}},
 		{"store keeps a merged region", checkStaleView, func(v *Observer) {
 			merge(v)
-			lookOn(v, func(int) view { return view{peers: append(threeOf(8, 1), threeOf(7, 0)[2])} })
+			pollView(v, func(int) view { return view{peers: append(threeOf(8, 1), threeOf(7, 0)[2])} })
 		}},
 		{"PD learns of a merge in time", nil, func(v *Observer) {
 			merge(v)
-			lookOn(v, func(s int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}[min(s, 1):]} })
+			pollView(v, func(s int) view { return view{peers: threeOf(8, 1), known: []uint64{7, 8}[min(s, 1):]} })
 		}},
 		{"no leader can report the merge", nil, func(v *Observer) {
 			merge(v)
-			lookOn(v, func(int) view { return view{peers: threeOf(8, 0), known: []uint64{7, 8}} })
+			pollView(v, func(int) view { return view{peers: threeOf(8, 0), known: []uint64{7, 8}} })
 		}},
 	})
 }

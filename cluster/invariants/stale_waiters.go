@@ -4,7 +4,7 @@ import (
 	"ordeal/internal/event"
 )
 
-var checkWaits = property("write still pending after a snapshot",
+var checkStaleWaiters = property("write still pending after a snapshot",
 	"When a snapshot replaces a log, writes that wait for its entries complete with an unknown outcome.")
 
 // The snapshot may include the entries that clients wait for, but the store cannot know, and later
@@ -16,10 +16,10 @@ func watchStaleWaiters(v *Observer) {
 		if v.View == nil || v.parent != nil {
 			return
 		}
-		v.countCheck(checkWaits)
+		v.countCheck(checkStaleWaiters)
 		id := e.Region.GetId()
 		if writes := v.View.Waiting(e.Store, id); writes > 0 {
-			v.fail(checkWaits, earlier("store %d accepted writes as leader of region %d", e.Store, id),
+			v.fail(checkStaleWaiters, earlier("store %d accepted writes as leader of region %d", e.Store, id),
 				v.eventNow("a snapshot replaced its log, and %d writes still wait for their entries", writes))
 		}
 	})

@@ -10,14 +10,14 @@ import (
 
 func TestStaleWaiters(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
-		{"writes wait for entries that a snapshot has replaced", checkWaits, func(v *Observer) {
+	runScenarios(t, []scenario{
+		{"writes wait for entries that a snapshot has replaced", checkStaleWaiters, func(v *Observer) {
 			v.View = view{waiting: 2}
-			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},
 		{"no pending writes", nil, func(v *Observer) {
 			v.View = view{}
-			v.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+			v.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 		}},
 	})
 }
@@ -29,8 +29,8 @@ func TestNoWaitersInPD(t *testing.T) {
 	v := New(nil, &event.Bus{})
 	members := v.Of(nil, &event.Bus{})
 	members.View = view{}
-	members.SnapshotApplied.Tell(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
+	members.SnapshotApplied.Publish(event.SnapshotApplied{Store: 1, Region: regionOf(7)})
 	for _, c := range v.CheckCounts() {
-		require.False(t, c.Title == checkWaits.Title && c.Times > 0)
+		require.False(t, c.Title == checkStaleWaiters.Title && c.Times > 0)
 	}
 }

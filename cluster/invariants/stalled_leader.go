@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-var checkStuck = property("leader with a stalled disk does not step down",
+var checkStalledLeader = property("leader with a stalled disk does not step down",
 	"A leader whose disk is stalled steps down.")
 
 // StalledLeaderMax is the number of election timeouts that a leader with a stalled disk may remain
@@ -21,14 +21,14 @@ func watchStalledLeaders(v *Observer) {
 		region, term uint64
 		leader       world.NodeID
 	}
-	since := lasting[leadership]{}
-	v.look.On(func(c *sight) {
+	since := durationTracker[leadership]{}
+	v.polled.On(func(c *pollState) {
 		if !c.OnlyDisksFail() {
 			return
 		}
 		isWell := func(p event.Peer, _ *metapb.Peer) bool {
 			on := c.Machine(p.Store)
-			return p.Initialised && !p.Hibernating && !on.Deaf && !on.DiskFails
+			return p.Initialized && !p.Hibernating && !on.Blocked && !on.DiskFails
 		}
 		up := time.Duration(c.at) // a store that has just started withholds its vote for a while
 		for _, p := range c.peers {
@@ -46,10 +46,10 @@ func watchStalledLeaders(v *Observer) {
 			if i < 0 {
 				continue
 			}
-			v.countCheck(checkStuck)
+			v.countCheck(checkStalledLeader)
 			lasts := min(since.see(c, leadership{g.region, top.Term, top.Store}), up)
 			if lasts > StalledLeaderMax*v.Limits.Election {
-				v.fail(checkStuck,
+				v.fail(checkStalledLeader,
 					eventAt(v.before(lasts), "the disk of store %d, which leads region %d, stalled", top.Store, g.region),
 					v.eventNow("it is still leader and cannot write; store %d could be elected", g.peers[i].Store))
 			}

@@ -13,7 +13,7 @@ import (
 
 func TestStalledLeaders(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, LeaderlessMax+store.DiskPatience, StalledLeaderMax)
+	require.Equal(t, LeaderlessMax+store.DiskStallTimeouts, StalledLeaderMax)
 	stalled := map[world.NodeID]event.Machine{1: {Up: time.Hour, DiskFails: true, DiskStalls: true}}
 	behind := func(last uint64) []event.Peer {
 		all := threeOf(7, 1)
@@ -22,15 +22,15 @@ func TestStalledLeaders(t *testing.T) {
 		}
 		return all
 	}
-	try(t, []scenario{
-		{"stalled leader does not step down", checkStuck, func(v *Observer) {
-			lookOn(v, func(int) view { return view{peers: behind(9), machines: stalled} })
+	runScenarios(t, []scenario{
+		{"stalled leader does not step down", checkStalledLeader, func(v *Observer) {
+			pollView(v, func(int) view { return view{peers: behind(9), machines: stalled} })
 		}},
 		{"nothing to write", nil, func(v *Observer) {
-			lookOn(v, func(int) view { return view{peers: behind(0), machines: stalled} })
+			pollView(v, func(int) view { return view{peers: behind(0), machines: stalled} })
 		}},
 		{"intermittent stall", nil, func(v *Observer) {
-			lookOn(v, func(s int) view {
+			pollView(v, func(s int) view {
 				if s%2 == 0 {
 					return view{peers: behind(9)}
 				}

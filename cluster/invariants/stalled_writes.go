@@ -11,7 +11,7 @@ import (
 	"ordeal/world"
 )
 
-var checkUnserved = property("region makes no progress on writes",
+var checkStalledWrites = property("region makes no progress on writes",
 	"A region promptly accepts writes whenever a majority of its voters can reach each other.")
 
 const (
@@ -19,9 +19,9 @@ const (
 	// requested writes. Electing a leader may take LeaderlessMax. The new leader may then attempt
 	// leader transfers, typically two, each taking up to one timeout.
 	stalledWritesMax = LeaderlessMax + 4
-	// askedWithin is how long after a rejection a client is assumed to still want the write. It
+	// retryWindow is how long after a rejection a client is assumed to still want the write. It
 	// exceeds the client's backoff.
-	askedWithin = 500 * time.Millisecond
+	retryWindow = 500 * time.Millisecond
 )
 
 // A region may have a leader and still be unavailable, because the leader rejects writes or leaves
@@ -47,21 +47,21 @@ func watchStalledWrites(v *Observer) {
 			all[e.Region] = w
 		}
 	})
-	v.look.On(func(c *sight) {
+	v.polled.On(func(c *pollState) {
 		next := map[uint64]wanted{}
 		for _, g := range c.groups {
 			leader, able := c.writable(g)
 			w, known := all[g.region]
-			if !able || leader.Waiting == 0 && (w.refused == 0 || c.at.Sub(w.refused) > askedWithin) {
+			if !able || leader.Waiting == 0 && (w.refused == 0 || c.at.Sub(w.refused) > retryWindow) {
 				continue // unavailable, or no writes are wanted
 			}
 			if !known {
 				w.since = c.at
 			}
 			next[g.region] = w
-			v.countCheck(checkUnserved)
+			v.countCheck(checkStalledWrites)
 			if lasts := c.at.Sub(w.since); lasts > stalledWritesMax*v.Limits.Election {
-				v.fail(checkUnserved, eventAt(v.before(lasts), "region %d had pending writes and a connected majority", g.region),
+				v.fail(checkStalledWrites, eventAt(v.before(lasts), "region %d had pending writes and a connected majority", g.region),
 					v.eventNow("it has committed none since: %s", whyStalled(leader, w.why)))
 			}
 		}
@@ -81,7 +81,7 @@ func whyStalled(leader event.Peer, refusal string) string {
 // any. That requires a healthy majority of voters that follows the leader or could elect one. It
 // returns false while links lose messages, while the region is frozen for a merge, and while the
 // leader's disk is nearly full, because such a leader rejects writes but does not step down.
-func (c *sight) writable(g group) (leader event.Peer, able bool) {
+func (c *pollState) writable(g group) (leader event.Peer, able bool) {
 	if !c.LinksHealthy() || slices.ContainsFunc(g.peers, func(p event.Peer) bool { return p.Merging }) {
 		return leader, false
 	}

@@ -23,21 +23,21 @@ func TestStalledWrites(t *testing.T) {
 	// If set, a rejected write and an executed write each occur once per second.
 	look := func(refused *errorpb.Error, carriedOut bool, see func(int) view) func(*Observer) {
 		return func(v *Observer) {
-			lookOn(v, func(s int) view {
+			pollView(v, func(s int) view {
 				if refused != nil {
-					v.WriteAnswered.Tell(event.WriteAnswered{Region: 7, Refused: refused})
+					v.WriteAnswered.Publish(event.WriteAnswered{Region: 7, Refused: refused})
 				}
 				if carriedOut {
-					v.WriteAnswered.Tell(event.WriteAnswered{Region: 7})
+					v.WriteAnswered.Publish(event.WriteAnswered{Region: 7})
 				}
 				return see(s)
 			})
 		}
 	}
-	try(t, []scenario{
-		{"leader rejects writes", checkUnserved, look(busy, false, waiting(1, 0))},
-		{"leader leaves writes pending", checkUnserved, look(nil, false, waiting(1, 1))},
-		{"no leader after a recent start", checkUnserved, look(busy, false, func(s int) view {
+	runScenarios(t, []scenario{
+		{"leader rejects writes", checkStalledWrites, look(busy, false, waiting(1, 0))},
+		{"leader leaves writes pending", checkStalledWrites, look(nil, false, waiting(1, 1))},
+		{"no leader after a recent start", checkStalledWrites, look(busy, false, func(s int) view {
 			now, up := waiting(0, 0)(s), event.Machine{Up: time.Second, Healthy: true}
 			now.machines = map[world.NodeID]event.Machine{1: up, 2: up, 3: up}
 			return now
@@ -53,7 +53,7 @@ func TestStalledWrites(t *testing.T) {
 		{"writes sent to the wrong region", nil, look(elsewhere, false, waiting(1, 0))},
 		{"intermittent message loss", nil, look(busy, false, func(s int) view {
 			now := waiting(1, 1)(s)
-			now.sick = s%2 == 1
+			now.faulty = s%2 == 1
 			return now
 		})},
 	})

@@ -8,32 +8,32 @@ import (
 
 func TestTombstone(t *testing.T) {
 	t.Parallel()
-	try(t, []scenario{
+	runScenarios(t, []scenario{
 		{"tombstoned peer is recreated", checkTombstone, func(v *Observer) {
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
-			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 		}},
 		{"older peer is created", checkTombstone, func(v *Observer) {
-			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 99})
+			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 99})
 		}},
 		{"tombstoned peer is recreated after a crash", checkTombstone, func(v *Observer) {
-			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
-			v.Loaded.Tell(event.Loaded{Store: 1})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
+			v.Loaded.Publish(event.Loaded{Store: 1})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 		}},
 		{"older peer is created after a crash undid a newer one", nil, func(v *Observer) {
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
-			v.Loaded.Tell(event.Loaded{Store: 1})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 110})
+			v.Loaded.Publish(event.Loaded{Store: 1})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 100})
 		}},
 		{"a newer peer and other stores' peers", nil, func(v *Observer) {
-			v.PeerDestroyed.Tell(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 7, Peer: 101})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 2, Region: 7, Peer: 90})
-			v.PeerCreated.Tell(event.PeerCreated{Store: 1, Region: 8, Peer: 90})
+			v.PeerDestroyed.Publish(event.PeerDestroyed{Store: 1, Region: 7, Peer: 100})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 7, Peer: 101})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 2, Region: 7, Peer: 90})
+			v.PeerCreated.Publish(event.PeerCreated{Store: 1, Region: 8, Peer: 90})
 		}},
 	})
 }

@@ -14,7 +14,7 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-var checkOneEnd = property("transaction with two outcomes",
+var checkOneOutcome = property("transaction with two outcomes",
 	"A transaction has the same outcome on all of its keys: committed at one timestamp, or rolled back.")
 
 var checkPassedLock = property("commit below a read that bypassed its lock",
@@ -112,10 +112,10 @@ func watchTransactions(v *Observer) {
 					v.eventNow("entry %d of region %d committed it at timestamp %d", e.Index, e.Region, commit))
 			}
 		}
-		v.countCheck(checkOneEnd)
+		v.countCheck(checkOneOutcome)
 		now := end{commit, e.Region, e.Index, strings.TrimPrefix(fmt.Sprintf("%T", e.Call), "*kvrpcpb."), 0}
 		if first, at := ends.put(start, now, endsMax, v.clock()); first.commit != commit {
-			v.fail(checkOneEnd,
+			v.fail(checkOneOutcome,
 				eventAt(at, "transaction %d: %s", start, describe(first)), v.eventNow("%s", describe(now)))
 		}
 	})

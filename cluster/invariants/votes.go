@@ -14,8 +14,8 @@ type voteRecord struct {
 	term, vote, commit uint64
 }
 
-// ballotsMax is the number of recent votes that are remembered per peer.
-const ballotsMax = 16
+// votesMax is the number of recent votes that are remembered per peer.
+const votesMax = 16
 
 func watchVotes(v *Observer) {
 	v.HardState.On(func(e event.HardState) {
@@ -24,7 +24,7 @@ func watchVotes(v *Observer) {
 			return
 		}
 		made, _ := v.commits(e.Store)
-		if p.votes = append(p.votes, voteRecord{e.Term, e.Vote, made + 1}); len(p.votes) > ballotsMax {
+		if p.votes = append(p.votes, voteRecord{e.Term, e.Vote, made + 1}); len(p.votes) > votesMax {
 			p.votes = slices.Delete(p.votes, 0, 1)
 		}
 	})
@@ -58,7 +58,7 @@ func (v *Observer) checkVotes(e event.Elected) {
 		voted := func(b voteRecord) bool {
 			return b.commit <= durable && (b.term > e.Term || b.term == e.Term && b.vote == own)
 		}
-		if made == 0 || p.truth.log.kept == diskGone.kept || slices.ContainsFunc(p.truth.votes, voted) {
+		if made == 0 || p.state.log.kept == diskGone.kept || slices.ContainsFunc(p.state.votes, voted) {
 			have++
 		}
 	}

@@ -18,8 +18,8 @@ type Journal struct {
 	// log receives each line.
 	log func(nodelog.Line)
 
-	// said records when each state was last logged, to rate-limit repeated states.
-	said map[saying]world.Time
+	// lastLogged records when each state was last logged, to rate-limit repeated states.
+	lastLogged map[stateKey]world.Time
 	// campaigns holds the last term in which each peer campaigned, because stores publish a
 	// campaign more than once. reports holds the newest epoch of each region that was reported to
 	// PD.
@@ -27,7 +27,7 @@ type Journal struct {
 	reports   map[uint64]epoch
 }
 
-type saying struct {
+type stateKey struct {
 	node, event   string
 	region, other uint64
 }
@@ -44,7 +44,7 @@ type epoch struct{ version, confVer uint64 }
 func New(now func() world.Time, log func(nodelog.Line)) *Journal {
 	return &Journal{
 		now: now, log: log,
-		said: map[saying]world.Time{}, campaigns: map[peer]uint64{}, reports: map[uint64]epoch{},
+		lastLogged: map[stateKey]world.Time{}, campaigns: map[peer]uint64{}, reports: map[uint64]epoch{},
 	}
 }
 
@@ -70,11 +70,11 @@ const stateEvery = world.Time(1e9)
 
 // state logs that a node reached a coverage state, with the state's description.
 func (j *Journal) state(node, name, about string, region, other uint64) {
-	key := saying{node, name, region, other}
-	if last, before := j.said[key]; before && j.now() < last+stateEvery {
+	key := stateKey{node, name, region, other}
+	if last, before := j.lastLogged[key]; before && j.now() < last+stateEvery {
 		return
 	}
-	remember(j.said, key, j.now())
+	remember(j.lastLogged, key, j.now())
 	if other != 0 {
 		about += fmt.Sprintf("; other region=%d", other)
 	}

@@ -34,7 +34,7 @@ func TestJournalWritesLines(t *testing.T) {
 	l, _ := listen(j)
 	for term := range uint64(5) {
 		now = world.Time(term) * world.Time(time.Second)
-		l.Elected.Tell(event.Elected{Store: 2, Region: 7, Term: term})
+		l.Elected.Publish(event.Elected{Store: 2, Region: 7, Term: term})
 	}
 	require.Len(t, *written, 5)
 	var lines []string
@@ -48,17 +48,17 @@ func TestJournalWritesLines(t *testing.T) {
 	}, lines)
 }
 
-// TestJournalDoesNotRepeatItself checks that repeated states are rate-limited and duplicate reports
+// TestJournalDeduplicates checks that repeated states are rate-limited and duplicate reports
 // are dropped.
-func TestJournalDoesNotRepeatItself(t *testing.T) {
+func TestJournalDeduplicates(t *testing.T) {
 	t.Parallel()
 	now := world.Time(0)
 	j, written := recorded(func() world.Time { return now })
 	s, d := listen(j)
 	r := &metapb.Region{Id: 7, RegionEpoch: &metapb.RegionEpoch{Version: 3, ConfVer: 2}}
 	for ; now < 2*stateEvery; now += stateEvery / 10 {
-		s.Reached.Tell(event.Reached{Store: 1, State: "store-full", Region: 7})
-		d.RegionHeartbeat.Tell(event.RegionReported{Store: 1, Region: r})
+		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: 7})
+		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: r})
 	}
 	var events []string
 	for _, x := range *written {
@@ -67,14 +67,14 @@ func TestJournalDoesNotRepeatItself(t *testing.T) {
 	require.Equal(t, []string{"store-full", Reported, "store-full"}, events)
 }
 
-func TestJournalTellsProposals(t *testing.T) {
+func TestJournalLogsProposals(t *testing.T) {
 	t.Parallel()
 	j, written := recorded(func() world.Time { return 0 })
 	split := &ordealpb.SplitCommand{Regions: []*ordealpb.NewRegion{
 		{SplitKey: []byte("k1"), RegionId: 8}, {SplitKey: []byte("k2"), RegionId: 9},
 	}}
 	s, _ := listen(j)
-	s.Proposed.Tell(event.Proposed{Store: 1, Region: &metapb.Region{Id: 7},
+	s.Proposed.Publish(event.Proposed{Store: 1, Region: &metapb.Region{Id: 7},
 		Command: &ordealpb.AdminCommand{Body: &ordealpb.AdminCommand_Split{Split: split}}})
 	require.Equal(t, "split-proposed new=8@k1,9@k2", (*written)[0].Message())
 }
@@ -85,11 +85,11 @@ func TestJournalForgetsRegions(t *testing.T) {
 	j := New(func() world.Time { return 0 }, func(nodelog.Line) {})
 	s, d := listen(j)
 	for id := range uint64(rememberMax + 10) {
-		s.Reached.Tell(event.Reached{Store: 1, State: "store-full", Region: id})
-		s.Campaigned.Tell(event.Campaigned{Store: 1, Region: id, Term: 5})
-		d.RegionHeartbeat.Tell(event.RegionReported{Store: 1, Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}}})
+		s.Reached.Publish(event.Reached{Store: 1, State: "store-full", Region: id})
+		s.Campaigned.Publish(event.Campaigned{Store: 1, Region: id, Term: 5})
+		d.RegionHeartbeat.Publish(event.RegionReported{Store: 1, Region: &metapb.Region{Id: id, RegionEpoch: &metapb.RegionEpoch{Version: 1}}})
 	}
-	require.Len(t, j.said, 10)
+	require.Len(t, j.lastLogged, 10)
 	require.Len(t, j.campaigns, 10)
 	require.Len(t, j.reports, 10)
 }

@@ -177,7 +177,7 @@ func (a *adapter) Ready(ctx context.Context, n *process.Node) error {
 		return errors.New("node is not running")
 	}
 	if a.settled.Load() {
-		return daemon.NewAsker(nil).Ready(ctx, n.Addr(clientsPort))
+		return daemon.NewStatusClient(nil).Ready(ctx, n.Addr(clientsPort))
 	}
 	if n.ID != 1 {
 		return nil // the check on node 1 covers the whole cluster

@@ -61,8 +61,10 @@ func New(w *sim.World, node world.NodeID, seed uint64, cfg Config) *App {
 		conns: map[world.NodeID]*conn{}, idle: map[world.NodeID][]*worker{}, timestamps: map[world.NodeID]*timestamps{}}
 }
 
-// strikes reports whether to inject a fault that occurs with probability 1/every.
-func (a *App) strikes(every int) bool { return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0 }
+// shouldInject reports whether to inject a fault that occurs with probability 1/every.
+func (a *App) shouldInject(every int) bool {
+	return every > 0 && !a.cfg.Healed() && a.rand.IntN(every) == 0
+}
 
 func (a *App) upTo(d time.Duration) time.Duration { return time.Duration(a.rand.Int64N(int64(d) + 1)) }
 
@@ -105,8 +107,8 @@ type pending struct {
 
 func (a *App) newPending() *pending { return &pending{w: a.w, proc: a.w.Current()} }
 
-// Answered implements multiplex.Caller.
-func (p *pending) Answered(resp proto.Message, err error) {
+// Complete implements multiplex.Caller.
+func (p *pending) Complete(resp proto.Message, err error) {
 	if !p.done {
 		p.batched, p.err, p.done = resp, err, true
 		p.w.Wake(p.proc)
@@ -118,7 +120,7 @@ func (p *pending) wait(timeout time.Duration) error {
 	if !p.done {
 		p.w.Park(timeout)
 	}
-	p.Answered(nil, world.ErrTimeout)
+	p.Complete(nil, world.ErrTimeout)
 	return p.err
 }
 

@@ -24,15 +24,15 @@ type conn struct {
 
 	// Client side.
 	calls multiplex.Calls
-	alone []*pending
+	unary []*pending
 
 	// Server side, tied to one incarnation of the node.
-	life    uint64
-	ctx     context.Context
-	cancel  context.CancelFunc
-	store   tikvrpc.Store
-	encoder tikvrpc.Encoder
-	answers []tikvrpc.Answer
+	incarnation uint64
+	ctx         context.Context
+	cancel      context.CancelFunc
+	store       tikvrpc.Store
+	encoder     tikvrpc.Encoder
+	responses   []tikvrpc.BatchResponse
 	// open counts the stream's calls that have started but whose responses have not been sent.
 	open int
 	// stopping is true once the server no longer starts new calls.
@@ -49,8 +49,8 @@ var (
 
 func newConn(a *App, node world.NodeID) *conn {
 	members := a.cfg.PD()
-	c := &conn{app: a, node: node, life: a.w.Life(node), pdLeader: members[a.rand.IntN(len(members))].Node}
-	c.up, c.down = pipe{conn: c, fill: c.sendCalls}, pipe{conn: c, fill: c.sendAnswers}
+	c := &conn{app: a, node: node, incarnation: a.w.Incarnation(node), pdLeader: members[a.rand.IntN(len(members))].Node}
+	c.up, c.down = pipe{conn: c, fill: c.sendCalls}, pipe{conn: c, fill: c.sendResponses}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.store = tikvrpc.Store{Host: host{c}, Node: node}
 	return c
@@ -64,7 +64,7 @@ func (c *conn) sendCalls() {
 			for i, id := range batch.GetRequestIds() {
 				c.open++
 				c.store.StartBatched(c.ctx, batch.GetRequests()[i], nil, func(resp proto.Message) {
-					c.answers = append(c.answers, tikvrpc.Answer{ID: id, Response: resp})
+					c.responses = append(c.responses, tikvrpc.BatchResponse{ID: id, Response: resp})
 					c.down.notify()
 				})
 			}
@@ -72,10 +72,10 @@ func (c *conn) sendCalls() {
 	}
 }
 
-func (c *conn) sendAnswers() {
-	for len(c.answers) > 0 {
-		m, n := c.encoder.Encode(c.answers)
-		c.answers, c.open = c.answers[n:], c.open-n
+func (c *conn) sendResponses() {
+	for len(c.responses) > 0 {
+		m, n := c.encoder.Encode(c.responses)
+		c.responses, c.open = c.responses[n:], c.open-n
 		c.toClient(func() {
 			batch := &tikvpb.BatchCommandsResponse{}
 			must(proto.Unmarshal(m.Bytes, batch))
@@ -91,16 +91,16 @@ func (c *conn) sendAnswers() {
 func (c *conn) invoke(call, answer proto.Message, timeout time.Duration, serve func(proto.Message, func(proto.Message, error))) error {
 	p, sent, got := c.app.newPending(), wire.Marshal(call), call.ProtoReflect().New().Interface()
 	var reply []byte
-	c.alone = append(c.alone, p)
+	c.unary = append(c.unary, p)
 	c.toServer(func() {
 		must(proto.Unmarshal(sent, got))
 		serve(got, func(resp proto.Message, err error) {
 			reply = wire.Marshal(resp)
-			c.toClient(func() { p.Answered(nil, err) })
+			c.toClient(func() { p.Complete(nil, err) })
 		})
 	})
 	err := p.wait(timeout)
-	c.alone = slices.DeleteFunc(c.alone, func(o *pending) bool { return o == p })
+	c.unary = slices.DeleteFunc(c.unary, func(o *pending) bool { return o == p })
 	if err == nil {
 		must(proto.Unmarshal(reply, answer))
 	}
@@ -125,7 +125,7 @@ func (c *conn) toClient(read func()) {
 
 // serves reports whether the server side is still alive.
 func (c *conn) serves() bool {
-	if c.app.w.Life(c.node) != c.life {
+	if c.app.w.Incarnation(c.node) != c.incarnation {
 		c.endServer(errBroken)
 	}
 	return c.ctx.Err() == nil
@@ -134,7 +134,7 @@ func (c *conn) serves() bool {
 // mayBreak randomly closes one end of the connection. Messages already in flight to the other end
 // are still delivered.
 func (c *conn) mayBreak() {
-	if !c.app.strikes(c.app.cfg.Faults.BreakEvery) {
+	if !c.app.shouldInject(c.app.cfg.Faults.BreakEvery) {
 		return
 	}
 	switch c.app.rand.IntN(3) {
@@ -154,8 +154,8 @@ func (c *conn) endClient(why error) {
 	}
 	delete(c.app.conns, c.node)
 	c.calls.End(why, why == errStopped)
-	for _, p := range c.alone {
-		p.Answered(nil, fmt.Errorf("%w: %w", world.ErrReset, why))
+	for _, p := range c.unary {
+		p.Complete(nil, fmt.Errorf("%w: %w", world.ErrReset, why))
 	}
 	c.up.send(func() { c.endServer(why) })
 }

@@ -59,7 +59,7 @@ func (h host) Wait(n int, start func(done func())) {
 func (h host) Start(to world.Addr, request any, timeout time.Duration, then func(any, error)) {
 	payload := wire.Marshal(request.(proto.Message))
 	h.Go(func() {
-		if h.app.w.Life(h.node) != h.life { // procs outlive their node
+		if h.app.w.Incarnation(h.node) != h.incarnation { // procs outlive their node
 			then(nil, fmt.Errorf("%w: server is down", world.ErrRefused))
 			return
 		}
@@ -70,20 +70,20 @@ func (h host) Start(to world.Addr, request any, timeout time.Duration, then func
 	})
 }
 
-func (h host) AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
+func (h host) CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error) {
 	p := h.app.newPending()
 	var resp *ordealpb.PDResponse
 	h.Go(func() {
 		var err error
 		resp, err = h.askLeader(ctx, req)
-		p.Answered(nil, err)
+		p.Complete(nil, err)
 	})
 	err := p.wait(timeout)
 	return resp, err
 }
 
 func (c *conn) askLeader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
-	resp, at, err := tikvrpc.AskLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
+	resp, at, err := tikvrpc.CallLeader(ctx, c.app.w.Current(), c.pdLeader, c.app.cfg.PD, req)
 	if err == nil {
 		c.pdLeader = at
 	}

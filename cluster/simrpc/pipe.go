@@ -58,7 +58,7 @@ func (p *pipe) notify() {
 func (p *pipe) send(read func()) {
 	a := p.conn.app
 	takes := a.latency()
-	if a.strikes(a.cfg.Faults.SlowEvery) {
+	if a.shouldInject(a.cfg.Faults.SlowEvery) {
 		takes += a.upTo(a.cfg.Faults.SlowMax)
 	}
 	if p.unread = append(p.unread, message{a.w.Now().Add(takes), read}); len(p.unread) == 1 {

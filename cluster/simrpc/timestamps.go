@@ -34,7 +34,7 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	r, before := t.Join()
 	if r.Waiting = append(r.Waiting, p); !t.asking {
 		t.asking = true
-		a.spawn(a.node, func() { a.askRounds(to.Node, t) })
+		a.spawn(a.node, func() { a.runRounds(to.Node, t) })
 	}
 	if err := p.wait(timeout); err != nil {
 		return nil, err
@@ -43,7 +43,7 @@ func (c *caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_Tso{Tso: got}}, r.Share(before, got)
 }
 
-func (a *App) askRounds(member world.NodeID, t *timestamps) {
+func (a *App) runRounds(member world.NodeID, t *timestamps) {
 	for {
 		r, req := t.Begin(&pdpb.RequestHeader{ClusterId: a.cfg.ClusterID})
 		if t.asking = r != nil; !t.asking {
@@ -54,7 +54,7 @@ func (a *App) askRounds(member world.NodeID, t *timestamps) {
 			r.Err = conn.invoke(req, &r.Resp, timeout, conn.serveTso)
 		}
 		for _, p := range r.Waiting {
-			p.Answered(nil, nil)
+			p.Complete(nil, nil)
 		}
 	}
 }

@@ -29,7 +29,7 @@ func TestEveryBugIsDescribed(t *testing.T) {
 	for _, b := range Bugs() {
 		require.NotEmpty(t, failpoint.OfBug(b.Name, points), b.Name)
 		require.True(t, b.Wrong != "" && b.Symptom != "" && len(b.Files) > 0,
-			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugFolder, b.Name)
+			"%s/%s.txt: want lines that begin with wrong: and symptom:", failpoint.BugDir, b.Name)
 		_, err := Decode(harness.Config{Workload: b.Workload, Nemesis: b.Nemesis})
 		require.NoError(t, err, b.Name)
 	}

@@ -52,7 +52,7 @@ func (r *run) fillRegions(rng *rand.Rand) {
 		func() { r.eachPair("written", pairs, r.writesBulk) },
 		func() { r.compareHashes(regions[first].ID) },
 		func() { r.eachPair("scanned", pairs[:1], scansOf(pairs[:bulkValues[0]])) },
-		func() { r.strikeBulk(first) },
+		func() { r.injectBulkFaults(first) },
 		func() { r.eachPair("read", pairs, readsBack) },
 		r.compare, func() { r.measureDisks(costDiskBulk) },
 	)
@@ -109,7 +109,7 @@ func (r *run) compareHashes(region uint64) {
 	})
 }
 
-func (r *run) strikeBulk(region int) {
+func (r *run) injectBulkFaults(region int) {
 	faults, err := nemesis.ParseSchedule(fmt.Sprintf(bulkFaults, region))
 	if err != nil {
 		panic(err) // the schedule is a constant

@@ -16,10 +16,10 @@ import (
 )
 
 var (
-	checkAnswers = phaseCheck("incorrect result for a single client",
+	checkResults = phaseCheck("incorrect result for a single client",
 		"A single client observes the behavior of a map.")
 	checkScans = phaseCheck("scan returns the wrong keys",
-		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkAnswers)
+		"A scan returns every key of its range, in order, however many pages it takes.").countedAs(checkResults)
 )
 
 // Workloads behave like applications: they rarely read an absent key in a batch, expect an empty
@@ -67,23 +67,23 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 		}
 		steps := []func() error{d.put, d.get, d.remove, d.swap, d.removeIf, d.getMany, d.putMany, d.removeMany,
 			d.scan, d.scan}
-		err := d.untilAnswered(p, d.reset, deadline)
+		err := d.retry(p, d.reset, deadline)
 		for i := 0; i < comparedSteps && err == nil; i++ {
-			err = d.untilAnswered(p, steps[d.rng.IntN(len(steps))], deadline)
+			err = d.retry(p, steps[d.rng.IntN(len(steps))], deadline)
 		}
 		if err != nil {
-			return cmp.Or(d.violated, checkAnswers).found("incorrect result for a single client in region %d, whose keys hold %q: %v", r.ID, d.has, err)
+			return cmp.Or(d.violated, checkResults).found("incorrect result for a single client in region %d, whose keys hold %q: %v", r.ID, d.has, err)
 		}
 	}
 	return finding{}
 }
 
-// untilAnswered retries an operation until it gets a response. After an error the keys' contents
+// retry retries an operation until it gets a response. After an error the keys' contents
 // are unknown, so it deletes them before retrying. Operations need not keep d.has accurate when
 // they fail.
-func (d *mapComparison) untilAnswered(p world.Proc, do func() error, deadline world.Time) error {
+func (d *mapComparison) retry(p world.Proc, do func() error, deadline world.Time) error {
 	err := do()
-	for err != nil && !errors.As(err, new(*wrongAnswer)) && p.Now() < deadline {
+	for err != nil && !errors.As(err, new(*wrongResult)) && p.Now() < deadline {
 		p.Sleep(probePause)
 		if err = d.reset(); err == nil {
 			err = do()

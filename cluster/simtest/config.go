@@ -107,8 +107,8 @@ func Decode(h harness.Config) (Config, error) {
 		}
 	}
 	switch joinMax := max(cmp.Or(c.Stores, usualStores)-cmp.Or(c.Replicas, usualReplicas), 0); {
-	case !slices.Contains(workloads.OfStore(), c.Workload):
-		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.OfStore(), ","))
+	case !slices.Contains(workloads.ForStore(), c.Workload):
+		return c, harness.Usagef("-workload=%s: want all, or a list of %s", c.Workload, strings.Join(workloads.ForStore(), ","))
 	case c.Clients > ClientsMax:
 		return c, harness.Usagef("-clients=%d: want an integer from 1 to %d", c.Clients, ClientsMax)
 	case c.Stores > 0 && c.Replicas > c.Stores:

@@ -25,7 +25,7 @@ type Cost struct {
 var (
 	costServe = cost("time-to-serve", "seconds that clients wait for the slowest region after the faults", 4,
 		"regions recover slowly")
-	costRest = cost("time-to-rest", "seconds from serving to quiescence, excluding the time for snapshots", 4,
+	costQuiesce = cost("time-to-rest", "seconds from serving to quiescence, excluding the time for snapshots", 4,
 		"cluster becomes quiescent slowly")
 	costSnapshots = cost("snapshots", "snapshots applied by one initialized replica after the faults", 4,
 		"replica receives repeated snapshots")

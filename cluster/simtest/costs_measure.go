@@ -20,8 +20,8 @@ type recovery struct {
 	served world.Time
 	// hasData marks the initialized peers, and snapshots counts the snapshots that such peers
 	// applied.
-	hasData   map[peerHere]bool
-	snapshots tally[peerHere]
+	hasData   map[peerKey]bool
+	snapshots tally[peerKey]
 	// reversals counts splits and merges by boundary key. seen holds the region versions that were
 	// already counted.
 	reversals tally[string]
@@ -46,13 +46,13 @@ func (t *tally[K]) add(k K) {
 
 // watchRecovery starts measuring recovery. All faults must have ended.
 func (r *run) watchRecovery() *recovery {
-	c, bus := &recovery{hasData: map[peerHere]bool{}, seen: map[[2]uint64]bool{}}, r.watch.stores
+	c, bus := &recovery{hasData: map[peerKey]bool{}, seen: map[[2]uint64]bool{}}, r.watch.stores
 	for _, p := range r.cluster.Peers(nil) {
-		c.hasData[peerHere{p.Store, p.Region.GetId()}] = p.Initialised
+		c.hasData[peerKey{p.Store, p.Region.GetId()}] = p.Initialized
 	}
-	bus.PeerCreated.On(func(e event.PeerCreated) { delete(c.hasData, peerHere{e.Store, e.Region}) })
+	bus.PeerCreated.On(func(e event.PeerCreated) { delete(c.hasData, peerKey{e.Store, e.Region}) })
 	bus.SnapshotApplied.On(func(e event.SnapshotApplied) {
-		p := peerHere{e.Store, e.Region.GetId()}
+		p := peerKey{e.Store, e.Region.GetId()}
 		if c.hasData[p] {
 			c.snapshots.add(p)
 		}
@@ -87,7 +87,7 @@ func (r *run) measureRecovery(c *recovery) {
 	r.measured(costReversals, float64(c.reversals.most), fmt.Sprintf("key %q", c.reversals.top))
 	r.measured(costSnapshots, float64(c.snapshots.most), fmt.Sprintf("region %d on store %d", c.snapshots.top.region, c.snapshots.top.store))
 	r.measured(costServe, c.wait.Seconds(), "the cluster")
-	r.measured(costRest, max(0, r.w.Now().Sub(c.served)-r.snapshotsTake()).Seconds(), "the cluster")
+	r.measured(costQuiesce, max(0, r.w.Now().Sub(c.served)-r.snapshotTime()).Seconds(), "the cluster")
 }
 
 const (

@@ -2,7 +2,7 @@ package simtest
 
 import "ordeal/nemesis"
 
-func (c Config) Draws() uint64 { return c.draws() }
+func (c Config) RandSeed() uint64 { return c.randSeed() }
 
 // For returns the configuration of a run, with its shape generated from the seed.
 func (c Config) For(workload string, seed uint64) Config {

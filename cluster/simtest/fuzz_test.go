@@ -22,7 +22,7 @@ import (
 // aborts after ten seconds. It has spare stores so that replicas can move, and few clients so that
 // most new coverage comes from the faults.
 func fuzzed(workload byte, seed uint16, faults []byte) Config {
-	all := workloads.Usual()
+	all := workloads.Defaults()
 	cfg := Config{
 		Workload: all[int(workload)%len(all)], Seed: uint64(seed), Duration: 1500 * time.Millisecond,
 		Stores: 5, Replicas: 3, Regions: 3, Clients: 4,

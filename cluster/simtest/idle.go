@@ -33,31 +33,31 @@ var checkHibernation = phaseCheck("idle regions do not hibernate",
 // HibernationSample counts the hibernating peers on running stores at one point of a run.
 type HibernationSample struct {
 	// When is SampleStart, SampleChaos or SampleEnd.
-	When   string `json:"when"`
-	Asleep int    `json:"hibernating"`
-	Peers  int    `json:"peers"`
+	When        string `json:"when"`
+	Hibernating int    `json:"hibernating"`
+	Peers       int    `json:"peers"`
 }
 
 // These are the points at which hibernation is sampled: before the workload and faults start, after
 // both have ended, and at the end of the run.
 const (
-	RestStart = "start"
-	RestChaos = "chaos"
-	RestEnd   = "end"
+	SampleStart = "start"
+	SampleChaos = "chaos"
+	SampleEnd   = "end"
 )
 
 const (
-	// restMax is the virtual time that thousands of idle regions may take to hibernate.
-	restMax = 60 * time.Second
-	// restPct is the percentage of peers that must hibernate by then. The remainder allows for
+	// hibernateTimeout is the virtual time that thousands of idle regions may take to hibernate.
+	hibernateTimeout = 60 * time.Second
+	// hibernatePct is the percentage of peers that must hibernate by then. The remainder allows for
 	// regions that PD is moving.
-	restPct = 90
+	hibernatePct = 90
 )
 
 // noteHibernating records a HibernationSample.
 func (r *run) noteHibernating(when string) {
 	asleep, peers := r.cluster.CountHibernating()
-	r.rests = append(r.rests, HibernationSample{When: when, Asleep: asleep, Peers: peers})
+	r.hibernationSamples = append(r.hibernationSamples, HibernationSample{When: when, Hibernating: asleep, Peers: peers})
 }
 
 // awaitMostHibernate waits until most regions hibernate, if there are too many to keep awake. In
@@ -67,10 +67,10 @@ func (r *run) awaitMostHibernate(when string) {
 		var asleep, peers int
 		enough := func() bool {
 			asleep, peers = r.cluster.CountHibernating()
-			return asleep*100 >= peers*restPct
+			return asleep*100 >= peers*hibernatePct
 		}
-		if r.countChecks(checkHibernation, 1); !r.poll(restMax, progressStep, enough) {
-			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", asleep, peers, restMax, when)
+		if r.countChecks(checkHibernation, 1); !r.poll(hibernateTimeout, progressStep, enough) {
+			r.violate(checkHibernation, "only %d of %d peers hibernate after %v of idleness (%s)", asleep, peers, hibernateTimeout, when)
 		}
 	}
 	r.noteHibernating(when)

@@ -74,12 +74,12 @@ func (r *run) addPDFaults(rng *rand.Rand, families []nemesis.Family) {
 		return f.Name != "pd-kill" && f.Name != "pd-leader-transfer"
 	})
 	opts := nemesis.Options{PDs: r.knobs.PDs}
-	r.Schedule = append(r.Schedule, nemesis.Draw(rng, own, r.cfg.Duration, r.cfg.Stores, opts)...)
+	r.Schedule = append(r.Schedule, nemesis.Generate(rng, own, r.cfg.Duration, r.cfg.Stores, opts)...)
 }
 
-// judgePlacement checks how PD balanced a cluster in which stores joined. The cluster must be
+// checkPlacement checks how PD balanced a cluster in which stores joined. The cluster must be
 // quiescent.
-func (r *run) judgePlacement() {
+func (r *run) checkPlacement() {
 	p := r.watch.placement
 	regions, stores := r.cluster.Regions(), r.cluster.Stores()
 	b := &Balance{Moves: p.moves, Unfinished: p.unfinished, Others: p.others}

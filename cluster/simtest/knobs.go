@@ -89,7 +89,7 @@ func drawKnobs(cfg Config) knobs {
 func (k *knobs) resolve(cfg Config, production []string) {
 	s := &k.Store
 	if cfg.drawsDefaults() {
-		k.PD.Began = productionBegan
+		k.PD.ClockOrigin = productionBegan
 	}
 	if k.crowdKeys > 0 {
 		k.traffic.HotKeys = k.crowdKeys
@@ -196,4 +196,4 @@ func quietNet() sim.NetConfig {
 }
 
 // rand returns one of the independent random streams of a run.
-func (c Config) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(c.draws(), stream)) }
+func (c Config) rand(stream uint64) *rand.Rand { return rand.New(rand.NewPCG(c.randSeed(), stream)) }

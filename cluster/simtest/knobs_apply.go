@@ -47,13 +47,13 @@ func (r *run) appOf(i int) *simrpc.App {
 	}
 	if r.app == nil {
 		r.app = r.cluster.NewApp(cluster.FirstClient+world.NodeID(r.cfg.Clients-1),
-			harness.WorldSeed(r.cfg.draws(), r.cfg.SecondSeed), r.knobs.frontFaults, r.Stopped)
+			harness.WorldSeed(r.cfg.randSeed(), r.cfg.SecondSeed), r.knobs.frontFaults, r.Stopped)
 	}
 	return r.app
 }
 
-// peerHere identifies a peer by its store and region.
-type peerHere struct {
+// peerKey identifies a peer by its store and region.
+type peerKey struct {
 	store  world.NodeID
 	region uint64
 }
@@ -67,11 +67,11 @@ func (r *run) delaySnapshots() error {
 	if !r.knobs.lateSnapshots {
 		return nil
 	}
-	applied := map[peerHere]world.Time{} // time of the last apply, which identifies the step
-	r.watch.stores.Applied.On(func(e event.Applied) { applied[peerHere{e.Store, e.Region}] = r.w.Now() })
-	tries := map[peerHere]int{}
+	applied := map[peerKey]world.Time{} // time of the last apply, which identifies the step
+	r.watch.stores.Applied.On(func(e event.Applied) { applied[peerKey{e.Store, e.Region}] = r.w.Now() })
+	tries := map[peerKey]int{}
 	return r.cluster.RefuseSnapshots(func(on world.NodeID, region uint64) bool {
-		p := peerHere{on, region}
+		p := peerKey{on, region}
 		if applied[p] == r.w.Now() || tries[p] >= lateTries {
 			tries[p] = 0
 			return false

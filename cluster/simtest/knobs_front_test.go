@@ -12,7 +12,7 @@ import (
 	"ordeal/cluster/simrpc"
 )
 
-func TestFrontIsDrawn(t *testing.T) {
+func TestFrontKnobs(t *testing.T) {
 	t.Parallel()
 	drawn := 0
 	for seed := range uint64(300) {

@@ -9,15 +9,15 @@ import (
 	"ordeal/system/store"
 )
 
-// TestOversleepMax checks that the wake-up limit is extended only as far as late duplicates
+// TestWakeUpMax checks that the wake-up limit is extended only as far as late duplicates
 // require.
-func TestOversleepMax(t *testing.T) {
+func TestWakeUpMax(t *testing.T) {
 	t.Parallel()
 	k := productionKnobs(Config{})
 	election := time.Duration(store.DefaultConfig().ElectionTicks) * k.Store.TickInterval
-	require.Equal(t, 2*election+oversleepSlack, k.wakeUpMax())
+	require.Equal(t, 2*election+wakeUpSlack, k.wakeUpMax())
 	k.net.Late = election / 2
-	require.Equal(t, 2*election+oversleepSlack, k.wakeUpMax())
+	require.Equal(t, 2*election+wakeUpSlack, k.wakeUpMax())
 	k.net.Late = 4 * time.Second
-	require.Equal(t, election+4*time.Second+oversleepSlack, k.wakeUpMax())
+	require.Equal(t, election+4*time.Second+wakeUpSlack, k.wakeUpMax())
 }

@@ -22,7 +22,7 @@ const memoryMax = 4 << 30
 // all faults.
 func TestThousandRegions(t *testing.T) {
 	t.Parallel()
-	for _, load := range testutil.Size([]string{"churn"}, workloads.Usual()) {
+	for _, load := range testutil.Size([]string{"churn"}, workloads.Defaults()) {
 		t.Run(load, func(t *testing.T) { runMany(t, load, 1000, 2*time.Second) })
 	}
 }
@@ -54,18 +54,18 @@ func runMany(t *testing.T, load string, regions int, d time.Duration) {
 	s, err := r.Finish()
 	require.NoError(t, err)
 	t.Logf("%d ok, %d failed, %d unknown, %d faults, %.1f virtual s in %.2f s, hibernating: %+v", s.Ops.OK, s.Ops.Failed, s.Ops.Unknown,
-		len(s.Faults), s.VirtualS, s.WallS, r.rests)
+		len(s.Faults), s.VirtualS, s.WallS, r.hibernationSamples)
 	require.Equal(t, checker.OK, s.Verdict, "%v", s.Reasons)
 	require.Positive(t, s.Ops.OK)
-	require.Len(t, r.rests, 3)
-	for _, rest := range r.rests {
+	require.Len(t, r.hibernationSamples, 3)
+	for _, rest := range r.hibernationSamples {
 		require.InDelta(t, regions*cfg.Replicas, rest.Peers, float64(regions), "%s: faults add and remove some peers", rest.When)
-		if rest.When != RestChaos {
-			require.Greater(t, rest.Asleep*100, rest.Peers*restPct, rest.When)
+		if rest.When != SampleChaos {
+			require.Greater(t, rest.Hibernating*100, rest.Peers*hibernatePct, rest.When)
 		}
 	}
 	// The probe wrote to every region, so each leader must have woken up and then hibernated again.
-	require.Greater(t, r.watch.hibernations, r.rests[0].Asleep+regions)
+	require.Greater(t, r.watch.hibernations, r.hibernationSamples[0].Hibernating+regions)
 }
 
 // peakMemory returns the peak resident size of this process, if the system reports it.

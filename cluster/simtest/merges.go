@@ -23,11 +23,11 @@ var checkRollback = phaseCheck("region stays frozen on a store that missed the r
 // mergeDuringSplit merges a region into a neighbor that is being split, three times under one
 // leader, which must roll back each merge that the split overtakes.
 func (r *run) mergeDuringSplit() {
-	if _, _, _, ok := r.neighbours(false); !ok {
+	if _, _, _, ok := r.neighbors(false); !ok {
 		// The halves of a split are on the same stores.
 		r.do("merges", pdLeaderMax, func(p world.Proc) { _, _ = nemesis.Split{}.Apply(p, r.cluster) })
 	}
-	source, target, _, ok := r.neighbours(false)
+	source, target, _, ok := r.neighbors(false)
 	for i := 0; i < 3 && ok; i++ {
 		var key []byte
 		r.do("merges", pdLeaderMax, func(p world.Proc) { key = r.cluster.SplitKey(p, target.ID) })
@@ -47,7 +47,7 @@ func (r *run) mergeDuringSplit() {
 // mergeWithSlowDisk merges a region whose followers have an entry that its leader could still lose.
 // The invariants check that the merge does not rely on that entry.
 func (r *run) mergeWithSlowDisk() {
-	source, target, _, ok := r.neighbours(false)
+	source, target, _, ok := r.neighbors(false)
 	if !ok || r.write(1, harness.RecoverMax, source) != "" { // the write wakes the region
 		return
 	}
@@ -64,7 +64,7 @@ func (r *run) mergeWithSlowDisk() {
 // contact with that store but must still finish the merge, or the region stays unavailable until
 // the store restarts.
 func (r *run) mergeWithStoreDown() {
-	if source, target, down, ok := r.neighbours(true); ok {
+	if source, target, down, ok := r.neighbors(true); ok {
 		restart := r.crash(down)
 		cancel := r.onState("merging", source.ID, func(world.Proc, nemesis.Match) { r.powerCycle(source.Leader) })
 		r.merge(source, target)
@@ -77,7 +77,7 @@ func (r *run) mergeWithStoreDown() {
 // leads neither sees the region frozen, and then loses all messages until the log is compacted
 // beyond the rollback. It must learn from a snapshot that the region is no longer frozen.
 func (r *run) missMergeRollback() {
-	source, target, other, _ := r.neighbours(false)
+	source, target, other, _ := r.neighbors(false)
 	if other == 0 || len(source.Peers) < 3 {
 		return // the region would have no quorum without that store
 	}
@@ -117,10 +117,10 @@ func (r *run) merge(source, target nemesis.Region) {
 	r.poll(limit, progressStep, func() bool { return !r.cluster.Merging(source.ID) })
 }
 
-// neighbours returns two adjacent regions on the same stores, and one of those stores that leads
+// neighbors returns two adjacent regions on the same stores, and one of those stores that leads
 // neither region, or 0. If apart is true, such a store must exist and the regions must have
 // different leaders.
-func (r *run) neighbours(apart bool) (a, b nemesis.Region, other world.NodeID, ok bool) {
+func (r *run) neighbors(apart bool) (a, b nemesis.Region, other world.NodeID, ok bool) {
 	stores := func(g nemesis.Region) (all []world.NodeID) {
 		for _, p := range g.Peers {
 			all = append(all, p.Store)

@@ -44,31 +44,31 @@ func misdirections(r nemesis.Region) (all []misdirected) {
 		}
 	}
 	if len(r.End) > 0 {
-		refuse("for the first key after the region", naming(now, inside, r.End)...)
-		refuse("for a range that ends after the region", ranging(now, inside, successor(r.End), true)...)
+		refuse("for the first key after the region", pointRequests(now, inside, r.End)...)
+		refuse("for a range that ends after the region", rangeRequests(now, inside, successor(r.End), true)...)
 	}
 	if n := len(r.Start); n > 1 {
-		refuse("for a key before the region", naming(now, inside, r.Start[:n-1])...)
-		refuse("for a range that begins before the region", ranging(now, r.Start[:n-1], inside, false)...)
+		refuse("for a key before the region", pointRequests(now, inside, r.Start[:n-1])...)
+		refuse("for a range that begins before the region", rangeRequests(now, r.Start[:n-1], inside, false)...)
 	}
-	refuse("for the empty key", naming(now, inside, nil)...)
-	refuse("for a key that is too long", naming(now, inside, slices.Concat(inside, make([]byte, region.MaxKeySize)))...)
+	refuse("for the empty key", pointRequests(now, inside, nil)...)
+	refuse("for a key that is too long", pointRequests(now, inside, slices.Concat(inside, make([]byte, region.MaxKeySize)))...)
 	allKinds := func(ctx *kvrpcpb.Context) []wire.Call {
-		return append(naming(ctx, inside, inside), ranging(ctx, inside, successor(inside), false)...)
+		return append(pointRequests(ctx, inside, inside), rangeRequests(ctx, inside, successor(inside), false)...)
 	}
 	refuse("with an old epoch", allKinds(contextOf(r, 0, -1))...)
 	refuse("with a future epoch", allKinds(contextOf(r, 0, farFuture))...)
 	nonMember := contextOf(r, 0, 0)
 	nonMember.Peer.Id += farFuture
-	refuse("for a peer that the store does not have", naming(nonMember, inside, inside)...)
-	return append(all, misdirectedOrders(r, nonMember.GetPeer())...)
+	refuse("for a peer that the store does not have", pointRequests(nonMember, inside, inside)...)
+	return append(all, misdirectedAdminRequests(r, nonMember.GetPeer())...)
 }
 
 // successor returns the smallest key after key.
 func successor(key []byte) []byte { return append(slices.Clip(key), 0) }
 
-// naming returns a request of each point kind for key. Batch requests also include inside.
-func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
+// pointRequests returns a request of each point kind for key. Batch requests also include inside.
+func pointRequests(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	return []wire.Call{
 		&kvrpcpb.RawGetRequest{Context: ctx, Key: key},
 		&kvrpcpb.RawBatchGetRequest{Context: ctx, Keys: [][]byte{inside, key}},
@@ -79,9 +79,9 @@ func naming(ctx *kvrpcpb.Context, inside, key []byte) []wire.Call {
 	}
 }
 
-// ranging returns a request of each range kind for [start, end). A scan only has to begin in the
+// rangeRequests returns a request of each range kind for [start, end). A scan only has to begin in the
 // region, so back selects a reverse scan, which begins at end.
-func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
+func rangeRequests(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	from, to := start, end
 	if back {
 		from, to = end, start
@@ -92,9 +92,9 @@ func ranging(ctx *kvrpcpb.Context, start, end []byte, back bool) []wire.Call {
 	}
 }
 
-// misdirectedOrders returns admin requests that r's leader must reject. The nonMember must not be a
+// misdirectedAdminRequests returns admin requests that r's leader must reject. The nonMember must not be a
 // peer of r.
-func misdirectedOrders(r nemesis.Region, nonMember *metapb.Peer) (all []misdirected) {
+func misdirectedAdminRequests(r nemesis.Region, nonMember *metapb.Peer) (all []misdirected) {
 	now, older, fewer := contextOf(r, 0, 0), contextOf(r, 0, -1), contextOf(r, -1, 0)
 	order := func(ctx *kvrpcpb.Context, why string, a *ordealpb.AdminRequest) {
 		a.Context = ctx

@@ -43,7 +43,7 @@ var ownValueBytes = []int{0, 0, 300, 2000}
 func ownKey(i int) string { return fmt.Sprintf("k%xf/own/%d", min(i/2*4+3, 15), i) }
 
 func (r *run) useOwnKeys() {
-	if !r.cluster.TakesTransactions() {
+	if !r.cluster.Transactional() {
 		return
 	}
 	r.Busy(cluster.ProbeNode, "own keys", func(p world.Proc) {

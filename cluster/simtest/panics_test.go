@@ -15,14 +15,14 @@ import (
 	"ordeal/world"
 )
 
-// TestPanicOfTheHarnessIsNoVerdict checks that the store is not blamed for a bug in the harness,
+// TestHarnessPanicIsNotBlamedOnStore checks that the store is not blamed for a bug in the harness,
 // even if the panic occurs in a function of PD or during a turn of a store.
-func TestPanicOfTheHarnessIsNoVerdict(t *testing.T) {
+func TestHarnessPanicIsNotBlamedOnStore(t *testing.T) {
 	var down *pd.Member
 	for name, plant := range map[string]func(r *run){
-		"in a phase":          func(r *run) { r.More.Look = func() { panic("boom") } },
-		"in an accessor":      func(r *run) { r.More.Look = func() { down.Counters() } },
-		"in a proc":           func(r *run) { r.w.Go(r.Places.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
+		"in a phase":          func(r *run) { r.Hooks.OnPoll = func() { panic("boom") } },
+		"in an accessor":      func(r *run) { r.Hooks.OnPoll = func() { down.Counters() } },
+		"in a proc":           func(r *run) { r.w.Go(r.NodeIDs.Nemesis, "bug", func(world.Proc) { down.Counters() }) },
 		"in an event handler": func(r *run) { r.watch.stores.WriteAnswered.On(func(event.WriteAnswered) { panic("boom") }) },
 	} {
 		r := shortRun(t, 3)

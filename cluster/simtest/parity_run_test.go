@@ -38,8 +38,8 @@ func (r *parityRun) start(node world.NodeID, name string, f func(world.Proc)) {
 
 // await runs the simulation until all procs have finished.
 func (r *parityRun) await(what string) {
-	require.True(r.t, r.w.RunWhile(func() bool { return r.busy > 0 }, r.w.Now().Add(parityPatience)),
-		"%s: %d procs did not finish within %v", what, r.busy, parityPatience)
+	require.True(r.t, r.w.RunWhile(func() bool { return r.busy > 0 }, r.w.Now().Add(parityTimeout)),
+		"%s: %d procs did not finish within %v", what, r.busy, parityTimeout)
 }
 
 // do runs f to completion.
@@ -150,13 +150,13 @@ func (r *parityRun) checkLogs() {
 	}
 }
 
-// judge checks the final state of the cluster and the clients' history.
-func (r *parityRun) judge() {
+// verify checks the final state of the cluster and the clients' history.
+func (r *parityRun) verify() {
 	if r.row.split {
 		require.NotEmpty(r.t, r.c.Regions()[0].End, "the first region was never split")
 	}
-	require.True(r.t, r.w.RunWhile(func() bool { return !r.atRest() }, r.w.Now().Add(parityPatience)),
-		"replicas have different applied indexes %v after the last round: %+v", parityPatience, r.c.Replicas())
+	require.True(r.t, r.w.RunWhile(func() bool { return !r.quiescent() }, r.w.Now().Add(parityTimeout)),
+		"replicas have different applied indexes %v after the last round: %+v", parityTimeout, r.c.Replicas())
 	r.watch.compareReplicas(r.c.Replicas())
 	require.Zero(r.t, r.watch.inv.Count(), "%v", r.watch.inv.Violations())
 	var recs []*checker.Recorder
@@ -167,8 +167,8 @@ func (r *parityRun) judge() {
 	require.Equal(r.t, checker.OK, result.Verdict, "%v", result.Reasons)
 }
 
-// atRest reports whether all members of each region have the same applied index.
-func (r *parityRun) atRest() bool {
+// quiescent reports whether all members of each region have the same applied index.
+func (r *parityRun) quiescent() bool {
 	type place struct {
 		region uint64
 		store  world.NodeID

@@ -112,8 +112,8 @@ const (
 	// parityNoScheduling keeps PD from undoing the test's membership changes. TinyKV's tests use a
 	// mock PD that schedules nothing by itself.
 	parityNoScheduling = 24 * time.Hour
-	// parityPatience bounds every wait after the faults have ended.
-	parityPatience = 60 * time.Second
+	// parityTimeout bounds every wait after the faults have ended.
+	parityTimeout = 60 * time.Second
 )
 
 // config returns the cluster configuration for a scenario.
@@ -158,7 +158,7 @@ func runParity(t *testing.T, row parity, seed uint64) {
 	for range parityRounds {
 		r.round()
 	}
-	r.judge()
+	r.verify()
 	t.Logf("%d regions, %d events, %d operations, %v", len(c.Regions()), w.Events(), r.operations(), w.Now())
 }
 

@@ -58,18 +58,18 @@ const (
 // faults, a leader's view of a region never regresses, regions in that view never overlap, and
 // every operator ends.
 type pdObserver struct {
-	// saw counts n evaluations of a check.
-	saw func(c *check, n int)
+	// count counts n evaluations of a check.
+	count func(c *check, n int)
 	// member returns a running PD member, or nil if it is down.
 	member func(world.NodeID) *pd.Member
 	// taken is called with every ID that the observer receives.
 	taken             func(id uint64)
 	id                uint64
 	physical, logical int64
-	// life and term identify the PD leader whose view is recorded in known.
-	life  *pd.Member
-	term  uint64
-	known map[uint64]pdRegion
+	// leader and term identify the PD leader whose view is recorded in known.
+	leader *pd.Member
+	term   uint64
+	known  map[uint64]pdRegion
 }
 
 // pdRegion is PD's view of a region: its epoch and the Raft term of its leader.
@@ -81,22 +81,22 @@ type pdRegion struct {
 // observePD starts the observer, which runs until the clients are stopped.
 func (r *run) observePD() {
 	r.Busy(cluster.ProbeNode, "witness", func(p world.Proc) {
-		w := &pdObserver{saw: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
+		w := &pdObserver{count: r.countChecks, member: r.cluster.PDMember, taken: func(id uint64) { r.watch.inv.IDUsed(id, 0, 0) }}
 		for !r.Stopped() {
 			var bad finding
 			for _, n := range r.cluster.PDs() {
 				if bad.check == nil {
-					bad = w.numbers(p, n)
+					bad = w.checkAllocations(p, n)
 				}
 			}
-			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.Began - time.Duration(p.Now()); bad.check == nil &&
+			if ahead := time.Duration(w.physical)*time.Millisecond - r.knobs.PD.ClockOrigin - time.Duration(p.Now()); bad.check == nil &&
 				w.physical > 0 && ahead > aheadMax {
 				bad = checkTimestampsAhead.found("timestamp %d is %v ahead of the clock", w.physical, ahead)
 			}
 			if bad.check == nil && r.cfg.Regions <= manyRegions {
-				bad = w.look(r.cluster.PD())
+				bad = w.checkView(r.cluster.PD())
 			}
-			if miscounted := r.cluster.PD().Miscounted(); bad.check == nil && miscounted != "" {
+			if miscounted := r.cluster.PD().CheckOperatorCounts(); bad.check == nil && miscounted != "" {
 				bad = checkOperatorCounts.found("PD counts %s", miscounted)
 			}
 			// A member that is down, was stalled or had a clock jump may not have checked its
@@ -113,15 +113,15 @@ func (r *run) observePD() {
 	})
 }
 
-// numbers requests IDs and timestamps from a member, whether or not it is the leader. The requests
+// checkAllocations requests IDs and timestamps from a member, whether or not it is the leader. The requests
 // are sequential, so each response must be higher than the previous one.
-func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
+func (w *pdObserver) checkAllocations(p world.Proc, member world.NodeID) finding {
 	life := w.member(member)
 	req := &pdpb.AllocIDRequest{Count: observeIDs}
-	ids := w.ask(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
+	ids := w.call(p, member, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_AllocId{AllocId: req}}).GetAllocId()
 	if last := ids.GetId(); last != 0 {
 		first := last - uint64(ids.GetCount()) + 1
-		w.saw(checkIDs, int(ids.GetCount()))
+		w.count(checkIDs, int(ids.GetCount()))
 		if first <= w.id {
 			return checkIDs.found("ID %d was allocated after ID %d", first, w.id)
 		}
@@ -141,11 +141,11 @@ func (w *pdObserver) numbers(p world.Proc, member world.NodeID) finding {
 }
 
 func (w *pdObserver) timestamps(p world.Proc, member world.NodeID, life *pd.Member) finding {
-	tso := w.ask(p, member,
+	tso := w.call(p, member,
 		&ordealpb.PDRequest{Body: &ordealpb.PDRequest_Tso{Tso: &pdpb.TsoRequest{Count: observeTimestamps}}}).GetTso()
 	if ts := tso.GetTimestamp(); ts != nil {
 		first := ts.GetLogical() - int64(tso.GetCount()) + 1
-		w.saw(checkTimestamps, int(tso.GetCount()))
+		w.count(checkTimestamps, int(tso.GetCount()))
 		if ts.GetPhysical() < w.physical || ts.GetPhysical() == w.physical && first <= w.logical {
 			return checkTimestamps.found("timestamp %d.%d was allocated after %d.%d", ts.GetPhysical(), first, w.physical,
 				w.logical)
@@ -170,8 +170,8 @@ func (w *pdObserver) reserved(member world.NodeID, life *pd.Member) (id uint64, 
 	return id, ms, true
 }
 
-// ask sends a request to a member and returns the response, or nil if none arrives.
-func (w *pdObserver) ask(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
+// call sends a request to a member and returns the response, or nil if none arrives.
+func (w *pdObserver) call(p world.Proc, member world.NodeID, req *ordealpb.PDRequest) *ordealpb.PDResponse {
 	payload := wire.Marshal(req)
 	reply, err := p.Call(world.Addr{Node: member}, payload, observeTimeout)
 	if err != nil {
@@ -198,11 +198,11 @@ func overdueOperator(m *pd.Member, usual time.Duration) finding {
 	return finding{}
 }
 
-// look compares PD's view of each region with the previous observation.
-func (w *pdObserver) look(m *pd.Member) finding {
-	w.saw(checkPDView, 1)
-	if m != w.life || m.Term() != w.term {
-		w.life, w.term, w.known = m, m.Term(), map[uint64]pdRegion{}
+// checkView compares PD's view of each region with the previous observation.
+func (w *pdObserver) checkView(m *pd.Member) finding {
+	w.count(checkPDView, 1)
+	if m != w.leader || m.Term() != w.term {
+		w.leader, w.term, w.known = m, m.Term(), map[uint64]pdRegion{}
 	}
 	var before *metapb.Region
 	for _, r := range m.Regions() {

@@ -45,7 +45,7 @@ const (
 func (r *run) rotatePDLeader() {
 	policy, staying := r.changePolicy(), r.cancelStoreRemoval()
 	for _, n := range r.cluster.PDs() {
-		if r.cluster.Barred(n) {
+		if r.cluster.Fenced(n) {
 			continue
 		}
 		if len(r.cluster.PDs()) == 1 {
@@ -104,12 +104,12 @@ func (r *run) completePD() {
 // becomes leader, because a leader repairs its own state.
 func (r *run) restorePDMember() {
 	followers := slices.DeleteFunc(slices.Clone(r.cluster.PDs()), func(n world.NodeID) bool { return n == r.cluster.PDLeader() })
-	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.Barred) {
+	if len(followers) == 0 || slices.ContainsFunc(r.cluster.PDs(), r.cluster.Fenced) {
 		return
 	}
 	n := followers[0]
 	restart := r.crash(n)
-	if source, target, _, ok := r.neighbours(false); ok {
+	if source, target, _, ok := r.neighbors(false); ok {
 		r.merge(source, target)
 	}
 	for range 2 * r.knobs.PD.LogEntriesMax {
@@ -123,10 +123,10 @@ func (r *run) restorePDMember() {
 	r.watch.comparePDMembers(r.cluster)
 }
 
-// askIsolatedPDMember partitions the member that clients try first from the other members, until it
+// isolatePDMember partitions the member that clients try first from the other members, until it
 // neither is the leader nor knows the leader. A new client must then try the next member.
-func (r *run) askIsolatedPDMember() {
-	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.Barred) {
+func (r *run) isolatePDMember() {
+	if all := r.cluster.PDs(); len(all) > 1 && !slices.ContainsFunc(all, r.cluster.Fenced) {
 		heal := r.partition(all[0], all...)
 		r.advance(pdFaultTicks * r.knobs.PD.Tick)
 		r.withPolicy(func(*kvclient.Client, *ordealpb.PlacementPolicy) error { return nil })
@@ -134,9 +134,9 @@ func (r *run) askIsolatedPDMember() {
 	}
 }
 
-// changePolicyUnanswered changes PD's rules three times while the responses are lost. A client with
+// changePolicyWithLostResponses changes PD's rules three times while the responses are lost. A client with
 // a short timeout must not report "not executed" for a change that took effect.
-func (r *run) changePolicyUnanswered() {
+func (r *run) changePolicyWithLostResponses() {
 	for range 3 {
 		r.countChecks(checkPolicyOutcome, 1)
 		r.withPolicy(func(cl *kvclient.Client, policy *ordealpb.PlacementPolicy) error {
@@ -192,7 +192,7 @@ func (r *run) cancelStoreRemoval() world.NodeID {
 	if store == 0 || staying <= r.cfg.Replicas {
 		return 0
 	}
-	r.askPD(func(cl *kvclient.Client) error {
+	r.retryPD(func(cl *kvclient.Client) error {
 		if err := cl.RemoveStore(uint64(store), false); err != nil {
 			return err
 		}
@@ -212,9 +212,9 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 	}
 }
 
-// askPD retries f, each time with a new client, until it succeeds. PD must respond within
+// retryPD retries f, each time with a new client, until it succeeds. PD must respond within
 // pdLeaderMax.
-func (r *run) askPD(f func(*kvclient.Client) error) {
+func (r *run) retryPD(f func(*kvclient.Client) error) {
 	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
 		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)
 	}
@@ -222,7 +222,7 @@ func (r *run) askPD(f func(*kvclient.Client) error) {
 
 // withPolicy is like retryPD, but reads PD's policy before each call of f.
 func (r *run) withPolicy(f func(*kvclient.Client, *ordealpb.PlacementPolicy) error) {
-	r.askPD(func(cl *kvclient.Client) error {
+	r.retryPD(func(cl *kvclient.Client) error {
 		policy, err := cl.Policy(&ordealpb.PolicyRequest{})
 		if err != nil {
 			return err

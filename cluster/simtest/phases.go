@@ -13,7 +13,7 @@ type phase struct {
 
 // phases returns all phases in the order in which they run.
 func (r *run) phases() []phase {
-	k, seed := &r.knobs, r.cfg.draws()
+	k, seed := &r.knobs, r.cfg.randSeed()
 	small, bounded, txns := r.cfg.Regions <= manyRegions, r.cfg.Bounded(), r.Load.Transactions
 	hibernates, merges := k.Store.HibernateTicks > 0, small && seed%2 == 0
 	// Compacting a longer log would take too many writes.
@@ -22,7 +22,7 @@ func (r *run) phases() []phase {
 	takesBulk := bounded && len(r.cfg.Nemesis) > 0 && fastSnapshots && !k.splitsSmall()
 	shortageRand, bulkRand := r.cfg.rand(0x5407), r.cfg.rand(0xb01c)
 	return []phase{
-		{"balance", r.cfg.Join > 0, r.judgePlacement},
+		{"balance", r.cfg.Join > 0, r.checkPlacement},
 
 		{"time-to-hibernate", bounded && hibernates, r.measureAwake},
 		{"idle-costs", bounded, r.measureIdle},
@@ -30,12 +30,12 @@ func (r *run) phases() []phase {
 		{"small-operations", bounded && !txns, r.measureSmallOps},
 		{"timestamp-costs", bounded, r.measureTimestamps},
 		{"garbage", bounded && txns, r.measureGarbage},
-		{"hibernation", true, func() { r.awaitMostHibernate(RestEnd) }},
+		{"hibernation", true, func() { r.awaitMostHibernate(SampleEnd) }},
 
 		{"pd-removed-members", true, r.checkRetired},
 		{"pd-snapshot", k.PDs > 1 && shortPDLog, r.restorePDMember},
-		{"pd-isolated-member", seed%3 == 0, r.askIsolatedPDMember},
-		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyUnanswered},
+		{"pd-isolated-member", seed%3 == 0, r.isolatePDMember},
+		{"pd-lost-responses", k.Client.OpTimeout > 0, r.changePolicyWithLostResponses},
 		{"pd-rotation", true, r.rotatePDLeader},
 		{"pd-heartbeats", small, r.awaitRegionReports},
 		{"pd-compare", true, func() { r.watch.comparePDMembers(r.cluster) }},

@@ -31,8 +31,8 @@ type placement struct {
 	now func() world.Time
 	// regions holds the newest membership of each region that any store has applied.
 	regions map[uint64]*membership
-	// comes and removes map a peer ID to the operator that adds or removes that peer.
-	comes, goes map[uint64]plan
+	// adds and removes map a peer ID to the operator that adds or removes that peer.
+	adds, removes map[uint64]plan
 	// open holds the running balancing operators of the current PD leader.
 	open map[*schedule.Operator]bool
 	// since is when counting began, or -1.
@@ -45,9 +45,9 @@ type placement struct {
 	// changes, and disturbed is the time of the latest.
 	moves, unfinished, others int
 	disturbed                 world.Time
-	// broken lists the violations by PD, and firstViolationAt is the time of the first.
-	broken   []finding
-	brokenAt world.Time
+	// violations lists the violations by PD, and firstViolationAt is the time of the first.
+	violations       []finding
+	firstViolationAt world.Time
 	// leaders counts the PD leader changes.
 	leaders int
 	// operators counts the operators that PD has started, and plans counts them by kind.
@@ -70,7 +70,7 @@ type plan struct {
 
 func newPlacement(now func() world.Time) *placement {
 	return &placement{
-		now: now, regions: map[uint64]*membership{}, comes: map[uint64]plan{}, goes: map[uint64]plan{},
+		now: now, regions: map[uint64]*membership{}, adds: map[uint64]plan{}, removes: map[uint64]plan{},
 		left: map[[2]uint64]world.Time{}, since: -1, plans: map[schedule.Kind]int{},
 		open: map[*schedule.Operator]bool{},
 	}
@@ -85,15 +85,15 @@ func (p *placement) counts() bool { return p.since >= 0 }
 // forBalance reports whether o is a region balancing operator. It accepts nil.
 func forBalance(o *schedule.Operator) bool { return o != nil && o.Kind == schedule.KindBalanceRegion }
 
-// newsMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may be
+// reportDelayMax bounds how late PD may learn of a change, since heartbeats may be lost and PD may be
 // down.
-const newsMax = 2 * time.Second
+const reportDelayMax = 2 * time.Second
 
 func (p *placement) fail(f finding) {
-	if len(p.broken) == 0 {
-		p.brokenAt = p.now()
+	if len(p.violations) == 0 {
+		p.firstViolationAt = p.now()
 	}
-	p.broken = append(p.broken, f)
+	p.violations = append(p.violations, f)
 }
 
 // booted records a new PD leader, which starts without operators. It has no heartbeats yet either,
@@ -125,9 +125,9 @@ func (p *placement) started(o *schedule.Operator, in schedule.Input, all []*sche
 	}
 	for _, step := range o.Steps {
 		if peer, _, delta := peerChange(step); delta > 0 {
-			p.comes[peer] = plan{o, p.now()}
+			p.adds[peer] = plan{o, p.now()}
 		} else if delta < 0 {
-			p.goes[peer] = plan{o, p.now()}
+			p.removes[peer] = plan{o, p.now()}
 		}
 	}
 	why := cmp.Or(unsafePlan(o, in.Snapshot), leadsEvictedStore(o, in.Rules.NoLeaders))
@@ -171,12 +171,12 @@ func (p *placement) changed(r *metapb.Region) {
 	known.confVer, known.peers = e.GetConfVer(), r.GetPeers()
 	for _, m := range r.GetPeers() {
 		if region.FindPeerByID(before, m.GetId()) == nil {
-			p.came(r.GetId(), m)
+			p.peerAdded(r.GetId(), m)
 		}
 	}
 	for _, m := range before.GetPeers() {
 		if region.FindPeerByID(r, m.GetId()) == nil {
-			p.went(r.GetId(), m)
+			p.peerRemoved(r.GetId(), m)
 		}
 	}
 }
@@ -191,9 +191,9 @@ func (p *placement) disturb() {
 // merged forgets a region that was merged into another.
 func (p *placement) merged(source uint64) { delete(p.regions, source) }
 
-func (p *placement) came(region uint64, m *metapb.Peer) {
-	planned := p.comes[m.GetId()]
-	delete(p.comes, m.GetId()) // a peer ID is added only once
+func (p *placement) peerAdded(region uint64, m *metapb.Peer) {
+	planned := p.adds[m.GetId()]
+	delete(p.adds, m.GetId()) // a peer ID is added only once
 	if !forBalance(planned.Operator) {
 		p.disturb()
 		return
@@ -203,15 +203,15 @@ func (p *placement) came(region uint64, m *metapb.Peer) {
 	}
 	p.moves++
 	left, was := p.left[[2]uint64{region, m.GetStoreId()}]
-	if was && left > p.disturbed.Add(newsMax) {
+	if was && left > p.disturbed.Add(reportDelayMax) {
 		p.fail(checkMovesBack.found("region %d was moved off store %d by an operator started at %v and moved back, although nothing "+
 			"else has changed since %v", region, m.GetStoreId(), left, p.disturbed))
 	}
 }
 
-func (p *placement) went(region uint64, m *metapb.Peer) {
-	left := p.goes[m.GetId()]
-	delete(p.goes, m.GetId())
+func (p *placement) peerRemoved(region uint64, m *metapb.Peer) {
+	left := p.removes[m.GetId()]
+	delete(p.removes, m.GetId())
 	if !forBalance(left.Operator) {
 		p.disturb()
 		return
@@ -273,7 +273,7 @@ func unsafePlan(o *schedule.Operator, s *core.Snapshot) string {
 		if forBalance(o) && !fine && !gone[m.GetId()] {
 			return fmt.Sprintf("peer %s is not healthy", region.FormatPeer(m))
 		}
-		if region.Votes(m) && !gone[m.GetId()] {
+		if region.IsVoter(m) && !gone[m.GetId()] {
 			voters++
 			if fine {
 				healthyVoters++
@@ -321,5 +321,5 @@ func underReplicates(o *schedule.Operator, peers, wanted int) string {
 // healthy reports whether a peer is a voter that is up and not lagging.
 func healthy(s *core.Snapshot, r *core.RegionInfo, m *metapb.Peer) bool {
 	store := s.Store(m.GetStoreId())
-	return region.Votes(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
+	return region.IsVoter(m) && store != nil && store.Alive && !r.IsPending(m.GetId()) && !r.IsDown(m.GetId())
 }

@@ -91,23 +91,23 @@ func TestPlacementFindsMovesBackAndForth(t *testing.T) {
 	p := newPlaced()
 	p.move(schedule.KindBalanceRegion, p.region.GetPeers()[2], peerOn(21, 4))
 	require.Equal(t, 1, p.moves)
-	require.Empty(t, p.broken)
+	require.Empty(t, p.violations)
 	p.move(schedule.KindBalanceRegion, peerOn(21, 4), peerOn(22, 3))
 	require.Equal(t, 2, p.moves)
-	require.Len(t, p.broken, 1)
-	require.Contains(t, p.broken[0].why, "region 7 was moved off store 3")
+	require.Len(t, p.violations, 1)
+	require.Contains(t, p.violations[0].why, "region 7 was moved off store 3")
 }
 
-// TestPlacementKnowsCauses checks that a region may move back after an unrelated change, and that
+// TestPlacementIgnoresOtherMoves checks that a region may move back after an unrelated change, and that
 // only balancing moves are counted.
-func TestPlacementKnowsCauses(t *testing.T) {
+func TestPlacementIgnoresOtherMoves(t *testing.T) {
 	t.Parallel()
 	p := newPlaced()
 	p.move(schedule.KindBalanceRegion, p.region.GetPeers()[2], peerOn(21, 4))
 	p.move(schedule.KindReplica, p.region.GetPeers()[1], peerOn(22, 5))
 	p.move(schedule.KindBalanceRegion, peerOn(21, 4), peerOn(23, 3))
 	p.move(schedule.KindReplica, peerOn(23, 3), peerOn(24, 4))
-	require.Empty(t, p.broken)
+	require.Empty(t, p.violations)
 	require.Equal(t, 2, p.moves)
 	require.Equal(t, 4, p.others)
 }
@@ -178,9 +178,9 @@ func TestPlacementChecksNewLeaders(t *testing.T) {
 	}
 	p := newPlaced()
 	p.booted(believes(world.Time(time.Hour)))
-	require.Empty(t, p.broken)
+	require.Empty(t, p.violations)
 	p.booted(believes(0))
-	require.Equal(t, []finding{{checkNewPDLeader, "a new leader considers store 1 down before it could receive a heartbeat"}}, p.broken)
+	require.Equal(t, []finding{{checkNewPDLeader, "a new leader considers store 1 down before it could receive a heartbeat"}}, p.violations)
 }
 
 func TestOperatorsForEvictedStores(t *testing.T) {

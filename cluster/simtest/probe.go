@@ -46,7 +46,7 @@ func (r *run) probe() bool {
 	shares := probers(r.cluster.Regions())
 	excused := time.Duration(0)
 	if quorumNeedsSnapshot(r.cluster.Peers(nil)) {
-		excused = r.snapshotsTake() // some runs send only a few kB per second
+		excused = r.snapshotTime() // some runs send only a few kB per second
 	}
 	limit := harness.RecoverMax + time.Duration(r.cfg.Regions)*recoverEach + excused
 	deadline := r.w.Now().Add(limit)
@@ -60,7 +60,7 @@ func (r *run) probe() bool {
 			}
 		}
 		if !r.Load.Transactions {
-			r.countChecks(checkAnswers, min(len(share), comparedRegions))
+			r.countChecks(checkResults, min(len(share), comparedRegions))
 			found := compareWithMap(p, r.cluster.Client(p), share)
 			wrong = cmp.Or(wrong, found)
 		}
@@ -90,7 +90,7 @@ func quorumNeedsSnapshot(peers []event.Peer) bool {
 		}
 		current := 0
 		for _, m := range leader.Region.GetPeers() {
-			if p := byID[m.GetId()]; region.Votes(m) && p.Initialised && p.Last >= leader.Truncated {
+			if p := byID[m.GetId()]; region.IsVoter(m) && p.Initialized && p.Last >= leader.Truncated {
 				current++
 			}
 		}
@@ -159,15 +159,15 @@ func probeRanges(kv workloads.Ranges, first, end string) []probeStep {
 	}
 }
 
-// wrongAnswer is an incorrect result, which must not be retried.
-type wrongAnswer struct{ text string }
+// wrongResult is an incorrect result, which must not be retried.
+type wrongResult struct{ text string }
 
-func (w *wrongAnswer) Error() string { return w.text }
+func (w *wrongResult) Error() string { return w.text }
 
 // mustBe returns err if it is not nil, and otherwise a wrongResult unless right is true.
 func mustBe(err error, right bool, format string, args ...any) error {
 	if err != nil || right {
 		return err
 	}
-	return &wrongAnswer{fmt.Sprintf(format, args...)}
+	return &wrongResult{fmt.Sprintf(format, args...)}
 }

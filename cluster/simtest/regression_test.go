@@ -21,7 +21,7 @@ func requireOK(t *testing.T, cfg simtest.Config) {
 
 // sharedSeed converts a seed that was recorded when all workloads of a seed shared their knobs.
 func sharedSeed(workload string, seed uint64) uint64 {
-	return seed - simtest.Config{Workload: workload}.Draws()
+	return seed - simtest.Config{Workload: workload}.RandSeed()
 }
 
 // TestRegister1AckBeforeSync is the result of `ordeal replay -shrink` on a run with the planted bug
@@ -87,9 +87,9 @@ func TestHealEndsWhilePDIsDown(t *testing.T) {
 	})
 }
 
-// TestCrashBehindASplit crashes the only replica of a region after it splits and before it
+// TestCrashAfterSplit crashes the only replica of a region after it splits and before it
 // publishes the split. Later splits must not be reported as gaps or overlaps in the key space.
-func TestCrashBehindASplit(t *testing.T) {
+func TestCrashAfterSplit(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "register", Seed: 5, Duration: 4 * time.Second, Stores: 3, Replicas: 1, Regions: 4, Clients: 8,
@@ -103,10 +103,10 @@ func TestCrashBehindASplit(t *testing.T) {
 	})
 }
 
-// TestSlowSnapshotsTakeTheirTime limits a store to one kilobyte per tick while it must send
+// TestSlowSnapshotsExtendRecoveryLimit limits a store to one kilobyte per tick while it must send
 // hundreds of kilobytes to two new replicas. The recovery time limit used to ignore the time for
 // snapshots.
-func TestSlowSnapshotsTakeTheirTime(t *testing.T) {
+func TestSlowSnapshotsExtendRecoveryLimit(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "churn", Seed: sharedSeed("churn", 3001511), Duration: 10 * time.Second, Stores: 6, Replicas: 3, Regions: 4, Clients: 8,
@@ -127,9 +127,9 @@ func TestSlowSnapshotsTakeTheirTime(t *testing.T) {
 	})
 }
 
-// TestSnapshotThatIsNotNeededAnyMore lets a replica catch up from the log while it is receiving a
+// TestObsoleteSnapshot lets a replica catch up from the log while it is receiving a
 // snapshot. The partial snapshot used to occupy a receive slot for ten seconds.
-func TestSnapshotThatIsNotNeededAnyMore(t *testing.T) {
+func TestObsoleteSnapshot(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "batch", Seed: sharedSeed("batch", 103), Duration: 5 * time.Second, Stores: 8, Replicas: 3, Regions: 4, Clients: 8,
@@ -144,10 +144,10 @@ func TestSnapshotThatIsNotNeededAnyMore(t *testing.T) {
 	})
 }
 
-// TestSilentReplicaBecomesHalfOfAMajority removes one of three replicas while another has long been
+// TestQuorumShrinksToPartitionedReplica removes one of three replicas while another has long been
 // partitioned. The leader then needs the partitioned replica, and used to be reported for not
 // having stepped down earlier.
-func TestSilentReplicaBecomesHalfOfAMajority(t *testing.T) {
+func TestQuorumShrinksToPartitionedReplica(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "churn", Seed: sharedSeed("churn", 6136817), Duration: 5 * time.Second, Stores: 3, Replicas: 3, Regions: 4, Clients: 8,
@@ -168,10 +168,10 @@ func TestSilentReplicaBecomesHalfOfAMajority(t *testing.T) {
 	})
 }
 
-// TestQuarantinedLearnerGetsNoVote covers a region with one voter whose new learner is quarantined
+// TestQuarantinedLearnerIsNotPromoted covers a region with one voter whose new learner is quarantined
 // right after applying its snapshot. The acknowledgment of the snapshot arrives, but the quarantine
 // notice is lost. The learner used to be promoted, which cost the region its quorum.
-func TestQuarantinedLearnerGetsNoVote(t *testing.T) {
+func TestQuarantinedLearnerIsNotPromoted(t *testing.T) {
 	t.Parallel()
 	requireOK(t, simtest.Config{
 		Workload: "batch", Seed: sharedSeed("batch", 7759014), Duration: 2187 * time.Millisecond, Stores: 6, Replicas: 3, Regions: 4, Clients: 8, Defaults: []string{"pd"},

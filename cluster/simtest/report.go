@@ -15,8 +15,8 @@ func (y system) AddToReport(d *report.Data) {
 	d.Ranges, d.Operators, d.OperatorsLost = r.watch.timeline.ranges, r.watch.timeline.operators,
 		r.watch.timeline.dropped
 	d.Logs = r.log.Since(0)
-	for _, n := range r.rests {
-		d.Asleep = append(d.Asleep, fmt.Sprintf("%d of %d peers (%s)", n.Asleep, n.Peers, n.When))
+	for _, n := range r.hibernationSamples {
+		d.Hibernating = append(d.Hibernating, fmt.Sprintf("%d of %d peers (%s)", n.Hibernating, n.Peers, n.When))
 	}
 	d.Leaders = r.leaders()
 	for _, g := range r.cluster.Regions() {

@@ -28,8 +28,8 @@ const (
 	recoverEach = 2 * time.Millisecond
 	// settleMax bounds the time until every region is fully replicated and its replicas agree.
 	settleMax = 120 * time.Second
-	// answerMax bounds the time until stores have responded to or dropped all client requests.
-	answerMax = 10 * time.Second
+	// responseMax bounds the time until stores have responded to or dropped all client requests.
+	responseMax = 10 * time.Second
 	// drainMax bounds the time until clients have finished their last operations.
 	drainMax = 30 * time.Second
 	// consequencesWithin is how long faults continue after a violation, so that the report shows
@@ -59,10 +59,10 @@ type run struct {
 	bulk     bool
 
 	// healed is when healing ended, and recovered measures the recovery after it.
-	healed    world.Time
-	recovered *recovery
-	rests     []HibernationSample
-	balance   *Balance
+	healed             world.Time
+	recovered          *recovery
+	hibernationSamples []HibernationSample
+	balance            *Balance
 	// seen is when the first violation was noticed, or 0.
 	seen world.Time
 	// logOrder is the result of checking the log positions of responses, and logOrderCount the
@@ -80,7 +80,7 @@ type run struct {
 
 // violated reports whether a violation has been found so far.
 func (r *run) violated() bool {
-	return r.Violated() || len(r.watch.placement.broken) > 0
+	return r.Violated() || len(r.watch.placement.violations) > 0
 }
 
 // checkQuiescent runs the checks that need a healed cluster without clients.
@@ -108,7 +108,7 @@ func (r *run) untilViolated(phases ...func()) {
 // compare waits until the cluster is quiescent and compares its replicas.
 func (r *run) compare() {
 	r.Report()
-	limit := settleMax + r.snapshotsTake()
+	limit := settleMax + r.snapshotTime()
 	behind := func(d nemesis.Damage) bool { return d.Behind }
 	for end := r.w.Now().Add(limit); slices.ContainsFunc(r.cluster.Damages(), behind) && r.w.Now() < end; {
 		r.advance(idleStep)
@@ -139,8 +139,8 @@ func (r *run) compare() {
 	owe := func() bool {
 		return slices.ContainsFunc(r.cluster.PDs(), func(n world.NodeID) bool { return r.w.PendingRequests(n) > 0 })
 	}
-	r.Await(func() bool { return r.watch.anyWaiting() || owe() }, answerMax)
-	r.watch.checkAnswered()
+	r.Await(func() bool { return r.watch.anyWaiting() || owe() }, responseMax)
+	r.watch.checkNoPendingRequests()
 	for _, n := range r.cluster.PDs() {
 		r.watch.inv.Queue(n, "requests that PD never responds to", uint64(r.w.PendingRequests(n)), 0)
 	}

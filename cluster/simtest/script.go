@@ -38,7 +38,7 @@ func (r *run) verify(c *check, problem, format string, args ...any) {
 // settle waits until the cluster is quiescent, and otherwise reports a violation of c. format
 // describes when it should have been. A run that has already failed does not wait.
 func (r *run) settle(c *check, format string, args ...any) {
-	if limit := settleMax + r.snapshotsTake(); !r.violated() {
+	if limit := settleMax + r.snapshotTime(); !r.violated() {
 		r.verify(c, r.cluster.WaitQuiescent(limit), "the cluster is not quiescent %v %s", limit, fmt.Sprintf(format, args...))
 	}
 }
@@ -126,7 +126,7 @@ func (r *run) retry(name string, limit time.Duration, f func(world.Proc) error) 
 // until repeats an operation until it succeeds, returns a wrongResult, or the time is past end.
 func until(p world.Proc, end world.Time, do func() error) error {
 	for ; ; p.Sleep(probePause) {
-		if err := do(); err == nil || errors.As(err, new(*wrongAnswer)) || p.Now() >= end {
+		if err := do(); err == nil || errors.As(err, new(*wrongResult)) || p.Now() >= end {
 			return err
 		}
 	}

@@ -24,10 +24,10 @@ const endsShown = 4
 // being removed, excluding the time for snapshots.
 const removalMax = 120 * time.Second
 
-// snapshotsTake returns the time that one store needs to send all data once per replica, at its
+// snapshotTime returns the time that one store needs to send all data once per replica, at its
 // maximum rate. This is the worst case, in which one store leads all regions and all other stores
 // are new.
-func (r *run) snapshotsTake() time.Duration {
+func (r *run) snapshotTime() time.Duration {
 	bytes := uint64(0)
 	for _, x := range r.cluster.PD().Regions() {
 		bytes += x.ApproximateSize
@@ -52,7 +52,7 @@ func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func()
 func (r *run) awaitRemovedStores() bool {
 	longest := removalMax
 	limit := func() time.Duration {
-		longest = max(longest, removalMax+r.snapshotsTake()) // PD learns the region sizes over time
+		longest = max(longest, removalMax+r.snapshotTime()) // PD learns the region sizes over time
 		return longest
 	}
 	return r.awaitResolved(checkStoreRemoval, limit, r.cluster.UnfinishedRemovals)
@@ -79,7 +79,7 @@ func (r *run) awaitPDIdle() bool {
 		return true
 	}
 	r.countChecks(checkPDIdle, 1)
-	limit := idleMax + r.snapshotsTake()
+	limit := idleMax + r.snapshotTime()
 	end := r.w.Now().Add(limit)
 	idle, started, lastTicks := time.Duration(0), uint64(0), r.cluster.PD().Counters().ScheduleTicks
 	for why := ""; idle < idleFor; {
@@ -91,8 +91,8 @@ func (r *run) awaitPDIdle() bool {
 			for _, e := range ends[max(0, len(ends)-endsShown):] {
 				why += fmt.Sprintf("; %v, started at %.3f s and %s at %.3f s", e.Operator, e.Operator.Start.Seconds(),
 					e.Outcome, e.At.Seconds())
-				if e.Why != "" {
-					why += " because " + e.Why
+				if e.Reason != "" {
+					why += " because " + e.Reason
 				}
 			}
 		}

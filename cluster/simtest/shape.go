@@ -22,9 +22,9 @@ const (
 // workloads.
 const workloadStride = 1_000_000_007
 
-// draws returns the seed for all random choices of a run. It depends on the workload, because
+// randSeed returns the seed for all random choices of a run. It depends on the workload, because
 // workloads with the same knobs and faults would mostly find the same bugs.
-func (c Config) draws() uint64 {
+func (c Config) randSeed() uint64 {
 	return c.Seed + uint64(max(0, slices.Index(workloads.Names(), c.Workload)))*workloadStride
 }
 

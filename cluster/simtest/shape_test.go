@@ -75,9 +75,9 @@ func TestBuffersAreOftenTiny(t *testing.T) {
 	require.Equal(t, knobValues(&plain, "buffers"), knobValues(&k, "buffers"))
 }
 
-// TestCrowds checks that a minority of runs concentrate all clients on a few keys, and that runs
+// TestContendedKeys checks that a minority of runs concentrate all clients on a few keys, and that runs
 // with many clients or regions never do.
-func TestCrowds(t *testing.T) {
+func TestContendedKeys(t *testing.T) {
 	t.Parallel()
 	few, many := Config{Clients: 8, Regions: 4}, Config{Clients: 8, Regions: 4}
 	crowds := 0
@@ -143,7 +143,7 @@ func TestDefaultsAreDrawn(t *testing.T) {
 	const seeds = 1000
 	def, kept := cluster.DefaultConfig(), map[string]int{}
 	def.Store.LeaseReads, def.Store.MeasureSizes, def.Store.CapacityBytes = true, true, capacityBytes
-	def.PD.Began = productionBegan
+	def.PD.ClockOrigin = productionBegan
 	for seed := range uint64(seeds) {
 		cfg := Config{Clients: 8, Regions: 4, Defaults: []string{drawnValue}}.For("churn", seed)
 		c := drawKnobs(cfg).cluster(cfg)

@@ -108,7 +108,7 @@ func (r *run) lastingShortage(rng *rand.Rand) {
 	r.cluster.HealNetwork()
 	r.cluster.HealDisks()
 	r.untilViolated(func() {
-		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotsTake(), led...), "after %v in which %s", lasts, about)
+		r.verify(checkAfterShortage, r.write(1, harness.RecoverMax+r.snapshotTime(), led...), "after %v in which %s", lasts, about)
 	}, r.compare)
 }
 
@@ -205,7 +205,7 @@ func tryToGrow(p world.Proc, kv workloads.KV, key string, full world.NodeID) fin
 			return raw.BatchPut(context.Background(), []checker.KV{{Key: key, Value: writtenNow(p)}})
 		}},
 	} {
-		if write.do() == nil && slices.ContainsFunc(raw.Places(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
+		if write.do() == nil && slices.ContainsFunc(raw.Positions(), func(at workloads.LogPosition) bool { return at.Store == uint64(full) }) {
 			return checkReserve.found("it accepted a %s", write.what)
 		}
 	}

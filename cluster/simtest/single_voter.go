@@ -31,7 +31,7 @@ func (r *run) reduceToOneVoter() {
 	if len(regions) == 0 || slices.ContainsFunc(r.cluster.Damages(), func(d nemesis.Damage) bool { return !d.Repaired }) {
 		return
 	}
-	g := regions[r.cfg.draws()%uint64(len(regions))]
+	g := regions[r.cfg.randSeed()%uint64(len(regions))]
 	if len(g.Peers) < 2 || g.Leader == 0 || !r.removeLeader(g) {
 		return
 	}
@@ -78,7 +78,7 @@ func (r *run) findRegion(id uint64) (nemesis.Region, int) {
 // the leader forgets that the removal was committed, and either of them can be elected.
 func (r *run) crashRemovingLeader(id uint64) (stop func()) {
 	const begun, done = "second-voter-to-go", "second-voter-leaves"
-	state := []string{"", begun, "", done}[r.cfg.draws()/2%4]
+	state := []string{"", begun, "", done}[r.cfg.randSeed()/2%4]
 	if state == "" {
 		return func() {}
 	}

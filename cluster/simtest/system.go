@@ -55,11 +55,11 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 		// PD's timestamps follow the wall clock, which must be the same for all members
 		k.Store.ClockDrift = 0
 	}
-	*w = sim.Config{Seed: harness.WorldSeed(cfg.draws(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
+	*w = sim.Config{Seed: harness.WorldSeed(cfg.randSeed(), cfg.SecondSeed), Net: k.net, Disk: k.disk, TurnDelay: k.turn,
 		ClockDrift: k.Store.ClockDrift, KindOf: cluster.KindOf}
 	k.traffic.Rate, k.traffic.Readers = cmp.Or(s.Knobs.Rate, k.traffic.Rate), cmp.Or(s.Knobs.Readers, k.traffic.Readers)
 	s.Knobs, s.Engine, s.Stores = k.traffic, cfg.Checker, cfg.Stores
-	s.Places = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
+	s.NodeIDs = harness.NodeIDs{FirstClient: cluster.FirstClient, Nemesis: cluster.NemesisNode, Helper: cluster.SetupNode}
 	if k.burst {
 		s.Burst = &workloads.Burst{}
 	}
@@ -69,12 +69,12 @@ func (y system) Configure(s *harness.Session, w *sim.Config) {
 		opts.Busy, opts.Regions = s.Load.Busy(k.traffic), uint64(cfg.Regions)
 	}
 	s.FaultOptions, s.FaultRand = &opts, cfg.rand(scheduleStream)
-	s.More = harness.Hooks{
-		Scheduled: r.scheduled, Enough: r.failedLongAgo, Summarize: r.summarize, Leaders: r.leaders, Looked: r.listChecks,
+	s.Hooks = harness.Hooks{
+		Scheduled: r.scheduled, Enough: r.failedLongAgo, Summarize: r.summarize, Leaders: r.leaders, CheckCounts: r.listChecks,
 		Violations: func(seen []checker.Violation) []checker.Violation {
 			return slices.Concat(r.watch.inv.Violations(), seen, r.logOrder.Violations)
 		},
-		Look: func() {
+		OnPoll: func() {
 			if r.seen == 0 && r.violated() {
 				r.seen = r.w.Now()
 			}
@@ -94,7 +94,7 @@ func (y system) Start(*harness.Testbed) (err error) {
 	cc := r.knobs.cluster(r.cfg)
 	cc.Store.Events, cc.PD.Events, cc.Journal = r.watch.stores, r.watch.pds, journal
 	if r.Load.Transactions {
-		cc.TakeTransactions()
+		cc.EnableTransactions()
 	}
 	if r.cluster, err = cluster.NewSim(r.w, cc); err != nil {
 		return harness.Usagef("%w", err)
@@ -129,14 +129,14 @@ func (y system) Verify(phase harness.Phase) (proceed bool) {
 			r.violate(checkStarts, "%v", err)
 			return false
 		}
-		r.awaitMostHibernate(RestStart)
+		r.awaitMostHibernate(SampleStart)
 	case harness.ClientsStarted:
 		r.observePD()
 		r.collectGarbage()
 		r.useOwnKeys()
 		r.joinStores()
 	case harness.FaultsEnded:
-		r.noteHibernating(RestChaos)
+		r.noteHibernating(SampleChaos)
 		r.w.SetNet(quietNet())
 	case harness.Healed:
 		if r.cluster.Incomplete() {
@@ -163,7 +163,7 @@ func (y system) Verify(phase harness.Phase) (proceed bool) {
 
 // checkHistory checks the history and the log positions of its responses, once.
 func (r *run) checkHistory() {
-	if _, err := r.JudgeHistory(); err == nil && r.logOrder.Verdict == "" { // Finish reports the error
+	if _, err := r.CheckHistory(); err == nil && r.logOrder.Verdict == "" { // Finish reports the error
 		r.logOrder, r.logOrderCount = invariants.CheckLogOrder(r.History(), r.watch.inv)
 	}
 }
@@ -172,8 +172,8 @@ func (r *run) checkHistory() {
 func (r *run) conclude() {
 	r.checkHistory()
 	r.Add(r.watch.inv.Result(), r.logOrder)
-	if p := r.watch.placement; len(p.broken) > 0 {
-		r.ViolateAt(p.brokenAt, p.broken[0].check.Property, p.broken[0].why)
+	if p := r.watch.placement; len(p.violations) > 0 {
+		r.ViolateAt(p.firstViolationAt, p.violations[0].check.Property, p.violations[0].why)
 	}
 	if r.Panicked() {
 		r.Notes += r.w.DumpState() + "\n"
@@ -203,5 +203,5 @@ type Details struct {
 
 func (r *run) summarize(s *harness.Summary) {
 	s.Reached, s.Costs = r.watch.reached, r.costs
-	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.rests, r.watch.placement.plans, r.balance}) // plain data
+	s.Details, _ = json.Marshal(Details{r.cfg.Stores, r.cfg.Replicas, r.hibernationSamples, r.watch.placement.plans, r.balance}) // plain data
 }

@@ -90,7 +90,7 @@ func (f *timeline) started(o *schedule.Operator) {
 	}
 	f.open[o] = len(f.operators)
 	f.operators = append(f.operators, report.Operator{
-		Kind: string(o.Kind), Region: o.Region, Why: o.Why, Steps: strings.Join(steps, ", then "), From: f.now(),
+		Kind: string(o.Kind), Region: o.Region, Why: o.Reason, Steps: strings.Join(steps, ", then "), From: f.now(),
 		To: report.Open,
 	})
 }
@@ -101,7 +101,7 @@ func (f *timeline) stopped(e schedule.OperatorRecord) {
 		return // started by an earlier PD leader, or dropped
 	}
 	delete(f.open, e.Operator)
-	f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), string(e.Outcome), e.Why
+	f.operators[i].To, f.operators[i].Outcome, f.operators[i].End = f.now(), string(e.Outcome), e.Reason
 }
 
 // booted ends all running operators, because a new PD leader does not inherit them.

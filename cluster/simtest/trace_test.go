@@ -25,16 +25,16 @@ func traceOf(t *testing.T, cfg Config) (*harness.Summary, []byte) {
 	return s, b
 }
 
-// TestTraceIsWhole checks that the trace file has one line for every event.
-func TestTraceIsWhole(t *testing.T) {
+// TestTraceIsComplete checks that the trace file has one line for every event.
+func TestTraceIsComplete(t *testing.T) {
 	t.Parallel()
 	s, trace := traceOf(t, Config{Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2})
 	require.EqualValues(t, s.Events, bytes.Count(trace, []byte("\n")))
 }
 
-// TestUnhealedIsTheBeginning checks that the trace of an unhealed run is a prefix of the full run's
+// TestUnhealedTraceIsPrefix checks that the trace of an unhealed run is a prefix of the full run's
 // trace, so that a failure before healing occurs in both.
-func TestUnhealedIsTheBeginning(t *testing.T) {
+func TestUnhealedTraceIsPrefix(t *testing.T) {
 	t.Parallel()
 	cfg := Config{
 		Workload: "register", Seed: 3, Duration: time.Second, Stores: 3, Replicas: 3, Regions: 2, Clients: 2, Nemesis: []string{"kill", "split"},

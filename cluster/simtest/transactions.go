@@ -44,9 +44,9 @@ func (r *run) awaitLocks() {
 	}
 }
 
-// garbageKept lists the GC life times, of which the seed selects one. Transactions that run longer
+// gcLifeTimes lists the GC life times, of which the seed selects one. Transactions that run longer
 // are aborted.
-var garbageKept = []time.Duration{300 * time.Millisecond, 2 * time.Second, 10 * time.Second}
+var gcLifeTimes = []time.Duration{300 * time.Millisecond, 2 * time.Second, 10 * time.Second}
 
 // garbagePause is the interval between garbage collections.
 const garbagePause = 200 * time.Millisecond
@@ -54,10 +54,10 @@ const garbagePause = 200 * time.Millisecond
 // collectGarbage runs garbage collection during the workload, as PD's leader does in a real
 // cluster.
 func (r *run) collectGarbage() {
-	if !r.cluster.TakesTransactions() {
+	if !r.cluster.Transactional() {
 		return
 	}
-	keep := garbageKept[r.cfg.draws()%uint64(len(garbageKept))]
+	keep := gcLifeTimes[r.cfg.randSeed()%uint64(len(gcLifeTimes))]
 	r.Busy(cluster.ProbeNode, "garbage", func(p world.Proc) {
 		for !r.Stopped() {
 			// faults may cause errors; the next round retries

@@ -89,7 +89,7 @@ func (v *observer) follow(c *cluster.Sim, l invariants.Limits) {
 
 // listen subscribes to the events that the report and the phases need.
 func (v *observer) listen() {
-	v.pds.RegionHeartbeat.On(v.stores.RegionReported.Tell)
+	v.pds.RegionHeartbeat.On(v.stores.RegionReported.Publish)
 	v.stores.Elected.On(func(e event.Elected) {
 		if len(v.leaders) < v.leadersMax {
 			v.leaders = append(v.leaders, leadership{v.w.Now(), e.Region, e.Store, e.Term})
@@ -156,9 +156,9 @@ func (v *observer) anyWaiting() bool {
 	return false
 }
 
-// checkAnswered checks that no client request is still pending. It is called when all clients have
+// checkNoPendingRequests checks that no client request is still pending. It is called when all clients have
 // finished.
-func (v *observer) checkAnswered() {
+func (v *observer) checkNoPendingRequests() {
 	for _, s := range slices.Sorted(maps.Keys(v.waiting)) {
 		v.inv.Queue(s, "client requests that never complete", v.waiting[s], 0)
 	}
@@ -180,7 +180,7 @@ func (v *observer) comparePDMembers(c *cluster.Sim) {
 	}
 	var hashes []invariants.ReplicaHash
 	for _, n := range c.PDs() {
-		if m := c.PDMember(n); m != nil && !c.Barred(n) {
+		if m := c.PDMember(n); m != nil && !c.Fenced(n) {
 			applied, hash, pairs := m.Data()
 			hashes = append(hashes, invariants.ReplicaHash{Store: n, Region: pd.GroupID, Applied: applied, Hash: hash,
 				Pairs: pairs})

@@ -12,7 +12,7 @@ func (r *run) watchdog() {
 	if !many {
 		r.cluster.CompareMemory()
 	}
-	r.watch.inv.Look(many)
+	r.watch.inv.Poll(many)
 }
 
 // ticks returns the duration of n ticks of a store.
@@ -25,7 +25,7 @@ func (k *knobs) elections(n int) time.Duration { return k.ticks(n * k.Store.Elec
 // one election timeout after the last message, and another for delays. A late duplicate can extend
 // it, such as a heartbeat that wakes the follower, followed by a hibernate message.
 func (k *knobs) wakeUpMax() time.Duration {
-	return k.elections(1) + max(k.elections(1), k.net.Late) + oversleepSlack
+	return k.elections(1) + max(k.elections(1), k.net.Late) + wakeUpSlack
 }
 
 const (
@@ -36,8 +36,8 @@ const (
 	// reportsMax is the number of consecutive reports that may be lost or come from a deposed
 	// leader.
 	reportsMax = 3
-	// oversleepSlack covers the delays of messages and steps, which do not depend on the tick.
-	oversleepSlack = 100 * time.Millisecond
+	// wakeUpSlack covers the delays of messages and steps, which do not depend on the tick.
+	wakeUpSlack = 100 * time.Millisecond
 )
 
 // limits returns the liveness bounds for a cluster with these knobs.

@@ -26,13 +26,13 @@ const benchPrefix, benchEnd = "ordeal-bench/", "ordeal-bench0"
 
 // benchOptions configure the benchmark's load.
 type benchOptions struct {
-	lasts                time.Duration
+	duration             time.Duration
 	clients, keys, bytes int
 	reads                float64
 }
 
 func (o *benchOptions) register(fs *flag.FlagSet) {
-	fs.DurationVar(&o.lasts, "for", 10*time.Second, "bench: duration of the benchmark")
+	fs.DurationVar(&o.duration, "for", 10*time.Second, "bench: duration of the benchmark")
 	fs.IntVar(&o.clients, "clients", 32, "bench: `number` of clients, each with one request in flight; use 1 with -reads=0 to measure write latency")
 	fs.Float64Var(&o.reads, "reads", 0.5, "bench: `fraction` of operations that are reads, 0 to 1")
 	fs.IntVar(&o.keys, "keys", 100_000, "bench: `number` of keys; they have the prefix "+benchPrefix+" and are deleted afterwards")
@@ -41,8 +41,8 @@ func (o *benchOptions) register(fs *flag.FlagSet) {
 
 func (o benchOptions) validate() error {
 	switch {
-	case o.lasts <= 0:
-		return harness.Usagef("-for=%v: want a positive duration", o.lasts)
+	case o.duration <= 0:
+		return harness.Usagef("-for=%v: want a positive duration", o.duration)
 	case o.clients < 1 || o.clients > client.CallsMaxDefault:
 		return harness.Usagef("-clients=%d: want 1 to %d", o.clients, client.CallsMaxDefault)
 	case o.keys < 1:
@@ -72,26 +72,26 @@ func (o benchOptions) run(ctx context.Context, topology daemon.Topology, id *sec
 	return errors.Join(bench(ctx, c, o, out), c.Close())
 }
 
-// took is a latency histogram in microseconds. Its buckets have a relative error of at most 3%, so
+// histogram is a latency histogram in microseconds. Its buckets have a relative error of at most 3%, so
 // memory use does not grow with the duration of the benchmark.
-type took map[uint64]int
+type histogram map[uint64]int
 
-func (t took) add(d time.Duration) {
+func (t histogram) add(d time.Duration) {
 	us := uint64(max(d.Microseconds(), 1))
 	const digits = 6 // significant bits
 	rest := max(bits.Len64(us)-digits, 0)
 	t[us>>rest<<rest]++
 }
 
-func (t took) count() (n int) {
+func (t histogram) count() (n int) {
 	for _, some := range t {
 		n += some
 	}
 	return n
 }
 
-// at returns the latency at the given quantile, in milliseconds.
-func (t took) at(share float64) (ms float64) {
+// quantile returns the latency at the given quantile, in milliseconds.
+func (t histogram) quantile(share float64) (ms float64) {
 	left := int(share * float64(t.count()))
 	var last uint64
 	for _, us := range slices.Sorted(maps.Keys(t)) {
@@ -103,14 +103,14 @@ func (t took) at(share float64) (ms float64) {
 	return float64(last) / 1000
 }
 
-// measured holds the latencies and errors that clients observed.
-type measured struct {
-	get, put took
+// benchResult holds the latencies and errors that clients observed.
+type benchResult struct {
+	get, put histogram
 	failures int
 	last     error
 }
 
-func (m *measured) add(o measured) {
+func (m *benchResult) add(o benchResult) {
 	for us, n := range o.get {
 		m.get[us] += n
 	}
@@ -128,13 +128,13 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	if _, _, err := c.Get(ctx, []byte(benchPrefix)); err != nil { // establish the connection
 		return err
 	}
-	all := measured{get: took{}, put: took{}}
+	all := benchResult{get: histogram{}, put: histogram{}}
 	var mu sync.Mutex
 	var work sync.WaitGroup
 	began := time.Now()
 	for range o.clients {
 		work.Go(func() {
-			m := load(ctx, c, o, began.Add(o.lasts))
+			m := load(ctx, c, o, began.Add(o.duration))
 			mu.Lock()
 			defer mu.Unlock()
 			all.add(m)
@@ -146,11 +146,11 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 	fmt.Fprintf(out, "%.0f calls/s by %d clients in %v\n", rate(all.get.count()+all.put.count()), o.clients, lasted.Round(time.Millisecond))
 	for _, kind := range []struct {
 		name string
-		took took
+		took histogram
 	}{{"get", all.get}, {"put", all.put}} {
 		if n := kind.took.count(); n > 0 {
-			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind.name, rate(n), kind.took.at(0.5), kind.took.at(0.99),
-				kind.took.at(1))
+			fmt.Fprintf(out, "  %s %8.0f/s   p50 %.1f ms   p99 %.1f ms   max %.1f ms\n", kind.name, rate(n), kind.took.quantile(0.5), kind.took.quantile(0.99),
+				kind.took.quantile(1))
 		}
 	}
 	if all.failures > 0 {
@@ -160,8 +160,8 @@ func bench(ctx context.Context, c *client.Client, o benchOptions, out io.Writer)
 }
 
 // load runs one client until end and returns its measurements.
-func load(ctx context.Context, c *client.Client, o benchOptions, end time.Time) measured {
-	m := measured{get: took{}, put: took{}}
+func load(ctx context.Context, c *client.Client, o benchOptions, end time.Time) benchResult {
+	m := benchResult{get: histogram{}, put: histogram{}}
 	value := make([]byte, o.bytes)
 	for ctx.Err() == nil {
 		began := time.Now()

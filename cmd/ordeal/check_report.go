@@ -18,7 +18,7 @@ const orderShown = 60
 
 // history returns the history for the report's timeline, or nil if the operations cannot be
 // converted to a checker.History.
-func (c *checking) history(f *formats.File, model *formats.Model) *checker.History {
+func (c *checkArgs) history(f *formats.File, model *formats.Model) *checker.History {
 	if c.report == "" {
 		return nil
 	}
@@ -35,7 +35,7 @@ func (c *checking) history(f *formats.File, model *formats.Model) *checker.Histo
 
 // writeReport writes the HTML report if one was requested. as names the model or isolation level
 // that was checked.
-func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r *checker.Result) error {
+func (c *checkArgs) writeReport(as string, f *formats.File, h *checker.History, r *checker.Result) error {
 	if c.report == "" {
 		return nil
 	}
@@ -45,7 +45,7 @@ func (c *checking) writeReport(as string, f *formats.File, h *checker.History, r
 	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(remarks(f), r.Reasons...),
 		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}
 	if r.Verdict == checker.OK && h != nil && as == "register" && c.opts.Reads == "" {
-		d.Order = f.Explanation()
+		d.Order = f.Linearization()
 		d.OrderLost = max(0, len(d.Order)-orderShown)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]
 	}

@@ -24,9 +24,9 @@ const staleRead = `{:type :invoke, :process 0, :f :write, :value 1, :time 100000
 // tags matches HTML tags.
 var tags = regexp.MustCompile(`<[^>]*>`)
 
-// TestCheckDemandsLessOfReads checks that a FAIL names the weaker level that holds, that the
+// TestCheckWeakerReads checks that a FAIL names the weaker level that holds, that the
 // history passes at that level, and that both checks write a report.
-func TestCheckDemandsLessOfReads(t *testing.T) {
+func TestCheckWeakerReads(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "h.edn"), []byte(staleRead), 0o644))
@@ -68,31 +68,31 @@ func TestCheckReportsTransactions(t *testing.T) {
 	require.Contains(t, string(html), `class="arrow"`)
 }
 
-// TestCheckDemandsWhatTheRunDid checks that a run's history is checked at the run's consistency
+// TestCheckUsesRunConsistency checks that a run's history is checked at the run's consistency
 // level by default.
-func TestCheckDemandsWhatTheRunDid(t *testing.T) {
+func TestCheckUsesRunConsistency(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, harness.WriteSummary(dir, &harness.Summary{Consistency: "strong-snapshot-isolation", Reads: checker.StaleReads}))
 	flags := flag.NewFlagSet("check", flag.ContinueOnError)
 	flags.String("reads", "", "")
-	c := checking{flags: flags, files: []string{dir}}
-	c.asInRun()
+	c := checkArgs{flags: flags, files: []string{dir}}
+	c.applyRunDefaults()
 	require.Equal(t, "strong-snapshot-isolation", c.level)
 	require.Equal(t, checker.StaleReads, c.opts.Reads)
 	require.NoError(t, flags.Set("reads", "linearizable"))
-	c = checking{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
-	c.asInRun()
+	c = checkArgs{flags: flags, files: []string{filepath.Join(dir, harness.HistoryFile)}, level: "serializable"}
+	c.applyRunDefaults()
 	require.Equal(t, "serializable", c.level, "flags take precedence")
 	require.Empty(t, c.opts.Reads)
-	c = checking{files: []string{filepath.Join(dir, "absent")}}
-	c.asInRun()
+	c = checkArgs{files: []string{filepath.Join(dir, "absent")}}
+	c.applyRunDefaults()
 	require.Empty(t, c.level)
 }
 
-// TestCheckJudgesTheHistoryAlone checks that the command prints a note if the history is valid but
+// TestCheckNotesFailedRun checks that the command prints a note if the history is valid but
 // its run violated an invariant.
-func TestCheckJudgesTheHistoryAlone(t *testing.T) {
+func TestCheckNotesFailedRun(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for name, text := range map[string]string{

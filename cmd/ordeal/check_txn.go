@@ -14,11 +14,11 @@ import (
 
 // transactional reports whether f is checked for isolation, which is the case if it has
 // multi-operation transactions or a level was requested.
-func (c *checking) transactional(f *formats.File) bool {
+func (c *checkArgs) transactional(f *formats.File) bool {
 	return c.level != "" || c.model == nil && f.Transactional()
 }
 
-func (c *checking) levelOf(f *formats.File) txn.Level {
+func (c *checkArgs) levelOf(f *formats.File) txn.Level {
 	if c.level == "" {
 		return f.Level()
 	}
@@ -26,7 +26,7 @@ func (c *checking) levelOf(f *formats.File) txn.Level {
 	return level
 }
 
-func (c *checking) runTransactions(name string, f *formats.File) error {
+func (c *checkArgs) runTransactions(name string, f *formats.File) error {
 	if c.model != nil {
 		return harness.Usagef("-model=%s: models apply to single operations and cannot be combined with -consistency", c.model.Name)
 	}
@@ -68,7 +68,7 @@ func (c *checking) runTransactions(name string, f *formats.File) error {
 		return exitWith(r.Verdict)
 	}
 	fmt.Printf("verdict: %s (%d transactions recorded, %d operations checked, on %d keys; %s, checked as %s)\n",
-		harness.Coloured(os.Stdout, r.Verdict), f.Len(), r.OpsChecked, r.KeysChecked, f.Format, level)
+		harness.Colored(os.Stdout, r.Verdict), f.Len(), r.OpsChecked, r.KeysChecked, f.Format, level)
 	if r.Verdict == checker.OK && r.Holds[0] != level {
 		fmt.Println(r.Strongest())
 	}

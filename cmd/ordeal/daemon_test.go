@@ -17,9 +17,9 @@ import (
 	"ordeal/world/secure"
 )
 
-// TestDaemonsKnowEachOther checks that nodes reject peers and clients without a trusted
+// TestDaemonMutualTLS checks that nodes reject peers and clients without a trusted
 // certificate, and that the monitoring endpoint needs none.
-func TestDaemonsKnowEachOther(t *testing.T) {
+func TestDaemonMutualTLS(t *testing.T) {
 	t.Parallel()
 	dir, at := t.TempDir(), make([]string, 5)
 	for i := range at {

@@ -44,9 +44,9 @@ func readWorkflow(t *testing.T, dir, name string) (w workflow) {
 	return w
 }
 
-// requireTaken requires that ordeal accepts args. It checks flag names and types by appending -h.
+// requireValidArgs requires that ordeal accepts args. It checks flag names and types by appending -h.
 // For nightly it also checks the values, with a run whose duration has already elapsed.
-func requireTaken(t *testing.T, args []string) {
+func requireValidArgs(t *testing.T, args []string) {
 	t.Helper()
 	code, stdout, stderr := ordeal(t, t.TempDir(), append(slices.Clone(args), "-h")...)
 	require.Equal(t, harness.ExitOK, code, "%q: %s", args, stderr)
@@ -62,7 +62,7 @@ func requireTaken(t *testing.T, args []string) {
 	}
 }
 
-func TestRequireTakenRejects(t *testing.T) {
+func TestInvalidNightlyArgs(t *testing.T) {
 	t.Parallel()
 	code, _, _ := ordeal(t, t.TempDir(), "nightly", "-hours=8", "-h")
 	require.Equal(t, harness.ExitUsage, code)
@@ -114,13 +114,13 @@ func TestKubernetesManifest(t *testing.T) {
 		for i := range args {
 			args[i] = strings.ReplaceAll(args[i], "$(SHARD)", fmt.Sprint(shard))
 		}
-		requireTaken(t, args)
+		requireValidArgs(t, args)
 	}
 	out := c.Args[len(c.Args)-1]
 	require.NoError(t, yaml.Unmarshal([]byte(merge), &m))
 	args := m.Spec.JobTemplate.Spec.Template.Spec.Containers[0].Args
 	require.Equal(t, []string{"nightly", "-merge", out}, args)
-	requireTaken(t, args)
+	requireValidArgs(t, args)
 }
 
 // TestWorkflows checks that the workflows' ordeal commands are valid for all shards, and that the
@@ -146,14 +146,14 @@ func TestWorkflows(t *testing.T) {
 			const shard = "${{ matrix.shard }}"
 			shards := job.Strategy.Matrix.Shard
 			if !strings.Contains(line, shard) {
-				requireTaken(t, strings.Fields(line))
+				requireValidArgs(t, strings.Fields(line))
 				continue
 			}
 			require.Contains(t, line, fmt.Sprintf("-shard=%s/%d", shard, len(shards)), "one job for each shard")
 			for i := range shards {
 				require.Equal(t, i, shards[i])
 			}
-			requireTaken(t, strings.Fields(strings.ReplaceAll(line, shard, fmt.Sprint(len(shards)-1))))
+			requireValidArgs(t, strings.Fields(strings.ReplaceAll(line, shard, fmt.Sprint(len(shards)-1))))
 		}
 	}
 	require.Equal(t, 2, commands)

@@ -63,8 +63,8 @@ func mask(text string) string {
 	return text
 }
 
-// isPrinted reports whether a command's output matches the lines of a sample.
-func isPrinted(want []string, printed string) bool {
+// matchesOutput reports whether a command's output matches the lines of a sample.
+func matchesOutput(want []string, printed string) bool {
 	var pattern strings.Builder
 	for _, line := range want {
 		if line == "..." {
@@ -79,7 +79,7 @@ func isPrinted(want []string, printed string) bool {
 	return regexp.MustCompile(`^` + pattern.String() + `$`).MatchString(mask(printed))
 }
 
-func TestIsPrinted(t *testing.T) {
+func TestMatchesOutput(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		want, printed string
@@ -96,17 +96,17 @@ func TestIsPrinted(t *testing.T) {
 		{"a", "", false},
 		{"hash 7fdacb40495260e7", "hash 0453608efc731dd6\n", true},
 	} {
-		require.Equal(t, c.ok, isPrinted(strings.Split(c.want, "\n"), c.printed), "%q, %q", c.want, c.printed)
+		require.Equal(t, c.ok, matchesOutput(strings.Split(c.want, "\n"), c.printed), "%q, %q", c.want, c.printed)
 	}
 }
 
-// ownNames are the ways in which documents invoke the command.
-var ownNames = []string{"go run ./cmd/ordeal ", "./ordeal ", "ordeal "}
+// commandPrefixes are the ways in which documents invoke the command.
+var commandPrefixes = []string{"go run ./cmd/ordeal ", "./ordeal ", "ordeal "}
 
-// ownArgs returns the arguments of an ordeal command line, or nil if the line runs another program.
-func ownArgs(line string) []string {
+// ordealArgs returns the arguments of an ordeal command line, or nil if the line runs another program.
+func ordealArgs(line string) []string {
 	line, _, _ = strings.Cut(line, " #")
-	for _, name := range ownNames {
+	for _, name := range commandPrefixes {
 		if args, ok := strings.CutPrefix(strings.TrimSpace(line), name); ok {
 			return strings.Fields(args)
 		}
@@ -142,7 +142,7 @@ func (p *page) print(t *testing.T, s sample) string {
 		out, _ := cmd.Output() // the exit code reflects the verdict, which is also printed
 		return strings.ReplaceAll(string(out), p.example, "go run .")
 	}
-	args := ownArgs(s.command)
+	args := ordealArgs(s.command)
 	require.NotEmpty(t, args, "a sample must be an ordeal command, cat FILE, cd DIR or go run .")
 	if args[0] == "run" && !strings.Contains(s.command, "-seeds=") {
 		// with several seeds, the first failure would be nondeterministic
@@ -152,8 +152,8 @@ func (p *page) print(t *testing.T, s sample) string {
 	return strings.ReplaceAll(out, binary, "ordeal")
 }
 
-// texts returns the README and all pages in docs, by file name.
-func texts(t *testing.T) map[string]string {
+// documents returns the README and all pages in docs, by file name.
+func documents(t *testing.T) map[string]string {
 	paths, err := filepath.Glob(filepath.Join(root, "docs", "*.md"))
 	require.NoError(t, err)
 	require.NotEmpty(t, paths)
@@ -169,7 +169,7 @@ func texts(t *testing.T) map[string]string {
 // TestSamples checks that the commands in the documents print the output shown there.
 func TestSamples(t *testing.T) {
 	t.Parallel()
-	for name, text := range texts(t) {
+	for name, text := range documents(t) {
 		samples := samplesOf(text)
 		if len(samples) == 0 {
 			continue
@@ -182,7 +182,7 @@ func TestSamples(t *testing.T) {
 				for i := range want {
 					want[i] = strings.ReplaceAll(want[i], "go run ./cmd/ordeal", "ordeal")
 				}
-				if printed := p.print(t, s); !isPrinted(want, printed) {
+				if printed := p.print(t, s); !matchesOutput(want, printed) {
 					t.Errorf("$ %s\noutput differs from the document:\n%s", s.command, printed)
 				}
 			}
@@ -202,8 +202,8 @@ func commandsOf(text string) (commands []string) {
 	return commands
 }
 
-// valuesTaken validates the flag values of `ordeal run`, which -h does not do.
-func valuesTaken(args []string) error {
+// validateRunFlags validates the flag values of `ordeal run`, which -h does not do.
+func validateRunFlags(args []string) error {
 	d := storeDriver()
 	fs := d.FlagSet
 	d.Prepare = nil // it would build a worker for -bug
@@ -219,25 +219,25 @@ func valuesTaken(args []string) error {
 	return d.Open(context.Background())
 }
 
-// TestCommandsAreTaken checks that every command and flag in the documents exists.
-func TestCommandsAreTaken(t *testing.T) {
+// TestDocumentedCommandsExist checks that every command and flag in the documents exists.
+func TestDocumentedCommandsExist(t *testing.T) {
 	t.Parallel()
 	var all []string
-	for _, text := range texts(t) {
+	for _, text := range documents(t) {
 		all = append(all, commandsOf(text)...)
 	}
 	slices.Sort(all)
 	all = slices.Compact(all)
 	require.Greater(t, len(all), 20)
-	require.Error(t, valuesTaken([]string{"-nemesis=fly"}))
+	require.Error(t, validateRunFlags([]string{"-nemesis=fly"}))
 	for _, line := range all {
 		if line == "ordeal test" { // mentioned without a system
 			line += " etcd"
 		}
-		code, _, stderr := ordeal(t, t.TempDir(), append(ownArgs(line), "-h")...)
+		code, _, stderr := ordeal(t, t.TempDir(), append(ordealArgs(line), "-h")...)
 		require.Equal(t, harness.ExitOK, code, "%s: %s", line, stderr)
-		if ownArgs(line)[0] == "run" {
-			require.NoError(t, valuesTaken(ownArgs(line)[1:]), line)
+		if ordealArgs(line)[0] == "run" {
+			require.NoError(t, validateRunFlags(ordealArgs(line)[1:]), line)
 		}
 	}
 }
@@ -245,12 +245,12 @@ func TestCommandsAreTaken(t *testing.T) {
 // TestReadmeCommands runs shortened versions of the README's first commands.
 func TestReadmeCommands(t *testing.T) {
 	t.Parallel()
-	text := texts(t)["README.md"]
+	text := documents(t)["README.md"]
 	short := []string{"-seeds=1", "-duration=1s", "-out=" + t.TempDir()}
 
 	const job = "go run ./cmd/ordeal run -nemesis=all -seeds=20 "
 	require.Contains(t, text, "\n"+job)
-	code, out, stderr := ordeal(t, t.TempDir(), append(ownArgs(job), short...)...)
+	code, out, stderr := ordeal(t, t.TempDir(), append(ordealArgs(job), short...)...)
 	require.Equal(t, harness.ExitOK, code, "%s%s", out, stderr)
 
 	const tests = "go test ./workloads -nemesis=all "

@@ -6,7 +6,7 @@ import "ordeal/cluster/journal"
 type step struct{ file, function, about string }
 
 var steps = map[string]step{
-	journal.AskedSplit: {
+	journal.SplitRequested: {
 		"system/store/split.go", "askSplit",
 		"The region's leader starts a split. The new region and its peers need unique IDs, so the leader " +
 			"requests them from the placement driver.",

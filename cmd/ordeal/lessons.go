@@ -30,7 +30,7 @@ var lessons = []lesson{
 	{
 		Name: "split", About: "a region splits in two",
 		regions: 1, schedule: "+0.300s split region(0)\n",
-		from: journal.AskedSplit, to: journal.Reported, takes: 100 * time.Millisecond,
+		from: journal.SplitRequested, to: journal.Reported, takes: 100 * time.Millisecond,
 	},
 	{
 		Name: "merge", About: "a region merges into its neighbor",
@@ -57,9 +57,9 @@ func lessonNames() []string {
 	return xslices.Map(lessons, func(l lesson) string { return l.Name })
 }
 
-// chaosBegins is a virtual time between cluster startup and the first fault of any lesson. By then
+// faultsStart is a virtual time between cluster startup and the first fault of any lesson. By then
 // the first region is fully replicated.
-const chaosBegins = 400 * time.Millisecond
+const faultsStart = 400 * time.Millisecond
 
 // config returns the lesson's run: four stores, three replicas, one client and no randomized knobs.
 func (l *lesson) config() simtest.Config {
@@ -80,7 +80,7 @@ func showLesson(name string, w io.Writer) error {
 	if err != nil {
 		return err
 	}
-	shown := l.part(lines)
+	shown := l.excerpt(lines)
 	if len(shown) == 0 {
 		return fmt.Errorf("explain %s: the run logged no %q event; the lesson is out of date", l.Name, l.from)
 	}
@@ -97,10 +97,10 @@ func showLesson(name string, w io.Writer) error {
 	return nil
 }
 
-// part returns the excerpt of lines that the lesson shows.
-func (l *lesson) part(lines []nodelog.Line) []nodelog.Line {
+// excerpt returns the excerpt of lines that the lesson shows.
+func (l *lesson) excerpt(lines []nodelog.Line) []nodelog.Line {
 	first := slices.IndexFunc(lines, func(x nodelog.Line) bool {
-		return x.Event == l.from && time.Duration(x.At) > chaosBegins
+		return x.Event == l.from && time.Duration(x.At) > faultsStart
 	})
 	if first < 0 {
 		return nil

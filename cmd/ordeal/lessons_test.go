@@ -36,9 +36,9 @@ func TestLessons(t *testing.T) {
 	require.ErrorContains(t, showLesson("magic", &strings.Builder{}), "(valid: split, merge, election, replace)")
 }
 
-// TestStepsAreWhereLessonsSay checks that the functions that lessons refer to exist in the named
+// TestLessonSourceLocations checks that the functions that lessons refer to exist in the named
 // files.
-func TestStepsAreWhereLessonsSay(t *testing.T) {
+func TestLessonSourceLocations(t *testing.T) {
 	t.Parallel()
 	for event, s := range steps {
 		source, err := os.ReadFile(filepath.Join("..", "..", filepath.FromSlash(s.file)))

@@ -64,7 +64,7 @@ func history(t *testing.T, read string) string {
 	return b.String()
 }
 
-func TestMistakesAreAnsweredInOneLine(t *testing.T) {
+func TestUsageErrorsAreOneLine(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	write := func(name, content string) {
@@ -182,7 +182,7 @@ func TestInapplicableFlags(t *testing.T) {
 	}
 }
 
-func TestCheckJudgesHistories(t *testing.T) {
+func TestCheckRegisters(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file := filepath.Join(dir, harness.HistoryFile)
@@ -211,9 +211,9 @@ func TestCheckJudgesHistories(t *testing.T) {
 	require.Contains(t, stdout, "verdict: FAIL (2 operations recorded, 2 checked, on 1 keys; edn, checked as register)")
 }
 
-// TestCheckJudgesObjects checks that a set history keeps its verdict when it is converted from a
+// TestCheckObjects checks that a set history keeps its verdict when it is converted from a
 // Jepsen log to JSONL and EDN.
-func TestCheckJudgesObjects(t *testing.T) {
+func TestCheckObjects(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	log := "INFO - 0\t:invoke\t:add\t7\nINFO - 0\t:ok\t:add\t7\nINFO - 0\t:invoke\t:read\tnil\nINFO - 0\t:ok\t:read\t#{}\n"
@@ -232,9 +232,9 @@ func TestCheckJudgesObjects(t *testing.T) {
 	require.Contains(t, stderr, "want one of increment, get for model counter")
 }
 
-// TestCheckJudgesTransactions checks that -consistency determines whether write skew is a
+// TestCheckTransactions checks that -consistency determines whether write skew is a
 // violation.
-func TestCheckJudgesTransactions(t *testing.T) {
+func TestCheckTransactions(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	var text strings.Builder
@@ -259,9 +259,9 @@ func TestCheckJudgesTransactions(t *testing.T) {
 	require.Contains(t, stderr, "want strict-serializable, ")
 }
 
-// TestCheckJudgesWhatThereIs checks that a truncated last line, as left by a crash, does not
+// TestCheckTruncatedHistory checks that a truncated last line, as left by a crash, does not
 // prevent OK, but that a malformed line does.
-func TestCheckJudgesWhatThereIs(t *testing.T) {
+func TestCheckTruncatedHistory(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	good := history(t, "v1")

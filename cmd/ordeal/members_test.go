@@ -16,8 +16,8 @@ import (
 	"ordeal/harness"
 )
 
-// TestMembersAreChanged adds one PD member to a running cluster and removes another.
-func TestMembersAreChanged(t *testing.T) {
+// TestPDMembershipChange adds one PD member to a running cluster and removes another.
+func TestPDMembershipChange(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	type member struct {
@@ -35,7 +35,7 @@ func TestMembersAreChanged(t *testing.T) {
 		return all
 	}
 	c := startCluster(t, dir)
-	places, err := daemon.ReadPlaces(filepath.Join(dir, "ordeal-data", "cluster.json"))
+	places, err := daemon.ReadTopology(filepath.Join(dir, "ordeal-data", "cluster.json"))
 	require.NoError(t, err)
 	require.Equal(t, "OK", ctl("put", "a", "1"))
 

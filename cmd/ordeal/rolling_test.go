@@ -39,8 +39,8 @@ const (
 	rollingNodeMax = time.Minute
 )
 
-// rolling holds the observations of one writer.
-type rolling struct {
+// rollingStats holds the observations of one writer.
+type rollingStats struct {
 	calls, unknown int
 	worst          time.Duration
 	worstAt        time.Time
@@ -60,11 +60,11 @@ func TestRollingRestarts(t *testing.T) {
 	t.Cleanup(func() { require.NoError(t, c.Stop()) })
 	require.NoError(t, c.Ready(t.Context(), o))
 	for i := 1; i < rollingWriters; i++ {
-		code, _, errs := ordeal(t, t.TempDir(), "ctl", "-timeout=20s", "-at="+c.Places.PD[0].Clients, "split", strconv.Itoa(i))
+		code, _, errs := ordeal(t, t.TempDir(), "ctl", "-timeout=20s", "-at="+c.Topology.PD[0].Clients, "split", strconv.Itoa(i))
 		require.Equal(t, harness.ExitOK, code, errs)
 	}
 	var pdMembers []string
-	for _, at := range c.Places.PD {
+	for _, at := range c.Topology.PD {
 		pdMembers = append(pdMembers, at.Clients)
 	}
 	kv, err := client.New(pdMembers, client.Options{})
@@ -73,7 +73,7 @@ func TestRollingRestarts(t *testing.T) {
 
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
-	seen := make([]rolling, rollingWriters)
+	seen := make([]rollingStats, rollingWriters)
 	for i := range seen {
 		writers.Go(func() { seen[i].run(kv, []byte(strconv.Itoa(i)), stop) })
 	}
@@ -91,7 +91,7 @@ func TestRollingRestarts(t *testing.T) {
 	close(stop)
 	writers.Wait()
 	require.NoError(t, err)
-	total := rolling{}
+	total := rollingStats{}
 	for _, s := range seen {
 		total.calls += s.calls
 		total.unknown += s.unknown
@@ -107,7 +107,7 @@ func TestRollingRestarts(t *testing.T) {
 }
 
 // run writes increasing numbers to a key that only this client writes, and reads them back.
-func (r *rolling) run(kv *client.Client, key []byte, stop <-chan struct{}) {
+func (r *rollingStats) run(kv *client.Client, key []byte, stop <-chan struct{}) {
 	acked, sent := 0, 0
 	pace := time.NewTicker(rollingPace)
 	defer pace.Stop()
@@ -139,7 +139,7 @@ func (r *rolling) run(kv *client.Client, key []byte, stop <-chan struct{}) {
 	}
 }
 
-func (r *rolling) call(f func(context.Context) error) error {
+func (r *rollingStats) call(f func(context.Context) error) error {
 	ctx, cancel := context.WithTimeout(context.Background(), rollingDeadline)
 	defer cancel()
 	began := time.Now()

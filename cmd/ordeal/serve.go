@@ -17,9 +17,9 @@ import (
 const (
 	// serveAddr is the default listen address, which is reachable only from this machine.
 	serveAddr = "127.0.0.1:7474"
-	// serveHeader is the timeout for reading a request header, and serveEnd is the shutdown grace
+	// serveHeader is the timeout for reading a request header, and shutdownGrace is the shutdown grace
 	// period.
-	serveHeader, serveEnd = 10 * time.Second, 2 * time.Second
+	serveHeader, shutdownGrace = 10 * time.Second, 2 * time.Second
 )
 
 func serveCommand() command {
@@ -57,7 +57,7 @@ func serveRuns(ctx context.Context, dir, addr string) error {
 	fmt.Printf("serving runs in %s at http://%s\n", dir, l.Addr())
 	server := &http.Server{Handler: serve.Handler(root), ReadHeaderTimeout: serveHeader}
 	context.AfterFunc(ctx, func() {
-		end, cancel := context.WithTimeout(context.Background(), serveEnd)
+		end, cancel := context.WithTimeout(context.Background(), shutdownGrace)
 		defer cancel()
 		_ = server.Shutdown(end) // responses still in flight after the grace period are dropped
 	})

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSimulatedProcessesRepeat runs the store's real processes in simulated time and replays the
+// TestSimulatedProcessesReplay runs the store's real processes in simulated time and replays the
 // run.
-func TestSimulatedProcessesRepeat(t *testing.T) {
+func TestSimulatedProcessesReplay(t *testing.T) {
 	t.Parallel()
 	run := func(args ...string) string {
 		cmd := exec.Command(binary, args...)

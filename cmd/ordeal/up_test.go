@@ -134,7 +134,7 @@ func TestUp(t *testing.T) {
 	require.Equal(t, harness.ExitOK, c.end(t, syscall.SIGINT), c)
 }
 
-func TestCtlMistakes(t *testing.T) {
+func TestCtlErrors(t *testing.T) {
 	t.Parallel()
 	code, _, errs := ordeal(t, t.TempDir(), "ctl", "get", "a")
 	require.Equal(t, harness.ExitUsage, code)

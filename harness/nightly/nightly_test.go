@@ -198,7 +198,7 @@ func TestRunWhoseReplayDiffers(t *testing.T) {
 	require.Contains(t, s.read(results.IndexFile), "its replay differs")
 }
 
-func TestNightIsResumed(t *testing.T) {
+func TestInterruptedShardResumes(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, nil)
 	s.hook = func(c harness.Config, _ *harness.Summary) error {
@@ -384,9 +384,9 @@ func TestUnusableStateChangesNothing(t *testing.T) {
 	refused("", "refusing to use")
 }
 
-// TestBrowserLeadsFromNightToViolation checks that clicking a failure opens its report at the
+// TestBrowserPageLinksToViolation checks that clicking a failure opens its report at the
 // violation, with the logs of its region.
-func TestBrowserLeadsFromNightToViolation(t *testing.T) {
+func TestBrowserPageLinksToViolation(t *testing.T) {
 	t.Parallel()
 	s := newSite(t, map[uint64]string{100: "two leaders in one term", 101: "two leaders in one term"})
 	s.hook = func(c harness.Config, sum *harness.Summary) error {
@@ -399,7 +399,7 @@ func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 	s.main(harness.ExitFail, "-shard=2/3 -runs=2")
 	ctx := browsertest.Open(t, (&url.URL{Scheme: "file", Path: filepath.Join(s.dir, results.IndexFile)}).String())
 	text := func(selector string) string {
-		return browsertest.Ask[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")
+		return browsertest.Eval[string](t, ctx, "[...document.querySelectorAll('"+selector+"')].map((n) => n.textContent).join()")
 	}
 	browsertest.OnScreens(t, ctx, "night", nil)
 	require.Equal(t, "2", text(".cell.met"))
@@ -409,7 +409,7 @@ func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 	browsertest.Await(t, ctx, `document.querySelector('#lines li') !== null`)
 	browsertest.OnScreens(t, ctx, "report-invariant", func(browsertest.Screen) {
 		require.Equal(t, "two leaders in one term", text(".first .check"))
-		require.Equal(t, "7", browsertest.Ask[string](t, ctx, "document.querySelector('#region').value"))
+		require.Equal(t, "7", browsertest.Eval[string](t, ctx, "document.querySelector('#region').value"))
 		require.Equal(t, "elected", text("#lines span"))
 	})
 }
@@ -418,7 +418,7 @@ func TestBrowserLeadsFromNightToViolation(t *testing.T) {
 func failureReport(t *testing.T) []byte {
 	const at = 5e9 // nanoseconds
 	v := checker.Violation{Check: "two leaders in one term", At: at,
-		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, What: "store 2 was elected"}}}
+		Message: "store 1 and store 2 lead region 7 in term 5", Events: []checker.Event{{At: at, Text: "store 2 was elected"}}}
 	d := report.Data{Workload: "register", Verdict: checker.FAIL, Violations: []checker.Violation{v}, Virtual: 20 * time.Second,
 		Logs: []nodelog.Line{{Node: "s2", At: at, Region: 7, Text: "elected"}, {Node: "s2", At: at, Region: 8, Text: "split"},
 			{Node: "s2", At: 4 * at, Region: 7, Text: "deposed"}}}

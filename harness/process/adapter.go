@@ -104,7 +104,7 @@ type Native interface {
 // Capabilities is implemented by an adapter that provides further capabilities of package nemesis,
 // such as splits. State that they share with the run must be protected by a lock.
 type Capabilities interface {
-	Powers() []any
+	Capabilities() []any
 }
 
 // Pace is implemented by an adapter that specifies the usual maximum time to recover from the loss

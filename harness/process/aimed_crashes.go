@@ -154,7 +154,7 @@ func logUniform(low, high time.Duration) time.Duration {
 // awaitLeader waits until the node is the leader. It returns "" if ctx ends first.
 func (a *aimedCrashes) awaitLeader(ctx context.Context, m *machine) (where string) {
 	for sleep(ctx, newLeaderEvery) {
-		if leads, err := askNode(a.sys.leaders.asks.Leads, m.Node); err == nil && leads {
+		if leads, err := queryNode(a.sys.leaders.adapter.Leads, m.Node); err == nil && leads {
 			return "as the leader"
 		}
 	}

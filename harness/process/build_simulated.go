@@ -18,11 +18,11 @@ import (
 // buildSelf builds this program from source for simulated time and returns its path. That takes
 // seconds if the source has changed. Inside the sandbox, it returns the existing build.
 func buildSelf(status io.Writer) (string, error) {
-	dir, err := mainFolder()
+	dir, err := mainDir()
 	if err != nil {
 		return "", err
 	}
-	programs, err := toolchain.CacheFolder("simulated")
+	programs, err := toolchain.CacheDir("simulated")
 	if err != nil {
 		return "", err
 	}
@@ -36,8 +36,8 @@ func buildSelf(status io.Writer) (string, error) {
 	return path, toolchain.Build(context.Background(), toolchain.Options{Dir: dir, Package: ".", Out: path})
 }
 
-// mainFolder returns the source directory of this program's package main.
-func mainFolder() (string, error) {
+// mainDir returns the source directory of this program's package main.
+func mainDir() (string, error) {
 	callers := make([]uintptr, 100)
 	frames := runtime.CallersFrames(callers[:runtime.Callers(0, callers)])
 	for {

@@ -62,8 +62,8 @@ func (c *client) Request(timeout time.Duration, f func(context.Context) (bool, e
 	return err
 }
 
-// Places implements workloads.LogPositions. Only the node and the revision are known.
-func (c *client) Places() []workloads.LogPosition {
+// Positions implements workloads.LogPositions. Only the node and the revision are known.
+func (c *client) Positions() []workloads.LogPosition {
 	if _, native := c.sys.cfg.Adapter.(Native); native {
 		return nil // a native client may use any node
 	}
@@ -88,7 +88,7 @@ func (t *test) chooseWorkloads(cfg *harness.Config) error {
 	defer func() { _ = net.Close() }() // no node was started
 	n := &Node{ID: 1, Name: "n1", Role: nemesis.RoleStore, Settings: t.Settings, net: net}
 	n.All = []*Node{n}
-	conn, err := askNode(t.Adapter.Dial, n)
+	conn, err := queryNode(t.Adapter.Dial, n)
 	if err != nil {
 		return nil
 	}

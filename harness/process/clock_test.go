@@ -22,22 +22,22 @@ import (
 // ClockVariable makes the test binary print its clocks instead of running the tests.
 const ClockVariable = "PROCESS_TEST_CLOCK"
 
-// TellTime prints the wall clock and the elapsed monotonic time for each line of input.
-func TellTime() {
+// PrintClocks prints the wall clock and the elapsed monotonic time for each line of input.
+func PrintClocks() {
 	begin := time.Now()
 	for in := bufio.NewScanner(os.Stdin); in.Scan(); {
 		fmt.Println(time.Now().UnixNano(), int64(time.Since(begin)))
 	}
 }
 
-// clockTeller is a child process that prints its clocks on request.
-type clockTeller struct {
+// clockProcess is a child process that prints its clocks on request.
+type clockProcess struct {
 	t     *testing.T
 	in    io.Writer
 	lines *bufio.Scanner
 }
 
-func beginClocked(t *testing.T, c *exec.Cmd, execs int) (*clockTeller, *wallClock) {
+func beginClocked(t *testing.T, c *exec.Cmd, execs int) (*clockProcess, *wallClock) {
 	t.Helper()
 	in, err := c.StdinPipe()
 	require.NoError(t, err)
@@ -57,7 +57,7 @@ func beginClocked(t *testing.T, c *exec.Cmd, execs int) (*clockTeller, *wallCloc
 		c.Wait()
 		k.close()
 	})
-	return &clockTeller{t, in, bufio.NewScanner(out)}, k
+	return &clockProcess{t, in, bufio.NewScanner(out)}, k
 }
 
 func self(t *testing.T) string {
@@ -67,7 +67,7 @@ func self(t *testing.T) string {
 }
 
 // ahead returns the offset of the process's wall clock and its elapsed monotonic time.
-func (a *clockTeller) ahead() (ahead, passed time.Duration) {
+func (a *clockProcess) ahead() (ahead, passed time.Duration) {
 	a.t.Helper()
 	fmt.Fprintln(a.in)
 	require.True(a.t, a.lines.Scan(), "process exited")
@@ -94,10 +94,10 @@ func TestWallClockMoves(t *testing.T) {
 	require.Error(t, k.set(-100*365*24*time.Hour))
 }
 
-// TestClockBehindShell checks a script that runs other programs, receives signals, is paused and
+// TestClockThroughShell checks a script that runs other programs, receives signals, is paused and
 // execs another shell before it execs its server. The server starts with the offset that was set in
 // the meantime.
-func TestClockBehindShell(t *testing.T) {
+func TestClockThroughShell(t *testing.T) {
 	t.Parallel()
 	c := exec.Command("sh", "-c", `trap 'echo trapped' USR1; kill -USR1 $$; read go; env true; exec sh -c 'exec "$0"' "$0"`, self(t))
 	c.Env = append(os.Environ(), ClockVariable+"=1")
@@ -168,7 +168,7 @@ int main() {
 	}
 }
 
-func TestClockOfProgramThatIsNotThere(t *testing.T) {
+func TestClockOfMissingProgram(t *testing.T) {
 	t.Parallel()
 	_, err := startClocked(exec.Command("/not/there"), 0)
 	require.Error(t, err)
@@ -179,7 +179,7 @@ func TestClockOfProgramThatIsNotThere(t *testing.T) {
 	require.NoError(t, c.Wait())
 }
 
-func TestBinaryIsWhatTheSourceSays(t *testing.T) {
+func TestClockBinaryMatchesSource(t *testing.T) {
 	t.Parallel()
 	if runtime.GOARCH != "amd64" {
 		t.Skip("the source is for amd64")

@@ -25,7 +25,7 @@ func (s *System) commands() (parts []any) {
 		parts = append(parts, renewals{s})
 	}
 	if p, ok := a.(Capabilities); ok {
-		parts = append(parts, p.Powers()...)
+		parts = append(parts, p.Capabilities()...)
 	}
 	return parts
 }
@@ -102,17 +102,17 @@ func (s renewals) ReplaceMember(_ world.Proc, id world.NodeID) error {
 // Timeouts for adding a member, in total and per attempt. Removing the leader leaves the cluster
 // without one for a while.
 const (
-	letInMax = 15 * time.Second
-	letInTry = 3 * time.Second
+	rejoinMax        = 15 * time.Second
+	rejoinAttemptMax = 3 * time.Second
 )
 
 // rejoin adds a removed node as a new member and starts it. Each restart retries this until it
 // succeeds.
 func (s *System) rejoin(m *machine) error {
 	err := errors.New("no other node is serving")
-	for end := time.Now().Add(letInMax); err != nil && time.Now().Before(end); time.Sleep(leadersEvery) {
+	for end := time.Now().Add(rejoinMax); err != nil && time.Now().Before(end); time.Sleep(leadersEvery) {
 		if via := s.other(m); via != nil {
-			err = within(letInTry, func(ctx context.Context) error { return s.cfg.Adapter.(Members).Add(ctx, via.Node, m.Node) })
+			err = within(rejoinAttemptMax, func(ctx context.Context) error { return s.cfg.Adapter.(Members).Add(ctx, via.Node, m.Node) })
 		}
 	}
 	if err != nil {

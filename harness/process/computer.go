@@ -79,7 +79,7 @@ func (p *localProgram) wait() string {
 	if p.clock != nil {
 		p.clock.awaitUntraced()
 	}
-	how := howEnded(p.Wait())
+	how := exitStatus(p.Wait())
 	p.family.End() // children would hold ports and write after a power loss
 	select {
 	case <-p.drained:
@@ -91,7 +91,7 @@ func (p *localProgram) wait() string {
 	return how
 }
 
-func howEnded(err error) string {
+func exitStatus(err error) string {
 	if err == nil {
 		return "exit code 0"
 	}
@@ -172,15 +172,15 @@ func (l *localComputer) launch(p *localProgram) error {
 // writes that were acknowledged before being synced, which a fast disk would almost always hide.
 // The disk is not stalled completely, because the node would soon stop acknowledging writes.
 const (
-	lastSync  = 20 * time.Millisecond
-	lastSyncs = 200 * time.Millisecond
-	lastLook  = 100 * time.Microsecond
+	lastSync     = 20 * time.Millisecond
+	lastSyncs    = 200 * time.Millisecond
+	lastSyncPoll = 100 * time.Microsecond
 )
 
 func (l *localComputer) cutPower(p program, acked func() time.Time) {
 	if l.disk != nil && p != nil {
 		l.disk.Inject(world.DiskFault{Slow: lastSync})
-		for end := time.Now().Add(lastSyncs); time.Now().Before(end); time.Sleep(lastLook) {
+		for end := time.Now().Add(lastSyncs); time.Now().Before(end); time.Sleep(lastSyncPoll) {
 			if waits := l.disk.Holds(); !waits.IsZero() && acked().After(waits) {
 				break
 			}
@@ -220,10 +220,10 @@ func (l *localComputer) wipe() error {
 	if l.disk != nil {
 		return l.disk.Wipe()
 	}
-	return emptyFolder(l.dir)
+	return emptyDir(l.dir)
 }
 
-func emptyFolder(dir string) error {
+func emptyDir(dir string) error {
 	if err := os.RemoveAll(dir); err != nil {
 		return err
 	}

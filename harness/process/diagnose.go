@@ -38,7 +38,7 @@ func (s *System) Diagnose() string {
 		case e.inRow > 0:
 			ending = append(ending, m.Name+" "+e.String())
 		default:
-			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, quoted(m.tellingLine())))
+			others = append(others, fmt.Sprintf("%s is not serving (%v)%s", m.Name, err, quoted(m.likelyCause())))
 		}
 	}
 	if len(ending) == 0 {
@@ -71,25 +71,25 @@ func quoted(line string) string {
 	return fmt.Sprintf(", log: %q", line)
 }
 
-// tellingLine returns the node's log line that most likely explains a failure. In real time, it
+// likelyCause returns the node's log line that most likely explains a failure. In real time, it
 // also searches the server's own log files.
-func (m *machine) tellingLine() string {
+func (m *machine) likelyCause() string {
 	var lines []string
 	if _, local := m.computer.(*localComputer); local {
-		logs := ownLogs(m.Dir, ownLogEnd)
+		logs := serverLogs(m.Dir, ownLogEnd)
 		for _, name := range slices.Sorted(maps.Keys(logs)) {
 			// the first line may be truncated
 			lines = append(lines, strings.Split(string(logs[name]), "\n")[1:]...)
 		}
 	}
-	return tellingLine(append(lines, m.log.lastLines()...))
+	return likelyCause(append(lines, m.log.lastLines()...))
 }
 
 // ownLogEnd is the number of bytes searched at the end of each log file.
 const ownLogEnd = 4 << 10
 
-// telling scores log lines by how likely they are to explain a server's exit.
-var telling = []struct {
+// lineScores scores log lines by how likely they are to explain a server's exit.
+var lineScores = []struct {
 	pattern *regexp.Regexp
 	points  int
 }{
@@ -103,13 +103,13 @@ var telling = []struct {
 	{regexp.MustCompile(`^at \S+\(|^goroutine \d|\.go:\d+ \+0x|^[\w./*()-]+\(.*\)$`), -10},
 }
 
-// tellingLine returns the first line with the highest score, since later errors are usually
+// likelyCause returns the first line with the highest score, since later errors are usually
 // consequences. If no line has a positive score, it returns the last line.
-func tellingLine(lines []string) (best string) {
+func likelyCause(lines []string) (best string) {
 	most := 0
 	for _, line := range lines {
 		points := 0
-		for _, t := range telling {
+		for _, t := range lineScores {
 			if t.pattern.MatchString(line) {
 				points += t.points
 			}

@@ -9,8 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestTellingLine checks that the line marked with > is selected.
-func TestTellingLine(t *testing.T) {
+// TestLikelyCause checks that the line marked with > is selected.
+func TestLikelyCause(t *testing.T) {
 	t.Parallel()
 	for name, log := range map[string]string{
 		"java": `WARN  Cannot open channel to 2: connection refused
@@ -37,16 +37,16 @@ main.fatal(0x1)
 	} {
 		_, want, _ := strings.Cut(log, ">")
 		want, _, _ = strings.Cut(want, "\n")
-		require.Equal(t, want, tellingLine(strings.Split(strings.ReplaceAll(log, ">", ""), "\n")), name)
+		require.Equal(t, want, likelyCause(strings.Split(strings.ReplaceAll(log, ">", ""), "\n")), name)
 	}
 }
 
-func TestOwnLogsAreText(t *testing.T) {
+func TestServerLogsAreText(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "data"), 0o755))
 	for name, text := range map[string]string{"data/n1.err": "old\nnew\n", "data/000001.log": "\x00\x01", "server.conf": "x"} {
 		require.NoError(t, os.WriteFile(filepath.Join(dir, name), []byte(text), 0o644))
 	}
-	require.Equal(t, map[string][]byte{"data/n1.err": []byte("new\n")}, ownLogs(dir, 4))
+	require.Equal(t, map[string][]byte{"data/n1.err": []byte("new\n")}, serverLogs(dir, 4))
 }

@@ -108,5 +108,5 @@ func (t *test) cache(version string) (string, error) {
 		}
 		version += simulatedInfix + id
 	}
-	return toolchain.CacheFolder(name, version)
+	return toolchain.CacheDir(name, version)
 }

@@ -69,8 +69,8 @@ func (j *journal) note(text string) { j.print(notePrefix + text) }
 
 func (j *journal) print(text string) { j.Add(nodelog.Line{At: j.now(), Node: j.node, Text: text}) }
 
-// newLife records that the following lines come from a new process.
-func (j *journal) newLife() { j.started.Store(int64(j.Count())) }
+// newIncarnation records that the following lines come from a new process.
+func (j *journal) newIncarnation() { j.started.Store(int64(j.Count())) }
 
 // lastLines returns the newest lines of the current or last process, without Ordeal's notes.
 func (j *journal) lastLines() (texts []string) {

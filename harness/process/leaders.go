@@ -12,9 +12,9 @@ import (
 // leaders tracks the leader by polling. Faults need the current leader immediately, and reports
 // need the history of leaders.
 type leaders struct {
-	asks  Leads
-	nodes []*machine
-	now   func() world.Time
+	adapter Leads
+	nodes   []*machine
+	now     func() world.Time
 	// stop ends the polling.
 	stop func()
 
@@ -41,23 +41,23 @@ func watchLeaders(a Adapter, nodes []*machine, now func() world.Time) *leaders {
 	if !ok {
 		return nil
 	}
-	l := &leaders{asks: asks, nodes: nodes, now: now}
+	l := &leaders{adapter: asks, nodes: nodes, now: now}
 	l.stop = background(context.Background(), func(ctx context.Context) {
-		for l.look(); sleep(ctx, leadersEvery); {
-			l.look()
+		for l.poll(); sleep(ctx, leadersEvery); {
+			l.poll()
 		}
 	})
 	return l
 }
 
-// look polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
-func (l *leaders) look() {
+// poll polls all nodes concurrently. If several claim to be the leader, it prefers the new one.
+func (l *leaders) poll() {
 	says := make([]bool, len(l.nodes))
 	var all sync.WaitGroup
 	for i, m := range l.nodes {
 		if m.up() {
 			// a failing node is not the leader
-			all.Go(func() { says[i], _ = askNode(l.asks.Leads, m.Node) })
+			all.Go(func() { says[i], _ = queryNode(l.adapter.Leads, m.Node) })
 		}
 	}
 	all.Wait()

@@ -148,12 +148,12 @@ func (t *test) prepare(d *harness.Driver) (err error) {
 		t.Stopped = d.Console.Done
 		d.System = New(t.Config)
 	}
-	return t.settle(here, &d.Config)
+	return t.createDirs(here, &d.Config)
 }
 
-// settle creates the run's directories. The nodes' data is on the same disk as the report and is
+// createDirs creates the run's directories. The nodes' data is on the same disk as the report and is
 // removed with the sandbox.
-func (t *test) settle(here *sandbox.Sandbox, cfg *harness.Config) error {
+func (t *test) createDirs(here *sandbox.Sandbox, cfg *harness.Config) error {
 	if cfg.Out != "" {
 		if err := os.MkdirAll(cfg.Out, 0o755); err != nil {
 			return err

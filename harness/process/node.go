@@ -86,15 +86,15 @@ func (n *Node) Stores() (all []*Node) {
 	return all
 }
 
-// askMax is the timeout for a status query, such as whether a node is the leader.
-const askMax = 500 * time.Millisecond
+// queryTimeout is the timeout for a status query, such as whether a node is the leader.
+const queryTimeout = 500 * time.Millisecond
 
-// asked calls f with the timeout of a status query.
-func asked(f func(context.Context) error) error { return within(askMax, f) }
+// query calls f with the timeout of a status query.
+func query(f func(context.Context) error) error { return within(queryTimeout, f) }
 
-// askNode calls an adapter's method for a node, with the timeout of a status query.
-func askNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), askMax)
+// queryNode calls an adapter's method for a node, with the timeout of a status query.
+func queryNode[T any](method func(context.Context, *Node) (T, error), n *Node) (T, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), queryTimeout)
 	defer cancel()
 	return method(ctx, n)
 }

@@ -59,7 +59,7 @@ func (m *machine) launch() error {
 	if m.gone || m.runs() {
 		return nil
 	}
-	m.log.newLife()
+	m.log.newIncarnation()
 	c, err := m.adapter.Command(m.Node)
 	if err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
@@ -74,7 +74,7 @@ func (m *machine) launch() error {
 		l.how = p.wait()
 		m.log.note("process exited: " + l.how)
 		if !l.killed.Load() {
-			m.ended.Store(&exits{inRow: m.exits().inRow + 1, at: time.Now(), how: l.how, line: m.tellingLine()})
+			m.ended.Store(&exits{inRow: m.exits().inRow + 1, at: time.Now(), how: l.how, line: m.likelyCause()})
 		}
 		close(l.ended)
 	}()

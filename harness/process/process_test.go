@@ -24,21 +24,21 @@ import (
 // The test binary acts as the test, the user's command or the system under test, depending on these
 // environment variables.
 const (
-	serverVariable = "PROCESS_TEST_SERVER"
-	trialVariable  = "PROCESS_TEST_TRIAL"
+	serverVariable  = "PROCESS_TEST_SERVER"
+	commandVariable = "PROCESS_TEST_TRIAL"
 )
 
 func TestMain(m *testing.M) {
 	process.Child()
 	if os.Getenv(process.ClockVariable) != "" {
-		process.TellTime()
+		process.PrintClocks()
 		return
 	}
 	if mode := os.Getenv(serverVariable); mode != "" {
 		serve(mode, os.Args[1], os.Args[2])
 		return
 	}
-	if mode := os.Getenv(trialVariable); mode != "" {
+	if mode := os.Getenv(commandVariable); mode != "" {
 		os.Exit(process.NewDriver(adapter{mode}, "", "trial", nil).Main(os.Args[1:]))
 	}
 	os.Exit(m.Run())
@@ -216,12 +216,12 @@ func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.V
 	return workloads.Swap{Swapped: a.Swapped, Seen: &a.Value}, err
 }
 
-// trial runs the command as a user would.
-func trial(t *testing.T, mode string, arguments ...string) (code int, output, out string) {
+// runCommand runs the command as a user would.
+func runCommand(t *testing.T, mode string, arguments ...string) (code int, output, out string) {
 	t.Helper()
 	out = t.TempDir()
 	cmd := exec.Command(os.Args[0], append([]string{"-nodes=1", "-shrink=0", "-out=" + out}, arguments...)...)
-	cmd.Env = append(os.Environ(), trialVariable+"="+mode)
+	cmd.Env = append(os.Environ(), commandVariable+"="+mode)
 	text, err := cmd.CombinedOutput()
 	if exit := (*exec.ExitError)(nil); err != nil && !errors.As(err, &exit) {
 		t.Fatal(err)
@@ -229,9 +229,9 @@ func trial(t *testing.T, mode string, arguments ...string) (code int, output, ou
 	return cmd.ProcessState.ExitCode(), string(text), out
 }
 
-// TestPowerLossesTell checks that a store that syncs before responding survives power losses, and
+// TestPowerLossDetectsMissingSync checks that a store that syncs before responding survives power losses, and
 // that one that does not sync fails.
-func TestPowerLossesTell(t *testing.T) {
+func TestPowerLossDetectsMissingSync(t *testing.T) {
 	t.Parallel()
 	faults := filepath.Join(t.TempDir(), "faults")
 	var lines []string
@@ -242,7 +242,7 @@ func TestPowerLossesTell(t *testing.T) {
 	for mode, want := range map[string]int{"careful": harness.ExitOK, "hasty": harness.ExitFail} {
 		t.Run(mode, func(t *testing.T) {
 			t.Parallel()
-			code, text, out := trial(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
+			code, text, out := runCommand(t, mode, "-v", "-duration=7s", "-rate=500", "-schedule="+faults)
 			if strings.Contains(text, "disks (") {
 				t.Skip("system call interception is unavailable: " + text)
 			}
@@ -264,7 +264,7 @@ func evidence(t *testing.T, mode, fault, duration string, wantCode int) string {
 	t.Helper()
 	faults := filepath.Join(t.TempDir(), "faults")
 	require.NoError(t, os.WriteFile(faults, []byte("+0.100s "+fault), 0o644))
-	code, text, out := trial(t, mode, "-duration="+duration, "-rate=200", "-schedule="+faults)
+	code, text, out := runCommand(t, mode, "-duration="+duration, "-rate=200", "-schedule="+faults)
 	if strings.Contains(text, "disks (") || strings.Contains(text, "clocks (") {
 		t.Skip("system call interception or tracing is unavailable: " + text)
 	}
@@ -289,16 +289,16 @@ func TestAimedCrashes(t *testing.T) {
 	}
 }
 
-// TestClockJumpBehindShell checks that a jump takes effect only if the server observes it.
-func TestClockJumpBehindShell(t *testing.T) {
+// TestClockJumpThroughShell checks that a jump takes effect only if the server observes it.
+func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
 	require.Contains(t, evidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
 	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server saw the jump")
 }
 
-// TestMistakes checks the messages for invalid flags.
-func TestMistakes(t *testing.T) {
+// TestUsageErrors checks the messages for invalid flags.
+func TestUsageErrors(t *testing.T) {
 	t.Parallel()
 	for flag, want := range map[string]string{
 		"-nodes=0":       "-nodes=0: want 1 to",
@@ -306,17 +306,17 @@ func TestMistakes(t *testing.T) {
 		"-read=fast":     "-read=fast: this system has only one read mode",
 		"-bin=/no/such":  "no such file",
 	} {
-		code, text, _ := trial(t, "careful", flag, "-duration=1s")
+		code, text, _ := runCommand(t, "careful", flag, "-duration=1s")
 		require.Equal(t, harness.ExitUsage, code, "%s", text)
 		require.Contains(t, text, want)
 	}
 }
 
-// TestNodeThatDiesAtOnce checks that a node that exits at startup ends the run early and that its
+// TestNodeExitsAtStartup checks that a node that exits at startup ends the run early and that its
 // last output is shown.
-func TestNodeThatDiesAtOnce(t *testing.T) {
+func TestNodeExitsAtStartup(t *testing.T) {
 	t.Parallel()
-	code, text, _ := trial(t, "broken", "-nemesis=none", "-duration=1s")
+	code, text, _ := runCommand(t, "broken", "-nemesis=none", "-duration=1s")
 	require.Equal(t, harness.ExitUnknown, code, "%s", text)
 	require.Contains(t, text, "the system did not start: n1 exited with exit status 7")
 	require.Contains(t, text, "unlicensed")

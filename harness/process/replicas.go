@@ -29,7 +29,7 @@ func (s *System) CompareReplicas(world.Proc) (differ string) {
 		var digests, named []string
 		var failed error
 		for _, m := range s.stores() {
-			digest, err := askNode(d.Digest, m.Node)
+			digest, err := queryNode(d.Digest, m.Node)
 			digests, named = append(digests, digest), append(named, m.Name+" has "+digest)
 			failed = cmp.Or(failed, err)
 		}

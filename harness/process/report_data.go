@@ -5,16 +5,16 @@ import (
 	"ordeal/world"
 )
 
-// theRegion is the region ID that reports use for the whole system, which is treated as one group.
-const theRegion = 1
+// singleRegion is the region ID that reports use for the whole system, which is treated as one group.
+const singleRegion = 1
 
 // AddToReport implements harness.Reporter. It adds the history of leaders and the nodes' logs.
 func (s *System) AddToReport(page *report.Data) {
 	if s.leaders != nil {
-		page.Ranges = []report.Range{{Region: theRegion, To: report.Open}}
+		page.Ranges = []report.Range{{Region: singleRegion, To: report.Open}}
 		for i, l := range s.leaders.all() {
 			page.Leaders = append(page.Leaders, report.Leader{
-				Region: theRegion, Store: world.NodeID(l.Node), From: l.Since, Term: uint64(i + 1),
+				Region: singleRegion, Store: world.NodeID(l.Node), From: l.Since, Term: uint64(i + 1),
 			})
 		}
 	}

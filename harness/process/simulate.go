@@ -37,17 +37,17 @@ type simulator struct {
 
 // Files in the working directory of a simulated run.
 const (
-	trialFile   = "plan.json"
-	trialFolder = "report"
-	dataFolder  = "data"
+	planFile  = "plan.json"
+	reportDir = "report"
+	dataDir   = "data"
 )
 
-// trialMax is the simulated time that a run may take in addition to its fault phase.
-const trialMax = 10 * time.Minute
+// overheadMax is the simulated time that a run may take in addition to its fault phase.
+const overheadMax = 10 * time.Minute
 
-// judgeMax is the real time that the harness process may take for one turn. Its last turn checks
+// checkMax is the real time that the harness process may take for one turn. Its last turn checks
 // the history.
-const judgeMax = 10 * time.Minute
+const checkMax = 10 * time.Minute
 
 // Run implements harness.Executor. A process can observe the name of its directory, and the
 // resulting allocations affect its memory layout. For determinism, the same plan therefore always
@@ -63,7 +63,7 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 		return nil, err
 	}
 	defer end()
-	report := filepath.Join(dir, trialFolder)
+	report := filepath.Join(dir, reportDir)
 	events, err := nodelog.Create(filepath.Join(dir, harness.EventsFile), 1) // only the file is used
 	if err != nil {
 		return nil, err
@@ -96,15 +96,15 @@ func (s *simulator) Run(ctx context.Context, t harness.Config) (*harness.Summary
 }
 
 // play runs the simulation to completion. If the run has no summary, play returns the reason.
-func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan, dir string) (console string, err error) {
+func (s *simulator) play(ctx context.Context, world *simproc.World, p runPlan, dir string) (console string, err error) {
 	host := newSimulationHost(world, s)
 	host.seed = p.worldSeed()
 	var out bytes.Buffer
-	if err := host.trial.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: judgeMax,
-		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataFolder)}}); err != nil {
+	if err := host.harnessNode.Start(simproc.Command{Path: s.program, Args: s.args, Dir: dir, Output: &out, TurnMax: checkMax,
+		Env: []string{simulatedVariable + "=1", "TMPDIR=" + filepath.Join(dir, dataDir)}}); err != nil {
 		return "", err
 	}
-	ended, err := world.RunWhile(func() bool { return host.trial.Up() && ctx.Err() == nil }, p.Duration+trialMax)
+	ended, err := world.RunWhile(func() bool { return host.harnessNode.Up() && ctx.Err() == nil }, p.Duration+overheadMax)
 	if ctx.Err() != nil {
 		return "", ctx.Err()
 	}
@@ -112,7 +112,7 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 		err = fmt.Errorf("simulated run did not finish within %v: %s", world.Now(), &out)
 	}
 	if console, ok := strings.CutSuffix(out.String(), doneLine); !ok {
-		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.trial.Ended()), err
+		return cmp.Or(strings.TrimSpace(console), "simulated run exited without a result: "+host.harnessNode.Ended()), err
 	}
 	return "", err
 }
@@ -122,7 +122,7 @@ func (s *simulator) play(ctx context.Context, world *simproc.World, p trialPlan,
 // run is in progress, enter waits for it. Directories of killed runs were removed when the sandbox
 // started.
 func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end func(), err error) {
-	runs, err := toolchain.CacheFolder("runs")
+	runs, err := toolchain.CacheDir("runs")
 	if err != nil {
 		return "", nil, err
 	}
@@ -140,8 +140,8 @@ func (s *simulator) enter(ctx context.Context, plan []byte) (dir string, end fun
 			_ = s.here.Removed(dir) // so that another sandbox can reuse the path
 		}
 	}
-	return dir, end, errors.Join(s.here.RemoveAtEnd(dir), os.WriteFile(filepath.Join(dir, trialFile), plan, 0o644),
-		os.Mkdir(filepath.Join(dir, dataFolder), 0o755))
+	return dir, end, errors.Join(s.here.RemoveAtEnd(dir), os.WriteFile(filepath.Join(dir, planFile), plan, 0o644),
+		os.Mkdir(filepath.Join(dir, dataDir), 0o755))
 }
 
 // enterEvery is the polling interval while an identical run is in progress.
@@ -153,8 +153,8 @@ const doneLine, usagePrefix = "done\n", "usage: "
 
 // Placeholders in a simulated run's report, which are replaced after the run.
 const (
-	againHere = "ORDEAL-REPLAY-COMMAND"
-	traceHere = "ORDEAL-TRACE-HASH"
+	replayPlaceholder = "ORDEAL-REPLAY-COMMAND"
+	tracePlaceholder  = "ORDEAL-TRACE-HASH"
 )
 
 // keep moves the run's files to the output directory.
@@ -164,7 +164,7 @@ func (s *simulator) keep(dir string, t harness.Config, r *harness.Summary) error
 	if err != nil {
 		return err
 	}
-	text = []byte(strings.NewReplacer(againHere, html.EscapeString(t.Replay), traceHere, r.TraceHash).Replace(string(text)))
+	text = []byte(strings.NewReplacer(replayPlaceholder, html.EscapeString(t.Replay), tracePlaceholder, r.TraceHash).Replace(string(text)))
 	if err := os.WriteFile(page, text, 0o644); err != nil {
 		return err
 	}
@@ -198,9 +198,9 @@ func move(from, to string) error {
 // simulationHost serves the requests of the harness process.
 type simulationHost struct {
 	*simulator
-	world *simproc.World
-	nodes []*simproc.Node // indexed by ID-1
-	trial *simproc.Node
+	world       *simproc.World
+	nodes       []*simproc.Node // indexed by ID-1
+	harnessNode *simproc.Node
 	// port is the harness process's port for responses and notifications.
 	port int
 	// seed seeds the harness process's random numbers.
@@ -212,9 +212,9 @@ func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 	for _, n := range New(s.Config).plan("") {
 		h.nodes = append(h.nodes, w.AddNode(n.Name))
 	}
-	h.trial = w.AddNode("trial")
+	h.harnessNode = w.AddNode("trial")
 	w.Serve(func(from *simproc.Node, port int, b []byte) {
-		if from != h.trial {
+		if from != h.harnessNode {
 			return
 		}
 		h.port = port
@@ -226,23 +226,23 @@ func newSimulationHost(w *simproc.World, s *simulator) *simulationHost {
 		if err := h.do(r, &a); err != nil {
 			a.Err = err.Error()
 		}
-		h.tell(a)
+		h.send(a)
 	})
 	return h
 }
 
-func (h *simulationHost) tell(r response) {
+func (h *simulationHost) send(r response) {
 	b, err := json.Marshal(r)
 	if err != nil {
 		panic(err)
 	}
-	h.trial.Tell(h.port, b)
+	h.harnessNode.Send(h.port, b)
 }
 
 // node returns the node with the given ID. Clients run on the harness's node.
 func (h *simulationHost) node(id int) *simproc.Node {
 	if id == int(clientsNode) {
-		return h.trial
+		return h.harnessNode
 	}
 	return h.nodes[id-1]
 }
@@ -252,8 +252,8 @@ func (h *simulationHost) do(r request, a *response) error {
 	case doCount:
 		a.Counts = h.world.PacketCounts()
 		return nil
-	case doDraw:
-		h.trial.SetChance(h.seed)
+	case doReseed:
+		h.harnessNode.Reseed(h.seed)
 		return nil
 	}
 	n := h.node(r.Node)
@@ -264,7 +264,7 @@ func (h *simulationHost) do(r request, a *response) error {
 			return fmt.Errorf("%w: test it in real time, without -simulated", err)
 		}
 		return n.Start(simproc.Command{Path: r.Path, Args: r.Args, Env: r.Env, Dir: r.Dir, GoroutinePauses: h.pauses,
-			Output: outputOf{h, r.Node}, Ended: func(how string) { h.tell(response{Node: r.Node, Ended: how}) }})
+			Output: outputOf{h, r.Node}, Ended: func(how string) { h.send(response{Node: r.Node, Ended: how}) }})
 	case doCutPower:
 		a.Lost = n.CutPower()
 	case doDisk:
@@ -297,6 +297,6 @@ type outputOf struct {
 }
 
 func (o outputOf) Write(b []byte) (int, error) {
-	o.host.tell(response{Node: o.node, Output: b})
+	o.host.send(response{Node: o.node, Output: b})
 	return len(b), nil
 }

@@ -46,7 +46,7 @@ const (
 	doLink     = "link"
 	doDisk     = "disk"
 	doClock    = "clock"
-	doDraw     = "draw-anew"
+	doReseed   = "draw-anew"
 	doCount    = "count"
 )
 
@@ -119,8 +119,8 @@ func (s *simulation) receive() {
 	}
 }
 
-// ask sends a request and waits for the response, which takes about a simulated millisecond.
-func (s *simulation) ask(r request) (response, error) {
+// call sends a request and waits for the response, which takes about a simulated millisecond.
+func (s *simulation) call(r request) (response, error) {
 	answer := make(chan response, 1)
 	s.mu.Lock()
 	s.last++
@@ -144,11 +144,11 @@ func (s *simulation) ask(r request) (response, error) {
 	return a, nil
 }
 
-// drawAnew resets all randomness in this process from the seed. Runs that differ only in their
+// reseed resets all randomness in this process from the seed. Runs that differ only in their
 // ending or in later faults therefore start identically.
-func (s *simulation) drawAnew() {
+func (s *simulation) reseed() {
 	if s != nil {
-		_, _ = s.ask(request{Do: doDraw}) // cannot fail
+		_, _ = s.call(request{Do: doReseed}) // cannot fail
 	}
 }
 
@@ -181,7 +181,7 @@ func (c *simulatedComputer) start(cmd *exec.Cmd) (program, error) {
 	c.mu.Lock()
 	c.running[p.node] = p
 	c.mu.Unlock()
-	_, err := c.ask(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
+	_, err := c.call(request{Do: doStart, Node: p.node, Path: cmd.Path, Args: cmd.Args[1:], Env: cmd.Env, Dir: cmd.Dir})
 	return p, err
 }
 
@@ -189,7 +189,7 @@ func (p *simulatedProgram) wait() string { return <-p.ended }
 
 func (p *simulatedProgram) signal(s syscall.Signal) {
 	// no effect if the process has exited
-	_, _ = p.ask(request{Do: doSignal, Node: p.node, Signal: int(s)})
+	_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)})
 }
 
 // cutPower first slows down syncs, as localComputer does, so that a write that is acknowledged
@@ -201,9 +201,9 @@ func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 	}
 	c.setDisk(world.DiskFault{Slow: lastSync})
 	slow := time.Now()
-	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastLook) {
+	for end := slow.Add(lastSyncs); time.Now().Before(end) && !acked().After(slow); time.Sleep(lastSyncPoll) {
 	}
-	a, _ := c.ask(request{Do: doCutPower, Node: c.node.ID}) // cannot fail
+	a, _ := c.call(request{Do: doCutPower, Node: c.node.ID}) // cannot fail
 	c.lost = a.Lost
 }
 
@@ -213,7 +213,7 @@ func (c *simulatedComputer) settle() (nemesis.LostWrites, error) {
 }
 
 func (c *simulatedComputer) setDisk(f world.DiskFault) {
-	_, _ = c.ask(request{Do: doDisk, Node: c.node.ID, Disk: f}) // cannot fail
+	_, _ = c.call(request{Do: doDisk, Node: c.node.ID, Disk: f}) // cannot fail
 }
 
 func (c *simulatedComputer) injectDiskFault(f world.DiskFault) {
@@ -230,10 +230,10 @@ func (c *simulatedComputer) heal() (touched uint64) {
 	return touched
 }
 
-func (c *simulatedComputer) wipe() error { return emptyFolder(c.node.Dir) }
+func (c *simulatedComputer) wipe() error { return emptyDir(c.node.Dir) }
 
 func (c *simulatedComputer) setClock(_ program, ahead time.Duration) error {
-	_, err := c.ask(request{Do: doClock, Node: c.node.ID, Ahead: ahead})
+	_, err := c.call(request{Do: doClock, Node: c.node.ID, Ahead: ahead})
 	return err
 }
 
@@ -254,12 +254,12 @@ func (simulatedNetwork) Start(_ int, start func() (int, error)) error {
 }
 
 func (n simulatedNetwork) Set(from, to int, l world.Link) error {
-	_, err := n.ask(request{Do: doLink, Node: from, To: to, Link: l})
+	_, err := n.call(request{Do: doLink, Node: from, To: to, Link: l})
 	return err
 }
 
 func (n simulatedNetwork) Done() world.LinkEffects {
-	a, err := n.ask(request{Do: doCount})
+	a, err := n.call(request{Do: doCount})
 	if err != nil {
 		panic(err) // cannot fail
 	}

@@ -160,17 +160,17 @@ func (s *System) Ready(world.Proc) error {
 	if a, ok := s.cfg.Adapter.(Setup); ok && !s.isSetUp {
 		first := s.nodes[0]
 		if err := within(commandMax, func(ctx context.Context) error { return a.Setup(ctx, first.Node) }); err != nil {
-			return fmt.Errorf("set up %s: %w%s", first.Name, err, quoted(first.tellingLine()))
+			return fmt.Errorf("set up %s: %w%s", first.Name, err, quoted(first.likelyCause()))
 		}
 		s.isSetUp = true
 	}
 	for _, m := range s.nodes {
 		if err := s.serves(m); err != nil {
-			return fmt.Errorf("%s: %w%s", m.Name, err, quoted(m.tellingLine()))
+			return fmt.Errorf("%s: %w%s", m.Name, err, quoted(m.likelyCause()))
 		}
 	}
 	if !s.ready.Swap(true) {
-		s.cfg.simulation.drawAnew()
+		s.cfg.simulation.reseed()
 	}
 	return nil
 }
@@ -190,12 +190,12 @@ func (s *System) serves(m *machine) error {
 
 func (s *System) askReady(m *machine) error {
 	if r, ok := s.cfg.Adapter.(Ready); ok {
-		return asked(func(ctx context.Context) error { return r.Ready(ctx, m.Node) })
+		return query(func(ctx context.Context) error { return r.Ready(ctx, m.Node) })
 	}
 	if m.Role != nemesis.RoleStore {
 		return nil
 	}
-	return asked(func(ctx context.Context) error {
+	return query(func(ctx context.Context) error {
 		c, err := s.cfg.Adapter.Dial(ctx, m.Node)
 		if err != nil {
 			return err
@@ -232,8 +232,8 @@ func (s *System) Isolation() txn.Level {
 	return txn.StrictSerializable
 }
 
-// promised returns the time at which a client last received an acknowledgment of a write.
-func (s *System) promised() time.Time { return time.Unix(0, s.lastAck.Load()) }
+// lastAckTime returns the time at which a client last received an acknowledgment of a write.
+func (s *System) lastAckTime() time.Time { return time.Unix(0, s.lastAck.Load()) }
 
 func (s *System) stores() (all []*machine) {
 	for _, m := range s.nodes {
@@ -258,7 +258,7 @@ func (s *System) Stop() error {
 	}
 	for _, m := range s.nodes {
 		if s.out != "" && s.cfg.simulation == nil {
-			errs = append(errs, keepOwnLogs(m.Dir, filepath.Join(s.out, m.Name+"-logs")))
+			errs = append(errs, copyServerLogs(m.Dir, filepath.Join(s.out, m.Name+"-logs")))
 		}
 		errs = append(errs, m.log.Close())
 		m.computer.close()

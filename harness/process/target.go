@@ -82,7 +82,7 @@ func (s processes) Blackout(ids []world.NodeID) (sum nemesis.LostWrites, errs er
 	s.sys.powerLost.Store(true)
 	var all sync.WaitGroup
 	for _, id := range ids {
-		all.Go(func() { s.sys.node(id).cutPower(s.sys.promised) })
+		all.Go(func() { s.sys.node(id).cutPower(s.sys.lastAckTime) })
 	}
 	all.Wait()
 	for _, id := range ids {
@@ -116,12 +116,12 @@ func (s processes) ElectionMax() time.Duration {
 	if p, ok := s.sys.cfg.Adapter.(Pace); ok {
 		return p.ElectionMax()
 	}
-	return electionUsual
+	return defaultElectionMax
 }
 
-// electionUsual is the maximum election time that is assumed if the adapter does not implement
+// defaultElectionMax is the maximum election time that is assumed if the adapter does not implement
 // Pace.
-const electionUsual = 2 * time.Second
+const defaultElectionMax = 2 * time.Second
 
 // Pause implements nemesis.Pauses.
 func (s processes) Pause(id world.NodeID) error {

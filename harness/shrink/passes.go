@@ -26,9 +26,9 @@ type pass[C any] struct {
 // Numbers of second seeds per candidate and round: the default for important passes, and manySeeds
 // for those that are also cheap. Together, the seeds take at most seedsTime of virtual time.
 const (
-	usualSeeds = 3
-	manySeeds  = 6
-	seedsTime  = 3 * time.Second
+	defaultSeeds = 3
+	manySeeds    = 6
+	seedsTime    = 3 * time.Second
 )
 
 // passes returns the main passes in order of benefit. Fewer clients and a shorter duration speed up

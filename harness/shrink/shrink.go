@@ -74,14 +74,14 @@ type Shrinker[C, S any] struct {
 	// Tries, if positive, is the number of attempts per candidate, for nondeterministic runs. It
 	// disables the search among parts of the original run, which would take too long.
 	Tries int
-	// Told, if not nil, is called after each run and whenever a smaller failing run is found.
-	Told func(Progress[C, S])
+	// OnProgress, if not nil, is called after each run and whenever a smaller failing run is found.
+	OnProgress func(Progress[C, S])
 
 	best Found[C, S]
 	// common and outcome describe the best run.
 	common  Common
 	outcome Outcome
-	made    int
+	runs    int
 	// round counts the reduction rounds. Each uses different second seeds.
 	round int
 }
@@ -94,8 +94,8 @@ type Found[C, S any] struct {
 
 // Progress describes the progress of a search.
 type Progress[C, S any] struct {
-	// Made is the number of runs performed.
-	Made int
+	// Runs is the number of runs performed.
+	Runs int
 	Best Found[C, S]
 }
 
@@ -104,8 +104,8 @@ type candidate[C any] struct {
 	config C
 	common Common
 	// lean is set for short runs, which may have more operations than the best run.
-	lean  bool
-	place place
+	lean     bool
+	position position
 }
 
 // Shrink returns the smallest run found that fails in the same way as from. It returns when no
@@ -116,7 +116,7 @@ func (s *Shrinker[C, S]) Shrink(ctx context.Context, from Found[C, S], common Co
 	if err := s.begin(ctx); err != nil {
 		return s.best, err
 	}
-	if err := s.takeApart(ctx); err != nil {
+	if err := s.reduce(ctx); err != nil {
 		return s.best, err
 	}
 	s.round = 0 // simplification keeps the second seed
@@ -145,9 +145,9 @@ func (s *Shrinker[C, S]) tidy(ctx context.Context) error {
 	return err
 }
 
-// takeApart applies all passes in rounds, each with different second seeds, until a round gains
+// reduce applies all passes in rounds, each with different second seeds, until a round gains
 // little.
-func (s *Shrinker[C, S]) takeApart(ctx context.Context) error {
+func (s *Shrinker[C, S]) reduce(ctx context.Context) error {
 	for gained := true; gained && ctx.Err() == nil; s.round++ {
 		before, ops := s.common, s.outcome.Ops
 		steps := []func(context.Context) error{s.smallerAll, s.seek}
@@ -179,7 +179,7 @@ func (s *Shrinker[C, S]) smallerAll(ctx context.Context) error {
 // withFewerFaults removes faults. It runs last because there may be many.
 func (s *Shrinker[C, S]) withFewerFaults(ctx context.Context) error {
 	faults := func() int { return len(s.common.Schedule) }
-	return s.exhaust(ctx, pass[C]{faults, s.fewerFaults, usualSeeds})
+	return s.exhaust(ctx, pass[C]{faults, s.fewerFaults, defaultSeeds})
 }
 
 // begin tries the largest reductions: a minimal run without faults, and truncating the run at its
@@ -200,7 +200,7 @@ func (s *Shrinker[C, S]) begin(ctx context.Context) error {
 func (s *Shrinker[C, S]) halve(ctx context.Context) error {
 	for s.Tries == 0 && s.outcome.FailedAfter == 0 && s.common.Duration >= 2*sizeMin {
 		half, whole := (s.common.Duration / 2).Truncate(time.Millisecond), s.common.Duration
-		found, err := s.first(ctx, []candidate[C]{s.part(0, half), s.part(half, whole)}, usualSeeds)
+		found, err := s.first(ctx, []candidate[C]{s.part(0, half), s.part(half, whole)}, defaultSeeds)
 		if err != nil || found == nil {
 			return err
 		}
@@ -208,18 +208,18 @@ func (s *Shrinker[C, S]) halve(ctx context.Context) error {
 	return nil
 }
 
-// place is a candidate's position within a pass: index at among the candidates with that number of
+// position is a candidate's position within a pass: index at among the candidates with that number of
 // parts removed.
-type place struct{ parts, at int }
+type position struct{ parts, at int }
 
 // exhaust applies a pass until it can remove nothing more, starting with large parts and halving
 // their size. It does not retry failed removals after a successful one.
 func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
-	for from := (place{parts: p.parts()}); ctx.Err() == nil; {
+	for from := (position{parts: p.parts()}); ctx.Err() == nil; {
 		var all []candidate[C]
 		for parts := min(from.parts, p.parts()); parts >= 1; parts /= 2 {
 			for at, c := range p.smaller(parts) {
-				if c.place = (place{parts, at}); parts < from.parts || at >= from.at {
+				if c.position = (position{parts, at}); parts < from.parts || at >= from.at {
 					all = append(all, c)
 				}
 			}
@@ -228,7 +228,7 @@ func (s *Shrinker[C, S]) exhaust(ctx context.Context, p pass[C]) error {
 		if err != nil || found == nil {
 			return err
 		}
-		from = found.place
+		from = found.position
 	}
 	return nil
 }
@@ -252,8 +252,8 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 		}
 	}
 	i, summary, err := s.Run(ctx, configs, func(sum *S) bool {
-		s.made++
-		s.tell()
+		s.runs++
+		s.reportProgress()
 		o := s.Outcome(sum)
 		return o.Failed && o.Kind == s.outcome.Kind && (all[0].lean || s.smaller(o))
 	})
@@ -262,7 +262,7 @@ func (s *Shrinker[C, S]) first(ctx context.Context, all []candidate[C], seeds in
 	}
 	c := tried[i]
 	s.best, s.common, s.outcome = Found[C, S]{Config: configs[i], Summary: summary}, c.common, s.Outcome(summary)
-	s.tell()
+	s.reportProgress()
 	return &c, nil
 }
 
@@ -271,8 +271,8 @@ func (s *Shrinker[C, S]) smaller(o Outcome) bool {
 	return len(o.Faults) < len(s.outcome.Faults) || o.Ops*10 <= s.outcome.Ops*11
 }
 
-func (s *Shrinker[C, S]) tell() {
-	if s.Told != nil {
-		s.Told(Progress[C, S]{Made: s.made, Best: s.best})
+func (s *Shrinker[C, S]) reportProgress() {
+	if s.OnProgress != nil {
+		s.OnProgress(Progress[C, S]{Runs: s.runs, Best: s.best})
 	}
 }

@@ -67,13 +67,13 @@ func shrunk(t *testing.T, s *shrink.Shrinker[config, shrink.Outcome], schedule s
 	return best.Config
 }
 
-// TestShrinkLeavesWhatIsNeeded checks that a bug that requires a partition, two clients and three
+// TestShrinkKeepsRequiredParts checks that a bug that requires a partition, two clients and three
 // shards shrinks to exactly that.
-func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
+func TestShrinkKeepsRequiredParts(t *testing.T) {
 	t.Parallel()
 	var shards []int
 	s := searchFor(func(c config) bool { return c.has("partition isolate(store(1))") && c.Clients >= 2 && c.shards >= 3 })
-	s.Told = func(p shrink.Progress[config, shrink.Outcome]) {
+	s.OnProgress = func(p shrink.Progress[config, shrink.Outcome]) {
 		shards = append(shards, p.Best.Config.shards)
 	}
 	got := shrunk(t, s, `
@@ -156,9 +156,9 @@ func TestShrinkEndsWithoutOperations(t *testing.T) {
 	require.Less(t, made, 50)
 }
 
-// TestShrinkLeavesOutIdleFaultsInTheEnd checks that ineffective faults are removed even if the
+// TestShrinkRemovesIneffectiveFaults checks that ineffective faults are removed even if the
 // deadline has already passed.
-func TestShrinkLeavesOutIdleFaultsInTheEnd(t *testing.T) {
+func TestShrinkRemovesIneffectiveFaults(t *testing.T) {
 	t.Parallel()
 	const struck, idle = "partition isolate(store(1))", "kill all"
 	s := searchFor(func(c config) bool { return c.has(struck) })

@@ -37,7 +37,7 @@ func (w *World) SetLink(from, to *Node, how world.Link) {
 	if l.Link == how {
 		return
 	}
-	w.say("link from %s to %s: %+v", from.name, to.name, how)
+	w.logEvent("link from %s to %s: %+v", from.name, to.name, how)
 	l.Link = how
 	if held := l.held; !how.Cut && len(held) > 0 {
 		l.held = nil
@@ -122,7 +122,7 @@ func (w *World) deliver(p packet) {
 	to := p.to
 	switch {
 	case to == nil:
-		w.answer(p)
+		w.serveHost(p)
 	case to.run != nil:
 		binary.LittleEndian.PutUint64(p.b[atTime:], uint64(p.at))
 		to.inbox = append(to.inbox, p.b)
@@ -138,15 +138,15 @@ func (w *World) deliver(p packet) {
 	}
 }
 
-// answer handles a request that a process sent to the host.
-func (w *World) answer(p packet) {
+// serveHost handles a request that a process sent to the host.
+func (w *World) serveHost(p packet) {
 	if w.serve != nil && p.kind() == kindDatagram && p.from.run != nil {
 		w.serve(p.from, int(binary.LittleEndian.Uint16(p.b[atFrom:])), p.b[headerSize:])
 	}
 }
 
-// Tell sends a datagram from HostAddr to a port of the node's process. It arrives in the next turn.
-func (n *Node) Tell(port int, data []byte) {
+// Send sends a datagram from HostAddr to a port of the node's process. It arrives in the next turn.
+func (n *Node) Send(port int, data []byte) {
 	if n.run == nil {
 		return
 	}

@@ -25,9 +25,9 @@ type Node struct {
 	ip   [4]byte
 	dir  string
 	// run is nil while no process runs.
-	run   *process
-	lives int
-	ended string
+	run          *process
+	incarnations int
+	ended        string
 	// timer is the time of the process's next timer.
 	timer int64
 	inbox [][]byte
@@ -131,10 +131,10 @@ func (n *Node) Start(c Command) error {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	w := n.w
-	n.lives++
+	n.incarnations++
 	c.Env = append(append([]string{"TZ=UTC", "HOME=/", "PATH=/usr/bin:/bin"}, c.Env...),
 		"GOMAXPROCS=1", "GOGC=off", fmt.Sprintf("GOMEMLIMIT=%dMiB", memoryMax), "PWD="+c.Dir,
-		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.lives),
+		fmt.Sprint("SIM=", w.rng.Uint32(), " ", w.now, " ", c.GoroutinePauses), "SIM_IP="+n.IP(), fmt.Sprint("SIM_LIFE=", n.incarnations),
 		fmt.Sprint("SIM_AHEAD=", int64(n.ahead)), fmt.Sprint("SIM_DISK=", int64(n.disk.Slow), " ", n.diskFlags()), "SIM_KEPT="+n.dir+".kept",
 		"SIM_HOSTS="+w.hosts())
 	run, err := startProcess(c, n.out, &w.core)
@@ -142,7 +142,7 @@ func (n *Node) Start(c Command) error {
 		return fmt.Errorf("start %s: %w", n.name, err)
 	}
 	n.run, n.command, n.ended, n.paused, n.inbox = run, c, "", false, nil
-	w.say("%s starts", n.name)
+	w.logEvent("%s starts", n.name)
 	if n.off {
 		n.off = false
 		n.resetConnections()
@@ -188,7 +188,7 @@ func (n *Node) stop(why string) {
 	if n.ended = how; why != "" {
 		n.ended = why
 	}
-	n.w.say("%s exited: %s", n.name, n.ended)
+	n.w.logEvent("%s exited: %s", n.name, n.ended)
 	if how == refusedStatus {
 		n.w.failed = cmp.Or(n.w.failed, n.refusal())
 	}
@@ -290,23 +290,23 @@ func (n *Node) diskFlags() (all byte) {
 // disk takes 0.1 to 13 ms.
 func (n *Node) SetDisk(d world.DiskFault) {
 	n.disk = d
-	n.tellMachine()
+	n.sendSettings()
 }
 
 // SetClock sets the offset of the node's wall clock from simulated time, for this process and later
 // ones.
 func (n *Node) SetClock(ahead time.Duration) {
 	n.ahead = ahead
-	n.tellMachine()
+	n.sendSettings()
 }
 
-// SetChance resets all randomness of the process from seed.
-func (n *Node) SetChance(seed uint64) {
-	n.inbox = append(n.inbox, newPacket(kindChance, n.w.now, n.ip, binary.LittleEndian.AppendUint64(nil, seed)...))
+// Reseed resets all randomness of the process from seed.
+func (n *Node) Reseed(seed uint64) {
+	n.inbox = append(n.inbox, newPacket(kindSeed, n.w.now, n.ip, binary.LittleEndian.AppendUint64(nil, seed)...))
 }
 
-// tellMachine sends the disk and clock settings to the process.
-func (n *Node) tellMachine() {
+// sendSettings sends the disk and clock settings to the process.
+func (n *Node) sendSettings() {
 	if n.run == nil {
 		return
 	}

@@ -26,7 +26,7 @@ const (
 	kindJump     = 'J' // advance the clock to the packet's time after a pause
 	kindClock    = 'C' // data: [8] wall clock offset in ns
 	kindDisk     = 'I' // data: [8] extra sync latency in ns, [1] flags
-	kindChance   = 'X' // data: [8] new random seed
+	kindSeed     = 'X' // data: [8] new random seed
 )
 
 type packet struct {

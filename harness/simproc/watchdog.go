@@ -21,7 +21,7 @@ const watchEvery = time.Second
 
 func newWatchdog() *watchdog {
 	d := &watchdog{}
-	d.timer = time.AfterFunc(watchEvery, d.look)
+	d.timer = time.AfterFunc(watchEvery, d.poll)
 	return d
 }
 
@@ -32,7 +32,7 @@ func (d *watchdog) watch(p *process, limit time.Duration) {
 	d.on, d.limit, d.since = p, limit, time.Time{}
 }
 
-func (d *watchdog) look() {
+func (d *watchdog) poll() {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.done {

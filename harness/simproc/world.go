@@ -170,7 +170,7 @@ func (w *World) window(limit int64) {
 	w.now = until + 1
 }
 
-func (w *World) say(format string, args ...any) {
+func (w *World) logEvent(format string, args ...any) {
 	if w.cfg.Events != nil {
 		w.cfg.Events(w.Now(), fmt.Sprintf(format, args...))
 	}

@@ -35,7 +35,7 @@ func greet(t *testing.T, program string, seed uint64) (string, uint64) {
 	return out.String(), w.TraceHash()
 }
 
-func TestSeedIsRun(t *testing.T) {
+func TestSeedDeterminesRun(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "greet")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./testdata/greet", Out: program}))
@@ -50,9 +50,9 @@ func TestSeedIsRun(t *testing.T) {
 	require.NotEqual(t, out, other)
 }
 
-// TestOtherProgramsAreRefused checks that Start rejects an ordinary executable, which would run
+// TestOrdinaryProgramsAreRejected checks that Start rejects an ordinary executable, which would run
 // outside the simulation.
-func TestOtherProgramsAreRefused(t *testing.T) {
+func TestOrdinaryProgramsAreRejected(t *testing.T) {
 	t.Parallel()
 	w, err := New(Config{Dir: t.TempDir()})
 	require.NoError(t, err)
@@ -64,7 +64,7 @@ func TestOtherProgramsAreRefused(t *testing.T) {
 	}
 }
 
-func TestWorldFailsOverWhatIsNotSimulated(t *testing.T) {
+func TestUnsupportedFeatureFailsWorld(t *testing.T) {
 	t.Parallel()
 	program := filepath.Join(t.TempDir(), "refused")
 	require.NoError(t, toolchain.Build(t.Context(), toolchain.Options{Package: "./toolchain/testdata/refused", Out: program}))

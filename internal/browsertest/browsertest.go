@@ -114,15 +114,15 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 	for i := 0; i < len(screens); i += testutil.Size(2, 1) {
 		s := screens[i]
 		show(t, ctx, s)
-		Ask[bool](t, ctx, "new Promise((f) => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
+		Eval[bool](t, ctx, "new Promise((f) => requestAnimationFrame(() => requestAnimationFrame(() => requestAnimationFrame(() => f(true)))))")
 		if dir := os.Getenv("ORDEAL_SCREENSHOTS"); dir != "" {
 			picture, err := chromedp.Run(ctx, chromedp.FullScreenshot(100))
 			require.NoError(t, err)
 			require.NoError(t, os.MkdirAll(dir, 0o755))
 			require.NoError(t, os.WriteFile(filepath.Join(dir, name+"-"+s.Name+".png"), picture, 0o644))
 		}
-		require.LessOrEqual(t, Ask[int64](t, ctx, "document.documentElement.scrollWidth"), s.Width, "%s is wider than %s", name, s.Name)
-		light := Ask[bool](t, ctx, `getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((n) => n > 127)`)
+		require.LessOrEqual(t, Eval[int64](t, ctx, "document.documentElement.scrollWidth"), s.Width, "%s is wider than %s", name, s.Name)
+		light := Eval[bool](t, ctx, `getComputedStyle(document.body).backgroundColor.match(/\d+/g).every((n) => n > 127)`)
 		require.Equal(t, !s.Dark, light, "background of %s on %s", name, s.Name)
 		if check != nil {
 			check(s)
@@ -130,9 +130,9 @@ func OnScreens(t *testing.T, ctx context.Context, name string, check func(Screen
 	}
 }
 
-// Ask evaluates a JavaScript expression and returns its value. If the value is a promise, it is
+// Eval evaluates a JavaScript expression and returns its value. If the value is a promise, it is
 // awaited.
-func Ask[T any](t *testing.T, ctx context.Context, expression string) T {
+func Eval[T any](t *testing.T, ctx context.Context, expression string) T {
 	t.Helper()
 	result, err := chromedp.Run(ctx, chromedp.Evaluate[T](expression, chromedp.EvalAwaitPromise))
 	require.NoError(t, err, expression)

@@ -11,7 +11,7 @@ var (
 	more = []State{{Name: "out", About: "the node was removed"}}
 )
 
-func TestCountsKnowTheirStates(t *testing.T) {
+func TestCounts(t *testing.T) {
 	t.Parallel()
 	c := NewCounts(some, more)
 	c.Reached("up")

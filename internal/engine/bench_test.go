@@ -36,9 +36,9 @@ func BenchmarkCommit(b *testing.B) {
 	}
 }
 
-// BenchmarkCommitTurn simulates the writes of one iteration of a store's loop: entries, hard
+// BenchmarkCommitRaftBatch simulates the writes of one iteration of a store's loop: entries, hard
 // states, apply state and data.
-func BenchmarkCommitTurn(b *testing.B) {
+func BenchmarkCommitRaftBatch(b *testing.B) {
 	_, e := openSim(b)
 	batch, key, value := e.NewBatch(), make([]byte, 0, 16), make([]byte, 100)
 	b.ReportAllocs()

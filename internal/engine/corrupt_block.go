@@ -26,9 +26,9 @@ type Block struct {
 	keys [][]byte
 }
 
-// Meets reports whether a read of [start, end) may need the block. An empty end means no upper
+// Overlaps reports whether a read of [start, end) may need the block. An empty end means no upper
 // bound.
-func (b *Block) Meets(start, end []byte) bool {
+func (b *Block) Overlaps(start, end []byte) bool {
 	return (b.Before == nil || bytes.Compare(start, b.Before) < 0) && (len(end) == 0 || bytes.Compare(b.After, end) < 0)
 }
 
@@ -123,7 +123,7 @@ const blockTrailer = 5
 // blocksOf returns the data blocks of a table. If a block is corrupt, it returns the preceding
 // blocks and an error.
 func (d *SimDisk) blocksOf(t pebble.SSTableInfo) (found []*Block, err error) {
-	r, err := openTable(d.fs, folder+"/"+tableName(t))
+	r, err := openTable(d.fs, simDir+"/"+tableName(t))
 	if err != nil {
 		return nil, err
 	}

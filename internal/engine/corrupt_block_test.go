@@ -14,8 +14,8 @@ import (
 
 func anyBlock(*Block) bool { return true }
 
-// rotten returns a disk with the keys k000 to k499 and one corrupt block, and a key in that block.
-func rotten(t *testing.T, n uint64) (*SimDisk, *Engine, string) {
+// corruptDisk returns a disk with the keys k000 to k499 and one corrupt block, and a key in that block.
+func corruptDisk(t *testing.T, n uint64) (*SimDisk, *Engine, string) {
 	t.Helper()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -37,10 +37,10 @@ func corrupt(err error) bool {
 	return errors.As(err, &bad)
 }
 
-func TestRotIsNoticed(t *testing.T) {
+func TestCorruptionIsDetected(t *testing.T) {
 	t.Parallel()
 	for n := range uint64(6) {
-		d, e, key := rotten(t, n)
+		d, e, key := corruptDisk(t, n)
 		_, _, err := e.Read(DataKey([]byte(key)))
 		require.True(t, corrupt(err), "block %d with %s: %v", n, key, err)
 		require.Panics(t, func() { e.Get(DataKey([]byte(key))) })
@@ -60,9 +60,9 @@ func TestRotIsNoticed(t *testing.T) {
 	}
 }
 
-func TestExciseRemovesRot(t *testing.T) {
+func TestExciseRemovesCorruption(t *testing.T) {
 	t.Parallel()
-	d, e, key := rotten(t, 5)
+	d, e, key := corruptDisk(t, 5)
 	// An excision that splits the corrupt block fails and has no effect.
 	lo, hi := DataRange([]byte(key+"+"), []byte("k499"))
 	require.True(t, corrupt(e.Excise(lo, hi)))
@@ -89,9 +89,9 @@ func TestExciseRemovesRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestRotBesideWhatAStoreNeeds corrupts the first data block and checks that reads of other key
+// TestCorruptDataSparesMetadata corrupts the first data block and checks that reads of other key
 // spaces do not touch it, even for missing keys that would sort next to it.
-func TestRotBesideWhatAStoreNeeds(t *testing.T) {
+func TestCorruptDataSparesMetadata(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -142,9 +142,9 @@ func TestExciseAtTheEndOfATable(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestExciseBehindWhatWasExcised checks an excision that directly follows a corrupt block which was
+// TestExciseAfterExcisedBlock checks an excision that directly follows a corrupt block which was
 // already excised but is still in the file.
-func TestExciseBehindWhatWasExcised(t *testing.T) {
+func TestExciseAfterExcisedBlock(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -177,9 +177,9 @@ func TestExciseBehindWhatWasExcised(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestLifeWithRot(t *testing.T) {
+func TestWritesWithCorruptBlock(t *testing.T) {
 	t.Parallel()
-	d, e, key := rotten(t, 9)
+	d, e, key := corruptDisk(t, 9)
 	b := e.NewBatch()
 	for i := range 3000 {
 		b.Put(DataKey(fmt.Appendf(nil, "m%05d", i)), bytes.Repeat([]byte{1}, 1000))
@@ -194,11 +194,11 @@ func TestLifeWithRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestCompactionMeetsRot checks that a compaction reports a corrupt block that no read has touched,
+// TestCompactionReportsCorruption checks that a compaction reports a corrupt block that no read has touched,
 // and reports it again until the block is excised.
-func TestCompactionMeetsRot(t *testing.T) {
+func TestCompactionReportsCorruption(t *testing.T) {
 	t.Parallel()
-	d, e, key := rotten(t, 5)
+	d, e, key := corruptDisk(t, 5)
 	b := e.NewBatch()
 	fill := func() {
 		for i := range 3000 {
@@ -233,7 +233,7 @@ func TestCompactionMeetsRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestWhereABlockLies(t *testing.T) {
+func TestBlockOverlaps(t *testing.T) {
 	t.Parallel()
 	b := Block{After: []byte("b"), First: []byte("c"), Last: []byte("e"), Before: []byte("g")}
 	for _, c := range []struct {
@@ -242,12 +242,12 @@ func TestWhereABlockLies(t *testing.T) {
 	}{
 		{"", "b", false}, {"", "b0", true}, {"a", "z", true}, {"d", "d0", true}, {"f", "", true}, {"g", "", false}, {"", "", true},
 	} {
-		require.Equal(t, c.want, b.Meets([]byte(c.start), []byte(c.end)), "[%q, %q)", c.start, c.end)
+		require.Equal(t, c.want, b.Overlaps([]byte(c.start), []byte(c.end)), "[%q, %q)", c.start, c.end)
 	}
-	require.True(t, (&Block{}).Meets([]byte("z"), []byte("zz")), "the only block of its table")
+	require.True(t, (&Block{}).Overlaps([]byte("z"), []byte("zz")), "the only block of its table")
 }
 
-func TestRotWithoutData(t *testing.T) {
+func TestCorruptBlockWithoutData(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	b, err := d.CorruptBlock(0, anyBlock)
@@ -259,9 +259,9 @@ func TestRotWithoutData(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// rottenIn returns a disk with the keys k000 to k499 in one table, and a corrupt block that
+// corruptDiskIn returns a disk with the keys k000 to k499 in one table, and a corrupt block that
 // overlaps [from, to).
-func rottenIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
+func corruptDiskIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 	d := NewSimDisk()
 	e := open(t, d)
 	b := e.NewBatch()
@@ -271,17 +271,17 @@ func rottenIn(t *testing.T, from, to string) (*SimDisk, *Engine, *Block) {
 	e.Commit(b)
 	require.NoError(t, d.Close())
 	lo, hi := DataRange([]byte(from), []byte(to))
-	block, err := d.CorruptBlock(3, func(b *Block) bool { return b.Meets(lo, hi) })
+	block, err := d.CorruptBlock(3, func(b *Block) bool { return b.Overlaps(lo, hi) })
 	require.NoError(t, err)
 	return d, open(t, d), block
 }
 
-// TestReadBesideRot checks a corrupt block that is hidden by a range tombstone and remains until it
+// TestReadNearCorruptBlock checks a corrupt block that is hidden by a range tombstone and remains until it
 // is excised. A scan that hits the block while seeking to the end of the tombstone reports the
 // table, and the block does not affect the scanned range.
-func TestReadBesideRot(t *testing.T) {
+func TestReadNearCorruptBlock(t *testing.T) {
 	t.Parallel()
-	d, e, block := rottenIn(t, "k300", "k400")
+	d, e, block := corruptDiskIn(t, "k300", "k400")
 	require.True(t, d.Has(block))
 	in := string(UserKey(block.Last))
 	start, end := DataRange([]byte("k100"), []byte(in))
@@ -305,11 +305,11 @@ func TestReadBesideRot(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestReadBackToRot checks reverse scans to the start of a partly excised table. Pebble then loads
+// TestReverseReadNearCorruptBlock checks reverse scans to the start of a partly excised table. Pebble then loads
 // the preceding block, which may be corrupt and already excised.
-func TestReadBackToRot(t *testing.T) {
+func TestReverseReadNearCorruptBlock(t *testing.T) {
 	t.Parallel()
-	d, e, block := rottenIn(t, "k300", "k301")
+	d, e, block := corruptDiskIn(t, "k300", "k301")
 	start, end := DataRange(UserKey(block.Before), []byte("k490"))
 	require.NoError(t, e.Excise(DataKey([]byte("k200")), start))
 	var there, back []string

@@ -16,7 +16,7 @@ func (d *SimDisk) CorruptLog(n uint64) (what string, err error) {
 		return "", errors.New("corrupt disk: simulated disk is open")
 	}
 	var records []wal.Record
-	err = wal.Look(logDir{d.fs, folder}, func(r wal.Record) error {
+	err = wal.Scan(logDir{d.fs, simDir}, func(r wal.Record) error {
 		if r.Body = nil; r.Seq >= d.unflushed {
 			records = append(records, r)
 		}

@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestRotLog(t *testing.T) {
+func TestCorruptLog(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	what, err := d.CorruptLog(7)
@@ -19,7 +19,7 @@ func TestRotLog(t *testing.T) {
 	require.Zero(t, d.Crash(10, false))
 	for n := range uint64(500) {
 		before := map[string][]byte{}
-		for _, r := range theLog(t, d) {
+		for _, r := range logRecords(t, d) {
 			before[r.File] = bytes.Join(d.fs.names[r.File].data, nil)
 		}
 		what, err := d.CorruptLog(n * 7919)
@@ -45,7 +45,7 @@ func TestMissingLog(t *testing.T) {
 		numbered(open(t, d), 0, 300, size)
 		require.NoError(t, d.Close())
 		refused := 0
-		for _, r := range theLog(t, d) {
+		for _, r := range logRecords(t, d) {
 			lost := d.fs.names[r.File]
 			if lost == nil {
 				continue

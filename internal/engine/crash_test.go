@@ -34,7 +34,7 @@ func requireNumbered(t *testing.T, e *Engine, n int) {
 	require.Equal(t, n, i)
 }
 
-func TestCrashKeepsExactlyWhatItIsTold(t *testing.T) {
+func TestCrashKeepsRequestedCommits(t *testing.T) {
 	t.Parallel()
 	for _, valueSize := range []int{
 		0, 10,
@@ -83,7 +83,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 			numbered(e, i, i+1, size)
 		}
 		require.Zero(t, d.Crash(3, false))
-		records := theLog(t, d)
+		records := logRecords(t, d)
 		require.Len(t, records, len(sizes))
 		return d, records
 	}
@@ -102,7 +102,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 				}
 			}
 			delete(d.fs.names, "turns-synced") // it would record a later synced position
-			d.fs.syncFolder()
+			d.fs.syncDir()
 			d.fs.thaw()
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)
 			require.NoError(t, d.Close())
@@ -110,10 +110,10 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 	}
 }
 
-// theLog returns the records of a closed disk.
-func theLog(t *testing.T, d *SimDisk) (records []wal.Record) {
+// logRecords returns the records of a closed disk.
+func logRecords(t *testing.T, d *SimDisk) (records []wal.Record) {
 	t.Helper()
-	require.NoError(t, wal.Look(logDir{d.fs, folder}, func(r wal.Record) error {
+	require.NoError(t, wal.Scan(logDir{d.fs, simDir}, func(r wal.Record) error {
 		records = append(records, r)
 		return nil
 	}))
@@ -127,7 +127,7 @@ func TestCrashAtTheEndOfASegment(t *testing.T) {
 		d := NewSimDisk()
 		e := open(t, d)
 		numbered(e, 0, 1, 100)
-		numbered(e, 1, 2, simTurns.SegmentBytes-350+2*short)
+		numbered(e, 1, 2, simLogSizes.SegmentBytes-350+2*short)
 		numbered(e, 2, 4, 100)
 		require.Equal(t, uint64(2), d.Crash(2, short%2 == 0))
 		requireNumbered(t, open(t, d), 2)
@@ -135,7 +135,7 @@ func TestCrashAtTheEndOfASegment(t *testing.T) {
 	}
 }
 
-func TestCrashCanNotTakeWhatIsInTables(t *testing.T) {
+func TestCrashKeepsFlushedCommits(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -151,7 +151,7 @@ func TestCrashCanNotTakeWhatIsInTables(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestCrashCanNotTakeWhatWasSynced(t *testing.T) {
+func TestCrashKeepsSyncedCommits(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -166,7 +166,7 @@ func TestCrashCanNotTakeWhatWasSynced(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestLargeBatchIsDurableAtOnce(t *testing.T) {
+func TestLargeBatchIsDurableImmediately(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{largeBatchBytes - 300, largeBatchBytes, flushBytes, memTableSize, 4 * memTableSize} {
 		d := NewSimDisk()
@@ -212,17 +212,17 @@ func TestManyCrashesLeaveFewFiles(t *testing.T) {
 	for i := range 100 {
 		numbered(open(t, d), 0, 2, 10)
 		d.Crash(d.Position()-1, true)
-		names, err := d.fs.List(folder)
+		names, err := d.fs.List(simDir)
 		require.NoError(t, err)
 		require.Less(t, len(names), 20, "after crash %d: %q", i, names)
 	}
 }
 
-func TestDyingDatabaseWritesNothing(t *testing.T) {
+func TestCrashedDatabaseWritesNothing(t *testing.T) {
 	t.Parallel()
 	// Pebble's own WAL is unused here, but Pebble writes a trailer to it on a clean close.
 	logs := func(d *SimDisk) (all []byte) {
-		names, err := d.fs.List(folder)
+		names, err := d.fs.List(simDir)
 		require.NoError(t, err)
 		for _, name := range names {
 			if strings.HasSuffix(name, ".log") {
@@ -282,11 +282,11 @@ func TestNoGoroutineOutlivesADisk(t *testing.T) {
 	}
 }
 
-func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
+func TestCrashFSKeepsSyncedData(t *testing.T) {
 	t.Parallel()
 	fs := newCrashFS()
 	write := func(name, content string, sync bool) {
-		f, err := fs.Create(folder+"/"+name, "")
+		f, err := fs.Create(simDir+"/"+name, "")
 		require.NoError(t, err)
 		_, err = f.Write([]byte(content))
 		require.NoError(t, err)
@@ -297,7 +297,7 @@ func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
 		}
 	}
 	show := func() string {
-		names, err := fs.List(folder)
+		names, err := fs.List(simDir)
 		require.NoError(t, err)
 		out := ""
 		for _, name := range names {
@@ -305,7 +305,7 @@ func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
 		}
 		return strings.TrimSpace(out)
 	}
-	dir, err := fs.OpenDir(folder)
+	dir, err := fs.OpenDir(simDir)
 	require.NoError(t, err)
 
 	write("kept", "a", true)
@@ -314,15 +314,15 @@ func TestCrashFSKeepsWhatWasSynced(t *testing.T) {
 	write("gone", "d", true)
 	require.NoError(t, dir.Sync())
 	write("unsynced", "e", true)
-	require.NoError(t, fs.Rename(folder+"/moved", folder+"/to"))
-	require.NoError(t, fs.Remove(folder+"/gone"))
-	require.NoError(t, fs.Link(folder+"/kept", folder+"/link"))
+	require.NoError(t, fs.Rename(simDir+"/moved", simDir+"/to"))
+	require.NoError(t, fs.Remove(simDir+"/gone"))
+	require.NoError(t, fs.Link(simDir+"/kept", simDir+"/link"))
 	require.Equal(t, "emptied=b kept=atail link=atail to=ctail unsynced=etail", show())
 
 	fs.freeze()
 	write("late", "f", true)
 	require.NoError(t, dir.Sync())
-	require.NoError(t, fs.Remove(folder+"/kept"))
+	require.NoError(t, fs.Remove(simDir+"/kept"))
 	fs.thaw()
 	require.Equal(t, "emptied= gone=d kept=a moved=c", show())
 	write("new", "g", false)

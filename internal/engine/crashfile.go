@@ -109,8 +109,8 @@ type dir struct {
 
 // Sync implements vfs.File. It makes the current directory entries durable.
 func (d *dir) Sync() error {
-	if d.path == folder {
-		d.fs.syncFolder()
+	if d.path == simDir {
+		d.fs.syncDir()
 	}
 	return nil
 }

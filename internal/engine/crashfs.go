@@ -25,9 +25,9 @@ type crashFS struct {
 	names, durable map[string]*inode
 	// frozen is set on power loss. Writes are then ignored, including those of a database that is
 	// being closed.
-	frozen  bool
-	locked  bool
-	trouble diskTrouble
+	frozen bool
+	locked bool
+	fault  diskFault
 	// syncsFail makes every sync fail without writing anything.
 	syncsFail bool
 }
@@ -40,8 +40,8 @@ type inode struct {
 	lostPages []page
 }
 
-// folder is the path of the only directory.
-const folder = "/disk"
+// simDir is the path of the only directory.
+const simDir = "/disk"
 
 func newCrashFS() *crashFS {
 	return &crashFS{names: map[string]*inode{}, durable: map[string]*inode{}}
@@ -62,16 +62,16 @@ func (fs *crashFS) thaw() {
 	//tidy:maporder only fills another map
 	for name, n := range fs.durable {
 		n.data.truncate(n.synced)
-		n.remember()
+		n.revertLostPages()
 		fs.names[name] = n
 	}
 	fs.frozen, fs.locked = false, false
 }
 
-// syncFolder makes the current directory entries durable. Pebble syncs the directory after creating
+// syncDir makes the current directory entries durable. Pebble syncs the directory after creating
 // files but not after removing them, so without this a disk that crashes often would accumulate
 // obsolete files.
-func (fs *crashFS) syncFolder() {
+func (fs *crashFS) syncDir() {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	if !fs.frozen {
@@ -83,7 +83,7 @@ func (fs *crashFS) syncFolder() {
 // paths outside it.
 func base(p string) (name string, inside bool) {
 	dir, name := path.Split(path.Clean(p))
-	return name, path.Clean(dir) == folder
+	return name, path.Clean(dir) == simDir
 }
 
 func notExist(op, p string) error {
@@ -210,7 +210,7 @@ func (fs *crashFS) ReuseForWrite(oldPath, newPath string, c vfs.DiskWriteCategor
 
 // MkdirAll implements vfs.FS. The directory always exists.
 func (fs *crashFS) MkdirAll(p string, _ os.FileMode) error {
-	if c := path.Clean(p); c != folder && c != path.Dir(folder) {
+	if c := path.Clean(p); c != simDir && c != path.Dir(simDir) {
 		return &os.PathError{Op: "mkdir", Path: p, Err: errors.ErrUnsupported}
 	}
 	return nil
@@ -239,7 +239,7 @@ func (l *lock) Close() error {
 
 // List implements vfs.FS. Names are sorted, so that callers do not depend on map order.
 func (fs *crashFS) List(p string) ([]string, error) {
-	if path.Clean(p) != folder {
+	if path.Clean(p) != simDir {
 		return nil, notExist("list", p)
 	}
 	fs.mu.Lock()
@@ -249,7 +249,7 @@ func (fs *crashFS) List(p string) ([]string, error) {
 
 // Stat implements vfs.FS.
 func (fs *crashFS) Stat(p string) (vfs.FileInfo, error) {
-	if c := path.Clean(p); c == folder || c == path.Dir(folder) {
+	if c := path.Clean(p); c == simDir || c == path.Dir(simDir) {
 		return info{name: path.Base(c), dir: true}, nil
 	}
 	fs.mu.Lock()
@@ -275,8 +275,8 @@ func (fs *crashFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	u := vfs.DiskUsage{AvailBytes: 1 << 40, TotalBytes: 1 << 40}
-	if fs.trouble.OutOfSpace() {
-		fs.trouble.refused++
+	if fs.fault.OutOfSpace() {
+		fs.fault.refused++
 		u.AvailBytes = 0
 	}
 	return u, nil

@@ -124,7 +124,7 @@ func (e *Engine) TakeDamages() []Damage {
 // Affects reports whether a corrupt block of d prevents reading [start, end). It reads all of the
 // table's keys in that range. It returns false if the table no longer exists.
 func (e *Engine) Affects(d Damage, start, end []byte) bool {
-	path := e.fs.PathJoin(e.folder, d.table)
+	path := e.fs.PathJoin(e.dir, d.table)
 	if _, err := e.fs.Stat(path); err != nil {
 		return false
 	}

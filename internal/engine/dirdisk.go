@@ -43,9 +43,9 @@ var _ Disk = (*DirDisk)(nil)
 
 // NewDirDisk returns a disk in the directory path. Open creates the directory if necessary.
 func NewDirDisk(path string) *DirDisk {
-	return &DirDisk{path: path, sizes: dirTurns, under: vfs.Default, full: func() {
+	return &DirDisk{path: path, sizes: dirLogSizes, under: vfs.Default, full: func() {
 		// Pebble would retry forever and block all commits in the meantime.
-		panic(&FailedError{What: "write to disk " + path, Cause: syscall.ENOSPC})
+		panic(&FailedError{Op: "write to disk " + path, Cause: syscall.ENOSPC})
 	}}
 }
 
@@ -57,17 +57,17 @@ func (d *DirDisk) Open() (*Engine, error) {
 		return nil, fmt.Errorf("open disk %s: already open; close it first", d.path)
 	}
 	found := &damages{}
-	if err := d.take(found); err != nil {
-		return nil, fmt.Errorf("open disk %s: %w", d.path, errors.Join(err, d.leave()))
+	if err := d.acquire(found); err != nil {
+		return nil, fmt.Errorf("open disk %s: %w", d.path, errors.Join(err, d.release()))
 	}
 	d.views = &views{}
 	return &Engine{
-		db: d.db, log: d.log, fs: vfs.Default, folder: d.path, committed: &d.committed, views: d.views, damages: found,
+		db: d.db, log: d.log, fs: vfs.Default, dir: d.path, committed: &d.committed, views: d.views, damages: found,
 	}, nil
 }
 
-// take locks and opens the directory. If it fails, the caller must call leave.
-func (d *DirDisk) take(found *damages) (err error) {
+// acquire locks and opens the directory. If it fails, the caller must call leave.
+func (d *DirDisk) acquire(found *damages) (err error) {
 	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
 		return err
 	}
@@ -90,7 +90,7 @@ func (d *DirDisk) take(found *damages) (err error) {
 	}
 	d.db = db
 	replayed := false
-	if d.log, replayed, err = openTurns(fs, d.path, d.db, d.sizes); err != nil {
+	if d.log, replayed, err = openLog(fs, d.path, d.db, d.sizes); err != nil {
 		return err
 	}
 	fs.log.Store(d.log.log)
@@ -102,8 +102,8 @@ func (d *DirDisk) take(found *damages) (err error) {
 	return err
 }
 
-// leave closes everything that take opened.
-func (d *DirDisk) leave() (err error) {
+// release closes everything that take opened.
+func (d *DirDisk) release() (err error) {
 	db, turns, lock := d.db, d.log, d.lock
 	d.db, d.log, d.lock = nil, nil, nil
 	if db != nil {
@@ -153,15 +153,15 @@ func (d *DirDisk) Close() error {
 		return nil
 	}
 	d.views.closeAll()
-	if err := d.leave(); err != nil {
+	if err := d.release(); err != nil {
 		return fmt.Errorf("close disk %s: %w", d.path, err)
 	}
 	return nil
 }
 
-// dirTurns configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
+// dirLogSizes configures the log of a real disk. Files are preallocated 1 MiB at a time, so that a
 // small store uses little space.
-var dirTurns = logSizes{
+var dirLogSizes = logSizes{
 	Options: wal.Options{SegmentBytes: 16 << 20, FillBytes: 1 << 20, FreeMax: 16},
 	Spare:   64 << 20, Move: 1 << 20, Grow: 128 << 20, Wait: 8 << 20,
 }

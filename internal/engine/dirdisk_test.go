@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestDirDiskSurvivesItsObject(t *testing.T) {
+func TestDirDiskReopen(t *testing.T) {
 	t.Parallel()
 	path := filepath.Join(t.TempDir(), "not", "there", "yet")
 	d := NewDirDisk(path)

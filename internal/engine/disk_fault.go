@@ -13,8 +13,8 @@ import (
 // panics with it, because a node that cannot read or write its disk cannot continue. All previously
 // acknowledged writes are on the disk.
 type FailedError struct {
-	// What is the failed operation, and Cause is the disk's error.
-	What  string
+	// Op is the failed operation, and Cause is the disk's error.
+	Op    string
 	Cause error
 }
 
@@ -33,7 +33,7 @@ func (e *FailedError) Error() string {
 	if e.DiskFailure() == DiskFull {
 		advice = " (free some space and restart; no acknowledged writes were lost)"
 	}
-	return fmt.Sprintf("engine: %s: %v%s", e.What, e.Cause, advice)
+	return fmt.Sprintf("engine: %s: %v%s", e.Op, e.Cause, advice)
 }
 
 // Unwrap returns the disk's error.
@@ -51,8 +51,8 @@ func (e *FailedError) DiskFailure() string {
 	}
 }
 
-// diskTrouble is the current fault of a simulated disk. It is guarded by the file system's mutex.
-type diskTrouble struct {
+// diskFault is the current fault of a simulated disk. It is guarded by the file system's mutex.
+type diskFault struct {
 	world.DiskFault
 	// dead makes everything fail permanently.
 	dead bool
@@ -66,7 +66,7 @@ type diskTrouble struct {
 func (d *SimDisk) InjectFault(f world.DiskFault) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	d.fs.trouble.DiskFault = f
+	d.fs.fault.DiskFault = f
 }
 
 // FailPermanently makes all reads and writes fail with EIO. Only Wipe clears this fault;
@@ -74,14 +74,14 @@ func (d *SimDisk) InjectFault(f world.DiskFault) {
 func (d *SimDisk) FailPermanently() {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	d.fs.trouble = diskTrouble{dead: true}
+	d.fs.fault = diskFault{dead: true}
 }
 
 // Refused returns the number of operations that have failed since the fault began.
 func (d *SimDisk) Refused() uint64 {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	return d.fs.trouble.refused
+	return d.fs.fault.refused
 }
 
 // ClearFaults clears all faults and returns the number of operations that have failed since the
@@ -89,40 +89,40 @@ func (d *SimDisk) Refused() uint64 {
 func (d *SimDisk) ClearFaults() (refused uint64) {
 	d.fs.mu.Lock()
 	defer d.fs.mu.Unlock()
-	refused = d.fs.trouble.refused
-	if d.fs.trouble.dead {
+	refused = d.fs.fault.refused
+	if d.fs.fault.dead {
 		return 0 // keep the count as evidence that the disk has failed
 	}
-	d.fs.trouble = diskTrouble{}
+	d.fs.fault = diskFault{}
 	return refused
 }
 
 // WithoutFaults calls f with all faults suspended. It is intended for observers.
 func (d *SimDisk) WithoutFaults(f func()) {
 	d.fs.mu.Lock()
-	was := d.fs.trouble
-	d.fs.trouble = diskTrouble{}
+	was := d.fs.fault
+	d.fs.fault = diskFault{}
 	d.fs.mu.Unlock()
 	defer func() {
 		d.fs.mu.Lock()
 		defer d.fs.mu.Unlock()
-		d.fs.trouble = was
+		d.fs.fault = was
 	}()
 	f()
 }
 
-// room returns ENOSPC if the disk is full, and EIO if it has failed permanently.
-func (fs *crashFS) room() error {
+// writable returns ENOSPC if the disk is full, and EIO if it has failed permanently.
+func (fs *crashFS) writable() error {
 	fs.mu.Lock()
 	defer fs.mu.Unlock()
 	why := syscall.ENOSPC
 	switch {
-	case fs.trouble.dead:
+	case fs.fault.dead:
 		why = syscall.EIO
-	case !fs.trouble.Full:
+	case !fs.fault.Full:
 		return nil
 	}
-	fs.trouble.refused++
+	fs.fault.refused++
 	return why
 }
 
@@ -143,9 +143,9 @@ func (fs *crashFS) entriesReadable() error {
 
 // refuse returns EIO if the disk is unreadable. The caller must hold the mutex.
 func (fs *crashFS) refuse(name string) error {
-	if !fs.trouble.Unreadable && !fs.trouble.dead {
+	if !fs.fault.Unreadable && !fs.fault.dead {
 		return nil
 	}
-	fs.trouble.refused++
-	return &FailedError{What: "read of " + name, Cause: syscall.EIO}
+	fs.fault.refused++
+	return &FailedError{Op: "read of " + name, Cause: syscall.EIO}
 }

@@ -224,8 +224,8 @@ func TestFullDirDisk(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestFailedErrorNamesWhatFailed(t *testing.T) {
+func TestFailedErrorMessage(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, diskFailed, (&FailedError{What: "x", Cause: pebble.ErrClosed}).DiskFailure())
-	require.True(t, strings.HasPrefix((&FailedError{What: "x", Cause: syscall.EIO}).Error(), "engine: x: "))
+	require.Equal(t, diskFailed, (&FailedError{Op: "x", Cause: pebble.ErrClosed}).DiskFailure())
+	require.True(t, strings.HasPrefix((&FailedError{Op: "x", Cause: syscall.EIO}).Error(), "engine: x: "))
 }

@@ -60,8 +60,8 @@ type Engine struct {
 	db  database
 	log *engineLog
 	// fs and dir locate Pebble's tables.
-	fs     vfs.FS
-	folder string
+	fs  vfs.FS
+	dir string
 	// committed is owned by the disk, so that the count continues when the disk is reopened.
 	committed *atomic.Uint64
 	// pace makes Pebble's flushes deterministic. It is nil on a real disk.
@@ -78,14 +78,14 @@ func (e *Engine) UsedBytes() uint64 {
 	}
 	n, err := e.db.EstimateDiskUsage([]byte{0}, keysEnd)
 	if err != nil {
-		panic(&FailedError{What: "estimate disk usage", Cause: err})
+		panic(&FailedError{Op: "estimate disk usage", Cause: err})
 	}
 	return n
 }
 
 // FreeBytes returns the free space of the file system in bytes, or math.MaxUint64 if it is unknown.
 func (e *Engine) FreeBytes() uint64 {
-	u, err := e.fs.GetDiskUsage(e.folder)
+	u, err := e.fs.GetDiskUsage(e.dir)
 	if err != nil {
 		return math.MaxUint64
 	}
@@ -105,14 +105,14 @@ func (e *Engine) Commit(b *Batch) {
 		return
 	}
 	if e.pace != nil {
-		if err := e.pace.fs.room(); err != nil {
-			panic(&FailedError{What: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
+		if err := e.pace.fs.writable(); err != nil {
+			panic(&FailedError{Op: fmt.Sprintf("commit %d", e.committed.Load()+1), Cause: err})
 		}
 		e.pace.before(b)
 	}
 	if err := e.log.commit(e.db, b); err != nil {
 		panic(&FailedError{
-			What: fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()), Cause: err,
+			Op: fmt.Sprintf("commit %d of %d operations, %d bytes", e.committed.Load()+1, b.Count(), b.Size()), Cause: err,
 		})
 	}
 	e.committed.Add(1)

@@ -35,8 +35,8 @@ type engineLog struct {
 	// flushed is set after a Pebble flush, when parts of the log may have become obsolete. grown is
 	// the number of unflushed bytes in the log, and flushRequested is set once a flush of them has
 	// been requested.
-	flushed, asked atomic.Bool
-	grown          atomic.Int64
+	flushed, flushRequested atomic.Bool
+	grown                   atomic.Int64
 }
 
 // logSizes configures an engine's log. All sizes are in bytes.
@@ -106,9 +106,9 @@ func (t *engineLog) append(ops, batch []byte) {
 	t.grown.Add(int64(len(ops) + len(batch)))
 }
 
-// openTurns opens the log in db's directory and replays the batches that db has not flushed. It
+// openLog opens the log in db's directory and replays the batches that db has not flushed. It
 // reports whether there were any.
-func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
+func openLog(fs vfs.FS, folder string, db database, sizes logSizes) (t *engineLog, replayed bool, err error) {
 	marker, err := markerOf(db)
 	if err != nil {
 		return nil, false, err
@@ -132,7 +132,7 @@ func openTurns(fs vfs.FS, folder string, db database, sizes logSizes) (t *engine
 		return nil, false, err
 	}
 	if last := t.log.Next() - 1; last < marker {
-		err := &LogDamagedError{File: "the log", Why: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker)}
+		err := &LogDamagedError{File: "the log", Reason: fmt.Sprintf("last record is %d, but the tables contain record %d", last, marker)}
 		return nil, false, errors.Join(err, t.log.Close())
 	}
 	if segs := t.log.Segments(); len(segs) > 0 {
@@ -158,7 +158,7 @@ func markerOf(db database) (marker uint64, err error) {
 		marker = binary.BigEndian.Uint64(it.Value())
 	}
 	if err = it.Close(); pebble.IsCorruptionError(err) {
-		err = &CorruptError{What: "flush marker", Cause: err, In: damageOf(err)}
+		err = &CorruptError{Op: "flush marker", Cause: err, In: damageOf(err)}
 	}
 	return marker, err
 }
@@ -175,10 +175,10 @@ func (t *engineLog) read(region uint64, e entry, into []byte) ([]byte, error) {
 	}
 	if err == nil && crc32.Checksum(into, castagnoli) != e.checksum {
 		err = fmt.Errorf("log segment %d is corrupt at byte %d", e.at.Segment, e.at.Offset)
-		return nil, &CorruptError{What: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
+		return nil, &CorruptError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err}
 	}
 	if err != nil {
-		panic(&FailedError{What: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err})
+		panic(&FailedError{Op: fmt.Sprintf("entry %d of region %d", e.index, region), Cause: err})
 	}
 	return into, nil
 }

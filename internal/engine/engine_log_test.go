@@ -30,15 +30,15 @@ func logBytes(t *testing.T, path string) (n int64) {
 	return n
 }
 
-// smallTurns configures a log that soon has to release segments and move entries.
-var smallTurns = logSizes{
+// smallLogSizes configures a log that soon has to release segments and move entries.
+var smallLogSizes = logSizes{
 	Options: wal.Options{SegmentBytes: 64 << 10, FillBytes: 16 << 10, FreeMax: 4},
 	Spare:   256 << 10, Move: 16 << 10, Grow: 256 << 10, Wait: 64 << 10,
 }
 
-// restful commits one entry for each of many idle regions, then the writes of one busy region that
+// writeWithIdleRegions commits one entry for each of many idle regions, then the writes of one busy region that
 // periodically compacts its log. It returns the number of bytes written.
-func restful(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) {
+func writeWithIdleRegions(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) {
 	t.Helper()
 	b := e.NewBatch()
 	for r := range regions {
@@ -64,17 +64,17 @@ func restful(t *testing.T, d Disk, e *Engine, regions, turns int) (written int) 
 	return written
 }
 
-// TestRestingRegionsPinNoLog checks that the entries of a thousand idle regions do not keep the log
+// TestIdleRegionsDoNotPinLog checks that the entries of a thousand idle regions do not keep the log
 // from shrinking while another region is busy.
-func TestRestingRegionsPinNoLog(t *testing.T) {
+func TestIdleRegionsDoNotPinLog(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
-	d.sizes = smallTurns
+	d.sizes = smallLogSizes
 	e := open(t, d)
-	written := restful(t, d, e, 1000, 5000)
+	written := writeWithIdleRegions(t, d, e, 1000, 5000)
 	require.NoError(t, d.Sync())
 	live := int64(1000*(opPutBytes+len(entryOf(50, 7))) + 200*1000)
-	bound := 2*live + smallTurns.Spare + growMax*smallTurns.Grow + int64(smallTurns.FreeMax+4)*int64(smallTurns.SegmentBytes)
+	bound := 2*live + smallLogSizes.Spare + growMax*smallLogSizes.Grow + int64(smallLogSizes.FreeMax+4)*int64(smallLogSizes.SegmentBytes)
 	require.Greater(t, int64(written), 3*bound)
 	require.Less(t, logBytes(t, d.path), bound)
 	check := func(e *Engine) {
@@ -90,13 +90,13 @@ func TestRestingRegionsPinNoLog(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestRestingRegionsInTheSimulation checks that idle regions do not pin the log of a simulated
+// TestIdleRegionsDoNotPinSimLog checks that idle regions do not pin the log of a simulated
 // disk.
-func TestRestingRegionsInTheSimulation(t *testing.T) {
+func TestIdleRegionsDoNotPinSimLog(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
-	restful(t, d, e, 1000, 5000)
+	writeWithIdleRegions(t, d, e, 1000, 5000)
 	size := 0
 	for name, n := range d.fs.names {
 		if matched, _ := filepath.Match("turns-*", name); matched {
@@ -114,9 +114,9 @@ func TestRestingRegionsInTheSimulation(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestDirDiskNotesWhatIsSynced checks that corruption anywhere in a real log is detected, after
+// TestDirDiskDetectsLogCorruption checks that corruption anywhere in a real log is detected, after
 // both clean and unclean shutdowns.
-func TestDirDiskNotesWhatIsSynced(t *testing.T) {
+func TestDirDiskDetectsLogCorruption(t *testing.T) {
 	t.Parallel()
 	for how, leave := range map[string]func(t *testing.T, d *DirDisk, e *Engine) string{
 		"closed": func(t *testing.T, d *DirDisk, _ *Engine) string {
@@ -134,7 +134,7 @@ func TestDirDiskNotesWhatIsSynced(t *testing.T) {
 		t.Run(how, func(t *testing.T) {
 			t.Parallel()
 			d := NewDirDisk(t.TempDir())
-			d.sizes = smallTurns
+			d.sizes = smallLogSizes
 			e := open(t, d)
 			for i := range 40 {
 				numbered(e, i, i+1, 150*i)
@@ -142,7 +142,7 @@ func TestDirDiskNotesWhatIsSynced(t *testing.T) {
 			}
 			path := leave(t, d, e)
 			var records []wal.Record
-			require.NoError(t, wal.Look(logDir{vfs.Default, path}, func(r wal.Record) error {
+			require.NoError(t, wal.Scan(logDir{vfs.Default, path}, func(r wal.Record) error {
 				records = append(records, r)
 				return nil
 			}))
@@ -174,13 +174,13 @@ func TestDirDiskNotesWhatIsSynced(t *testing.T) {
 	}
 }
 
-// TestClosedLogIsWhole checks that a cleanly closed log is never mistaken for a truncated one,
+// TestCleanlyClosedLogReopens checks that a cleanly closed log is never mistaken for a truncated one,
 // wherever in a segment it ends.
-func TestClosedLogIsWhole(t *testing.T) {
+func TestCleanlyClosedLogReopens(t *testing.T) {
 	t.Parallel()
 	for short := range 170 {
 		d := NewSimDisk()
-		numbered(open(t, d), 0, 1, simTurns.SegmentBytes-short)
+		numbered(open(t, d), 0, 1, simLogSizes.SegmentBytes-short)
 		require.NoError(t, d.Close())
 		requireNumbered(t, open(t, d), 1)
 		require.NoError(t, d.Close())
@@ -192,7 +192,7 @@ func TestClosedLogIsWhole(t *testing.T) {
 func TestTablesNeverRunAhead(t *testing.T) {
 	t.Parallel()
 	d := NewDirDisk(t.TempDir())
-	d.sizes = smallTurns
+	d.sizes = smallLogSizes
 	e := open(t, d)
 	b := e.NewBatch()
 	for i := range uint64(2000) {

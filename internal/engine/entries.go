@@ -10,7 +10,7 @@ import (
 // entry locates a Raft entry in the engine's log.
 type entry struct {
 	index          uint64
-	at             wal.Place
+	at             wal.Addr
 	size, checksum uint32
 }
 
@@ -35,7 +35,7 @@ func newEntries() *entries {
 }
 
 // apply updates the index with ops, which are stored in the log at the given address.
-func (es *entries) apply(ops []byte, at wal.Place) {
+func (es *entries) apply(ops []byte, at wal.Addr) {
 	for next := 0; next < len(ops); {
 		var op entryOp
 		op, next = nextOp(ops, next)
@@ -44,7 +44,7 @@ func (es *entries) apply(ops []byte, at wal.Place) {
 			continue
 		}
 		es.put(op.from.region, entry{
-			index: op.from.index, at: wal.Place{Segment: at.Segment, Offset: at.Offset + uint32(op.offset)},
+			index: op.from.index, at: wal.Addr{Segment: at.Segment, Offset: at.Offset + uint32(op.offset)},
 			size: uint32(len(op.value)), checksum: op.checksum,
 		})
 	}
@@ -65,7 +65,7 @@ func (es *entries) put(region uint64, e entry) {
 		}
 		all = append(all, e)
 	case all[i].index == e.index:
-		es.gone(all[i : i+1])
+		es.untrack(all[i : i+1])
 		if es.readers > 0 {
 			all = slices.Clone(all)
 		}
@@ -82,8 +82,8 @@ func search(all []entry, index uint64) int {
 	return i
 }
 
-// gone subtracts the dropped entries from the live sizes.
-func (es *entries) gone(dropped []entry) {
+// untrack subtracts the dropped entries from the live sizes.
+func (es *entries) untrack(dropped []entry) {
 	for _, e := range dropped {
 		es.live[e.at.Segment] -= e.bytes()
 		if es.live[e.at.Segment] == 0 {
@@ -95,7 +95,7 @@ func (es *entries) gone(dropped []entry) {
 // remove removes the entries in [from, to).
 func (es *entries) remove(from, to position) {
 	for _, r := range es.within(from, to) {
-		es.gone(r.entries)
+		es.untrack(r.entries)
 		all := es.of[r.region]
 		i := search(all, r.entries[0].index)
 		before, behind := all[:i:i], all[i+len(r.entries):]

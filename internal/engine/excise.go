@@ -19,12 +19,12 @@ import (
 // all earlier commits are durable when it returns.
 func (e *Engine) Excise(start, end []byte) error {
 	if e.pace != nil {
-		if err := e.pace.fs.room(); err != nil {
-			panic(&FailedError{What: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
+		if err := e.pace.fs.writable(); err != nil {
+			panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
 		}
 		e.pace.flush()
 	} else if err := e.db.Flush(); err != nil {
-		panic(&FailedError{What: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
+		panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
 	}
 	in, err := e.checkCuts(start, end)
 	for gone := ""; errors.Is(err, os.ErrNotExist) && in.table != gone; {
@@ -41,14 +41,14 @@ func (e *Engine) Excise(start, end []byte) error {
 	e.views.excise(start, end)
 	e.damages.forget()
 	if err := e.db.(*pebble.DB).Excise(context.Background(), pebble.KeyRange{Start: start, End: end}); err != nil {
-		panic(&FailedError{What: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
+		panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x)", start, end), Cause: err})
 	}
 	if e.pace != nil {
 		e.pace.settle()
 	} else if err := e.db.Flush(); err != nil {
 		// Concurrent commits may have made Pebble queue the excision in memory, and Pebble's WAL is
 		// disabled.
-		panic(&FailedError{What: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
+		panic(&FailedError{Op: fmt.Sprintf("excise [%x, %x): flush", start, end), Cause: err})
 	}
 	return nil
 }
@@ -74,7 +74,7 @@ func (e *Engine) checkCuts(start, end []byte) (Damage, error) {
 			// A previously excised table still shares the whole backing file, so the last key
 			// before start may be in a corrupt block that was already excised. In that case the
 			// table has no keys before start, and reading that range succeeds.
-			if err != nil && readTable(e.fs, e.fs.PathJoin(e.folder, d.table), d.start, start) == nil {
+			if err != nil && readTable(e.fs, e.fs.PathJoin(e.dir, d.table), d.start, start) == nil {
 				err = nil
 			}
 		}
@@ -94,7 +94,7 @@ func tableName(t pebble.SSTableInfo) string { return fmt.Sprintf("%v.sst", t.Bac
 
 // checkCut runs seek on a table and returns the iterator's error.
 func (e *Engine) checkCut(t pebble.SSTableInfo, seek func(sstable.Iterator)) error {
-	r, err := openTable(e.fs, e.fs.PathJoin(e.folder, tableName(t)))
+	r, err := openTable(e.fs, e.fs.PathJoin(e.dir, tableName(t)))
 	if err != nil {
 		return err
 	}

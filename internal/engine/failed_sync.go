@@ -50,8 +50,8 @@ func (n *inode) sync(fails bool) error {
 	return nil
 }
 
-// remember reverts the lost pages to their on-disk content, as a power loss does.
-func (n *inode) remember() {
+// revertLostPages reverts the lost pages to their on-disk content, as a power loss does.
+func (n *inode) revertLostPages() {
 	for _, p := range n.lostPages {
 		from := min(p.number*pageBytes, n.data.size())
 		onDisk := make([]byte, min(pageBytes, n.data.size()-from))

@@ -9,21 +9,21 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// TestForgottenPages checks that pages lost by a failed sync remain readable, and reach the disk
+// TestFailedSyncLosesPages checks that pages lost by a failed sync remain readable, and reach the disk
 // only if they are written again.
-func TestForgottenPages(t *testing.T) {
+func TestFailedSyncLosesPages(t *testing.T) {
 	t.Parallel()
 	old, fresh := make([]byte, 3*pageBytes), make([]byte, 3*pageBytes)
 	for i := range old {
 		old[i], fresh[i] = 'o', 'f'
 	}
 	fs := newCrashFS()
-	f, err := fs.OpenReadWrite(folder+"/a", "")
+	f, err := fs.OpenReadWrite(simDir+"/a", "")
 	require.NoError(t, err)
 	_, err = f.Write(old)
 	require.NoError(t, err)
 	require.NoError(t, f.Sync())
-	fs.syncFolder()
+	fs.syncDir()
 	fs.failSyncs(true)
 	_, err = f.WriteAt(fresh, 0)
 	require.NoError(t, err)
@@ -69,9 +69,9 @@ func TestFailedSync(t *testing.T) {
 	}
 }
 
-// TestFailedSyncTakesNothingBack checks that a failed sync preserves previously synced commits,
+// TestFailedSyncKeepsSyncedCommits checks that a failed sync preserves previously synced commits,
 // even though simulated disks write them lazily.
-func TestFailedSyncTakesNothingBack(t *testing.T) {
+func TestFailedSyncKeepsSyncedCommits(t *testing.T) {
 	t.Parallel()
 	for _, valueSize := range []int{10, 1000, 60_000} {
 		for durable := range 4 {
@@ -96,7 +96,7 @@ func TestPowerLossAfterFailedSync(t *testing.T) {
 	numbered(open(t, d), 0, 3, 10)
 	require.Equal(t, uint64(3), d.FailSync(0, 3))
 	records := func() (n int) {
-		require.NoError(t, wal.Look(logDir{d.fs, folder}, func(wal.Record) error { n++; return nil }))
+		require.NoError(t, wal.Scan(logDir{d.fs, simDir}, func(wal.Record) error { n++; return nil }))
 		return n
 	}
 	require.Equal(t, 3, records())

@@ -110,7 +110,7 @@ func (p *flushScheduler) record(commit uint64) uint64 {
 // flush makes all commits durable and waits until Pebble is idle.
 func (p *flushScheduler) flush() {
 	if err := errors.Join(p.log.log.Sync(), p.db.Flush()); err != nil {
-		panic(&FailedError{What: fmt.Sprintf("flush after commit %d", p.committed.Load()), Cause: err})
+		panic(&FailedError{Op: fmt.Sprintf("flush after commit %d", p.committed.Load()), Cause: err})
 	}
 	*p.tables += p.held
 	p.afterFlush()
@@ -124,7 +124,7 @@ func (p *flushScheduler) afterFlush() {
 		// A corrupt block makes the compaction fail until it is excised; see TakeDamages.
 		err := p.db.Compact(context.Background(), nil, keysEnd, false)
 		if err != nil && !pebble.IsCorruptionError(err) {
-			panic(&FailedError{What: fmt.Sprintf("compact after commit %d", p.committed.Load()), Cause: err})
+			panic(&FailedError{Op: fmt.Sprintf("compact after commit %d", p.committed.Load()), Cause: err})
 		}
 		*p.tables = 0
 		_ = scan(p.db, nil, nil, false, func(k, v []byte) bool { // stops at the first corrupt block
@@ -140,7 +140,7 @@ func (p *flushScheduler) settle() {
 	// Another goroutine removes obsolete files. Despite its name, this method is the way to wait
 	// for it.
 	p.db.TestOnlyWaitForCleaning()
-	p.fs.syncFolder()
+	p.fs.syncDir()
 	for more := true; more; {
 		var err error
 		if more, err = p.log.release(p.db); more && err == nil {
@@ -148,7 +148,7 @@ func (p *flushScheduler) settle() {
 			err = p.log.log.Sync()
 		}
 		if err != nil {
-			panic(&FailedError{What: fmt.Sprintf("release log before commit %d", p.committed.Load()), Cause: err})
+			panic(&FailedError{Op: fmt.Sprintf("release log before commit %d", p.committed.Load()), Cause: err})
 		}
 	}
 	p.held, p.memory = 0, 0

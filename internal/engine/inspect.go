@@ -17,7 +17,7 @@ func (d *SimDisk) Inspect(f func(*DiskReader) error) (err error) {
 		o := simOptions(readOnlyFS{d.fs}, &damages{}, &atomic.Uint64{})
 		o.ReadOnly = true
 		var db *pebble.DB
-		if db, err = pebble.Open(folder, o); err != nil {
+		if db, err = pebble.Open(simDir, o); err != nil {
 			err = fmt.Errorf("inspect simulated disk: %w", err)
 			return
 		}

@@ -9,9 +9,9 @@ import (
 	"ordeal/world"
 )
 
-// TestLook checks that an observer can read everything on an unreadable disk, and does not populate
+// TestInspect checks that an observer can read everything on an unreadable disk, and does not populate
 // the cache.
-func TestLook(t *testing.T) {
+func TestInspect(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	numbered(open(t, d), 0, 100, 1000)

@@ -22,7 +22,7 @@ func (f logDir) List() ([]string, error) { return f.fs.List(f.path) }
 // Open implements wal.Dir.
 func (f logDir) Open(name string) (wal.File, error) {
 	file, err := f.fs.OpenReadWrite(f.fs.PathJoin(f.path, name), vfs.WriteCategoryUnspecified)
-	return turnFile{file}, err
+	return logFile{file}, err
 }
 
 // Remove implements wal.Dir.
@@ -37,10 +37,10 @@ func (f logDir) Sync() error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-type turnFile struct{ vfs.File }
+type logFile struct{ vfs.File }
 
 // Size implements wal.File.
-func (f turnFile) Size() (int64, error) {
+func (f logFile) Size() (int64, error) {
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err
@@ -49,7 +49,7 @@ func (f turnFile) Size() (int64, error) {
 }
 
 // Sync implements wal.File.
-func (f turnFile) Sync() error { return f.SyncData() }
+func (f logFile) Sync() error { return f.SyncData() }
 
 // orderedFS syncs the engine's log before every write to Pebble's manifest, which is how Pebble
 // makes a flush durable. Otherwise tables could contain commits that the log has lost, such as an

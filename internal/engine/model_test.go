@@ -74,8 +74,8 @@ func commitOps(e *Engine, b *Batch, ops []op) {
 // seeded generator.
 type source func(name string, n int) int
 
-// drawKey picks a key from a small set that spans several key spaces, so that batches overlap.
-func drawKey(draw source) []byte {
+// randomKey picks a key from a small set that spans several key spaces, so that batches overlap.
+func randomKey(draw source) []byte {
 	region, n := uint64(draw("region", 3)), draw("key", 40)
 	switch draw("space", 4) {
 	case 0:
@@ -87,14 +87,14 @@ func drawKey(draw source) []byte {
 	}
 }
 
-func drawOps(draw source) []op {
+func randomOps(draw source) []op {
 	ops := make([]op, 1+draw("ops", 5))
 	for i := range ops {
 		switch draw("kind", 8) {
 		case 0:
-			ops[i].key = drawKey(draw)
+			ops[i].key = randomKey(draw)
 		case 1:
-			ops[i].key, ops[i].end = drawKey(draw), drawKey(draw)
+			ops[i].key, ops[i].end = randomKey(draw), randomKey(draw)
 			if bytes.Compare(ops[i].key, ops[i].end) > 0 {
 				ops[i].key, ops[i].end = ops[i].end, ops[i].key
 			}
@@ -102,14 +102,14 @@ func drawOps(draw source) []op {
 		default:
 			sizes := []int{0, 1, 30, 1000, 10_000, 40_000, 130_000, 300_000}
 			size := sizes[min(draw("size", len(sizes)), draw("size", len(sizes)), draw("size", len(sizes)))]
-			ops[i].key, ops[i].value = drawKey(draw), bytes.Repeat([]byte{byte('a' + draw("byte", 26))}, size)
+			ops[i].key, ops[i].value = randomKey(draw), bytes.Repeat([]byte{byte('a' + draw("byte", 26))}, size)
 		}
 	}
 	return ops
 }
 
-// life applies random steps to a disk and its model and compares the two.
-type life struct {
+// modelRun applies random steps to a disk and its model and compares the two.
+type modelRun struct {
 	t     require.TestingT
 	draw  source
 	disk  *SimDisk
@@ -121,26 +121,26 @@ type life struct {
 	trace   []string
 }
 
-func newLife(t require.TestingT, draw source) *life {
-	l := &life{t: t, draw: draw, disk: NewSimDisk(), model: model{durable: map[string]string{}}}
+func newModelRun(t require.TestingT, draw source) *modelRun {
+	l := &modelRun{t: t, draw: draw, disk: NewSimDisk(), model: model{durable: map[string]string{}}}
 	l.open()
 	return l
 }
 
-func (l *life) open() {
+func (l *modelRun) open() {
 	e, err := l.disk.Open()
 	require.NoError(l.t, err)
 	l.e, l.batch = e, e.NewBatch()
 	l.settle()
 }
 
-func (l *life) commit() {
-	l.commitOps(drawOps(l.draw))
+func (l *modelRun) commit() {
+	l.commitOps(randomOps(l.draw))
 }
 
 // burst commits equal-sized values until the memtable is nearly full, to check that the flush
 // happens at exactly the right commit.
-func (l *life) burst() {
+func (l *modelRun) burst() {
 	size := 200 + l.draw("burst size", 2000)
 	for i := range 100 + l.draw("burst", 200) {
 		value := bytes.Repeat([]byte{byte(i)}, size)
@@ -148,14 +148,14 @@ func (l *life) burst() {
 	}
 }
 
-func (l *life) commitOps(ops []op) {
+func (l *modelRun) commitOps(ops []op) {
 	l.model.pending = append(l.model.pending, ops)
 	commitOps(l.e, l.batch, ops)
 	l.settle()
 }
 
 // settle advances the model to the disk's durable position.
-func (l *life) settle() {
+func (l *modelRun) settle() {
 	durable := int(l.disk.Durable())
 	require.GreaterOrEqual(l.t, durable, l.settled, "the durable position never decreases")
 	l.model.settle(durable - l.settled)
@@ -164,7 +164,7 @@ func (l *life) settle() {
 
 // crash crashes the disk, keeping a random number of commits that may be below the durable
 // position.
-func (l *life) crash() {
+func (l *modelRun) crash() {
 	durable, position, pending := l.disk.Durable(), l.disk.Position(), len(l.model.pending)
 	keep := position - min(position, uint64(l.draw("lose", pending+3)))
 	lost := l.disk.Crash(keep, l.draw("torn", 2) == 0)
@@ -174,19 +174,19 @@ func (l *life) crash() {
 	l.open()
 }
 
-func (l *life) sync() {
+func (l *modelRun) sync() {
 	require.NoError(l.t, l.disk.Sync())
 	require.Equal(l.t, l.disk.Position(), l.disk.Durable())
 	l.settle()
 }
 
-func (l *life) reopen() {
+func (l *modelRun) reopen() {
 	require.NoError(l.t, l.disk.Close())
 	l.open()
 }
 
 // check compares all pairs, in both directions, and single reads.
-func (l *life) check() {
+func (l *modelRun) check() {
 	want := l.model.content()
 	keys := slices.Sorted(maps.Keys(want))
 	i := 0
@@ -204,7 +204,7 @@ func (l *life) check() {
 		return true
 	})
 	require.Zero(l.t, i)
-	key := drawKey(l.draw)
+	key := randomKey(l.draw)
 	v, ok := l.e.Get(key)
 	w, wok := want[string(key)]
 	require.Equal(l.t, wok, ok)
@@ -212,7 +212,7 @@ func (l *life) check() {
 	require.Equal(l.t, uint64(l.settled+len(l.model.pending)), l.disk.Position())
 }
 
-func (l *life) step() {
+func (l *modelRun) step() {
 	switch l.draw("step", 40) {
 	case 0, 1:
 		l.crash()
@@ -232,7 +232,7 @@ func (l *life) step() {
 func TestSimDiskEqualsItsModel(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		l := newLife(t, func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) })
+		l := newModelRun(t, func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) })
 		defer l.disk.Crash(0, false)
 		for range rapid.IntRange(1, 60).Draw(t, "steps") {
 			l.step()
@@ -241,15 +241,15 @@ func TestSimDiskEqualsItsModel(t *testing.T) {
 	})
 }
 
-// TestContentFollowsFromTheCommitsAlone checks that the same steps give the same content under
+// TestSimDiskIsDeterministic checks that the same steps give the same content under
 // different goroutine and GC schedules. It is not parallel, because it changes process-wide
 // settings.
-func TestContentFollowsFromTheCommitsAlone(t *testing.T) {
+func TestSimDiskIsDeterministic(t *testing.T) {
 	run := func(seed uint64, procs, gcPercent int) []string {
 		defer runtime.GOMAXPROCS(runtime.GOMAXPROCS(procs))
 		defer debug.SetGCPercent(debug.SetGCPercent(gcPercent))
 		r := rand.New(rand.NewPCG(seed, 1))
-		l := newLife(t, func(_ string, n int) int { return r.IntN(n) })
+		l := newModelRun(t, func(_ string, n int) int { return r.IntN(n) })
 		for i := range 700 {
 			l.step()
 			if i%50 == 0 {

@@ -32,9 +32,9 @@ const (
 	simFiles = 64
 )
 
-// simTurns configures the log of a simulated disk. The sizes are small, so that runs use many
+// simLogSizes configures the log of a simulated disk. The sizes are small, so that runs use many
 // segments.
-var simTurns = logSizes{
+var simLogSizes = logSizes{
 	Options: wal.Options{SegmentBytes: 64 << 10, FreeMax: 4}, Spare: 128 << 10, Move: 32 << 10,
 }
 
@@ -56,7 +56,7 @@ func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options
 	}
 	o.Experimental.ReadSamplingMultiplier = -1
 	o.Experimental.FileCacheShards = 1
-	o.Experimental.CompactionScheduler = atOnce{}
+	o.Experimental.CompactionScheduler = immediateScheduler{}
 	for i := range o.Levels {
 		o.Levels[i].BlockSize = simBlockBytes
 		o.Levels[i].Compression = func() *sstable.CompressionProfile { return sstable.NoCompression }
@@ -72,49 +72,51 @@ func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options
 func addCommon(o *pebble.Options, found *damages) {
 	o.DisableWAL = true // see engine_log.go
 	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: found.compacted}
-	o.Experimental.SpanPolicyFunc = dataApart
+	o.Experimental.SpanPolicyFunc = separateDataPolicy
 	for i := range o.Levels {
 		o.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBitsPerKey)
 	}
 }
 
-// dataApart splits tables between metadata and user data. A read may load the next block of a table
+// separateDataPolicy splits tables between metadata and user data. A read may load the next block of a table
 // regardless of its bounds. If that were a corrupt block of user data, reading metadata would fail
 // and the whole store would be lost.
-func dataApart(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
+func separateDataPolicy(start []byte) (p pebble.SpanPolicy, end []byte, err error) {
 	if data := []byte{spaceData}; bytes.Compare(start, data) < 0 {
 		end = data
 	}
 	return p, end, nil
 }
 
-// atOnce grants every compaction immediately. Pebble's default scheduler runs a ticker goroutine
+// immediateScheduler grants every compaction immediately. Pebble's default scheduler runs a ticker goroutine
 // for each database.
-type atOnce struct{}
+type immediateScheduler struct{}
 
 // Register implements pebble.CompactionScheduler.
-func (atOnce) Register(int, pebble.DBForCompaction) {}
+func (immediateScheduler) Register(int, pebble.DBForCompaction) {}
 
 // Unregister implements pebble.CompactionScheduler.
-func (atOnce) Unregister() {}
+func (immediateScheduler) Unregister() {}
 
 // TrySchedule implements pebble.CompactionScheduler.
-func (atOnce) TrySchedule() (bool, pebble.CompactionGrantHandle) { return true, atOnce{} }
+func (immediateScheduler) TrySchedule() (bool, pebble.CompactionGrantHandle) {
+	return true, immediateScheduler{}
+}
 
 // UpdateGetAllowedWithoutPermission implements pebble.CompactionScheduler.
-func (atOnce) UpdateGetAllowedWithoutPermission() {}
+func (immediateScheduler) UpdateGetAllowedWithoutPermission() {}
 
 // Started implements pebble.CompactionGrantHandle.
-func (atOnce) Started() {}
+func (immediateScheduler) Started() {}
 
 // MeasureCPU implements pebble.CompactionGrantHandle.
-func (atOnce) MeasureCPU(pebble.CompactionGoroutineKind) {}
+func (immediateScheduler) MeasureCPU(pebble.CompactionGoroutineKind) {}
 
 // CumulativeStats implements pebble.CompactionGrantHandle.
-func (atOnce) CumulativeStats(pebble.CompactionGrantHandleStats) {}
+func (immediateScheduler) CumulativeStats(pebble.CompactionGrantHandleStats) {}
 
 // Done implements pebble.CompactionGrantHandle.
-func (atOnce) Done() {}
+func (immediateScheduler) Done() {}
 
 // logger logs background errors, which Pebble retries, and panics on fatal ones. It discards
 // informational messages.

@@ -195,8 +195,8 @@ func bounds(start, end []byte) (lower, upper []byte) {
 
 // CorruptError reports a checksum mismatch in a table block or Raft entry.
 type CorruptError struct {
-	// What is the failed read, and Cause is the underlying error.
-	What  string
+	// Op is the failed read, and Cause is the underlying error.
+	Op    string
 	Cause error
 	// In is the corrupt table, if known. The block may be outside the range that was read, because
 	// Pebble seeks to the end of a range tombstone in lower-level tables. [Engine.Affects] reports
@@ -206,7 +206,7 @@ type CorruptError struct {
 
 // Error implements error.
 func (e *CorruptError) Error() string {
-	return fmt.Sprintf("engine: %s: data corruption: %v", e.What, e.Cause)
+	return fmt.Sprintf("engine: %s: data corruption: %v", e.Op, e.Cause)
 }
 
 // Unwrap returns the underlying error.
@@ -216,9 +216,9 @@ func (e *CorruptError) Unwrap() error { return e.Cause }
 // panics on any other error.
 func failed(err error, what string, args ...any) *CorruptError {
 	if pebble.IsCorruptionError(err) {
-		return &CorruptError{What: fmt.Sprintf(what, args...), Cause: err, In: damageOf(err)}
+		return &CorruptError{Op: fmt.Sprintf(what, args...), Cause: err, In: damageOf(err)}
 	}
-	panic(&FailedError{What: fmt.Sprintf(what, args...), Cause: err})
+	panic(&FailedError{Op: fmt.Sprintf(what, args...), Cause: err})
 }
 
 // orSpaceEnd returns end if it is not empty, and otherwise spaceEnd(start).

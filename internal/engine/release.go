@@ -63,7 +63,7 @@ func (t *engineLog) afterSync(db database) error {
 	if !t.flushed.Load() || !t.flushed.Swap(false) {
 		return nil
 	}
-	t.asked.Store(false)
+	t.flushRequested.Store(false)
 	more, err := t.release(db)
 	if more {
 		t.flushed.Store(true)
@@ -87,7 +87,7 @@ func (t *engineLog) bound(db database) error {
 			return err
 		}
 		return t.afterSync(db)
-	case !t.asked.Swap(true):
+	case !t.flushRequested.Swap(true):
 		_, err := db.(*pebble.DB).AsyncFlush() // only real disks set a limit
 		return err
 	}

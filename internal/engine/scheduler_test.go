@@ -19,7 +19,7 @@ func (b *backlog) GetWaitingCompaction() (bool, pebble.WaitingCompaction) {
 
 func (b *backlog) Schedule(pebble.CompactionGrantHandle) bool { b.running++; return true }
 
-func TestCompactionsThatWaitRunWhenTheyMay(t *testing.T) {
+func TestSchedulerStartsWaitingCompactions(t *testing.T) {
 	db, s := &backlog{allowed: 1}, newScheduler()
 	s.Register(1, db)
 	defer s.Unregister()

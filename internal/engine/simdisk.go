@@ -48,12 +48,12 @@ func (d *SimDisk) Open() (*Engine, error) {
 	if d.db != nil {
 		return nil, errors.New("open simulated disk: already open; close or crash it first")
 	}
-	if err := d.fs.room(); err != nil {
-		return nil, &FailedError{What: "open simulated disk", Cause: err} // recovery needs to write
+	if err := d.fs.writable(); err != nil {
+		return nil, &FailedError{Op: "open simulated disk", Cause: err} // recovery needs to write
 	}
 	found := &damages{}
 	p := &flushScheduler{fs: d.fs, committed: &d.committed, flushes: &d.flushes, tables: &d.tables, began: &atomic.Uint64{}}
-	db, err := pebble.Open(folder, simOptions(d.fs, found, p.began))
+	db, err := pebble.Open(simDir, simOptions(d.fs, found, p.began))
 	if err == nil {
 		p.db = db
 		err = d.recover(p)
@@ -63,7 +63,7 @@ func (d *SimDisk) Open() (*Engine, error) {
 	}
 	d.db, d.pace, d.views = db, p, &views{}
 	return &Engine{
-		db: db, log: p.log, fs: d.fs, folder: folder, committed: &d.committed, pace: p, views: d.views, damages: found,
+		db: db, log: p.log, fs: d.fs, dir: simDir, committed: &d.committed, pace: p, views: d.views, damages: found,
 	}, nil
 }
 
@@ -83,7 +83,7 @@ func (d *SimDisk) recover(p *flushScheduler) (err error) {
 		}
 	}()
 	replayed := false
-	if p.log, replayed, err = openTurns(d.fs, folder, p.db, simTurns); err != nil {
+	if p.log, replayed, err = openLog(d.fs, simDir, p.db, simLogSizes); err != nil {
 		return err
 	}
 	p.start(replayed)

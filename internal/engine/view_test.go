@@ -7,7 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestViewStaysAsItWas(t *testing.T) {
+func TestViewIsASnapshot(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -30,7 +30,7 @@ func TestViewStaysAsItWas(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestViewLosesWhatIsExcised(t *testing.T) {
+func TestViewAfterExcise(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -47,7 +47,7 @@ func TestViewLosesWhatIsExcised(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-func TestViewsEndWithTheDisk(t *testing.T) {
+func TestViewsCloseWithTheDisk(t *testing.T) {
 	t.Parallel()
 	d := NewSimDisk()
 	e := open(t, d)
@@ -79,8 +79,8 @@ func TestViewsAreBounded(t *testing.T) {
 	require.NoError(t, d.Close())
 }
 
-// TestViewsDoNotShow checks that open views do not affect when commits become durable.
-func TestViewsDoNotShow(t *testing.T) {
+// TestViewsDoNotAffectDurability checks that open views do not affect when commits become durable.
+func TestViewsDoNotAffectDurability(t *testing.T) {
 	t.Parallel()
 	durable := func(views bool) (marks []uint64) {
 		d := NewSimDisk()

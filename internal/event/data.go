@@ -141,7 +141,7 @@ type MemoryCompared struct {
 	Diff   string
 }
 
-// Disagree formats a mismatch for MemoryCompared.Diff.
-func Disagree(part string, memory, disk any) string {
+// DescribeMismatch formats a mismatch for MemoryCompared.Diff.
+func DescribeMismatch(part string, memory, disk any) string {
 	return fmt.Sprintf("%s differs: [%v] in memory, [%v] on disk", part, memory, disk)
 }

@@ -11,16 +11,16 @@ type Topic[E any] struct{ listeners []func(E) }
 // to.
 func (t *Topic[E]) On(f func(E)) { t.listeners = append(t.listeners, f) }
 
-// Tell delivers e to all subscribers.
-func (t *Topic[E]) Tell(e E) {
+// Publish delivers e to all subscribers.
+func (t *Topic[E]) Publish(e E) {
 	for _, f := range t.listeners {
 		f(e)
 	}
 }
 
-// Heard reports whether the topic has subscribers. Publishers use it to skip building expensive
+// HasSubscribers reports whether the topic has subscribers. Publishers use it to skip building expensive
 // events.
-func (t *Topic[E]) Heard() bool { return len(t.listeners) > 0 }
+func (t *Topic[E]) HasSubscribers() bool { return len(t.listeners) > 0 }
 
 // Bus holds the topics of all stores, or of all PD members. PD's Raft group publishes the same
 // events as a region's.

@@ -64,11 +64,11 @@ const (
 // Machine is the state of a store's machine.
 type Machine struct {
 	// Up is the machine's uptime. Responsive is the time since it was last paused or blocked.
-	Up, Hearing time.Duration
+	Up, Responsive time.Duration
 	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
-	// Deaf is true if the store processes only disk completions.
-	Deaf bool
+	// Blocked is true if the store processes only disk completions.
+	Blocked bool
 	// DiskFails is true if the disk has any fault. DiskStalls and DiskLow identify a stall and low
 	// space.
 	DiskFails, DiskStalls, DiskLow bool
@@ -85,8 +85,8 @@ type Peer struct {
 	Applied, Last, Commit, LastTerm uint64
 	// Truncated is the index of the last entry removed by log compaction.
 	Truncated uint64
-	// Initialised is true if the peer has its region's metadata.
-	Initialised bool
+	// Initialized is true if the peer has its region's metadata.
+	Initialized bool
 	// Merging is true if the region is frozen to be merged into region Into. Merged lists the
 	// regions in its merge history.
 	Merging bool

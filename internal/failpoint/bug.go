@@ -12,9 +12,9 @@ import (
 	"strings"
 )
 
-// BugFolder is the directory, relative to the module root, that holds a file NAME.txt for each
+// BugDir is the directory, relative to the module root, that holds a file NAME.txt for each
 // planted bug.
-const BugFolder = "cluster/simtest/bugs"
+const BugDir = "cluster/simtest/bugs"
 
 var (
 	bugFile = regexp.MustCompile(`^([a-z0-9]+(?:-[a-z0-9]+)*)[.]txt$`)
@@ -57,13 +57,13 @@ func (c *change) errorf(line int, format string, args ...any) error {
 
 // readBugs returns the changes of all planted bugs, keyed by the file that they edit.
 func readBugs(root string) (map[string][]*change, error) {
-	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugFolder)))
+	entries, err := os.ReadDir(filepath.Join(root, filepath.FromSlash(BugDir)))
 	if err != nil {
 		return nil, err
 	}
 	bySource := map[string][]*change{}
 	for _, e := range entries {
-		file, name := path.Join(BugFolder, e.Name()), bugFile.FindStringSubmatch(e.Name())
+		file, name := path.Join(BugDir, e.Name()), bugFile.FindStringSubmatch(e.Name())
 		if name == nil {
 			return nil, fmt.Errorf("%s: invalid bug file name: want NAME.txt, with lowercase letters, digits and hyphens", file)
 		}

@@ -51,7 +51,7 @@ func TestPlantedBugs(t *testing.T) {
 	files := map[string]string{
 		"go.mod":  withGofail(gofail),
 		"main.go": buggedMain,
-		BugFolder + "/puts-in.txt": `main.go
+		BugDir + "/puts-in.txt": `main.go
  func sum(n int) (sum int) {
 +	more := 100
 +	sum += more
@@ -63,7 +63,7 @@ main.go
  sum++
  }
 `,
-		BugFolder + "/takes-out.txt": `wrong: numbers are left out
+		BugDir + "/takes-out.txt": `wrong: numbers are left out
 symptom: main.go
 main.go
  	for i := range n {
@@ -86,7 +86,7 @@ main.go
 	require.NoError(t, err, out)
 	for want, on := range map[string][]string{
 		"6 /main.go:34\n": nil,
-		"/" + BugFolder + "/puts-in.txt:5\n106 /main.go:34\n": {"bug_puts_in_1"},
+		"/" + BugDir + "/puts-in.txt:5\n106 /main.go:34\n": {"bug_puts_in_1"},
 		"36 /main.go:34\n": {"bug_puts_in_2"},
 		"0 /main.go:34\n":  {"bug_takes_out_1"},
 		"-3 /main.go:34\n": {"bug_takes_out_2"},
@@ -103,16 +103,16 @@ func TestBugDoesNotCompile(t *testing.T) {
 	goBin, gofail := gofailDir(t)
 	root := module(t, map[string]string{
 		"go.mod": withGofail(gofail), "main.go": buggedMain,
-		BugFolder + "/wrong.txt": "main.go\n 	for i := range n {\n+		sum += i\n+		sum += nothing\n",
+		BugDir + "/wrong.txt": "main.go\n 	for i := range n {\n+		sum += i\n+		sum += nothing\n",
 	})
 	overlay, _, err := Build(root, filepath.Join(root, ".cache"))
 	require.NoError(t, err)
 	out, err := command(root, goBin, "build", "-o", filepath.Join(root, "bugged"), "-overlay="+overlay, ".")
 	require.Error(t, err)
-	require.Contains(t, out, BugFolder+"/wrong.txt:4: undefined: nothing")
+	require.Contains(t, out, BugDir+"/wrong.txt:4: undefined: nothing")
 }
 
-func TestBuildRefusesMistakesInBugs(t *testing.T) {
+func TestBuildRejectsInvalidBugFiles(t *testing.T) {
 	t.Parallel()
 	for text, want := range map[string]string{
 		"":                                `:1: no sections: name the Go file that the bug changes, followed by the change`,
@@ -127,11 +127,11 @@ func TestBuildRefusesMistakesInBugs(t *testing.T) {
 		"main.go\n+	return\n func main() {\n":         `:1: expected declaration`,
 		"main.go\n 	return sum\n+	sum = = 1\n":        `wrong.txt:3: expected operand`,
 	} {
-		root := module(t, map[string]string{"main.go": buggedMain, "main_test.go": "package main\n", BugFolder + "/wrong.txt": text})
+		root := module(t, map[string]string{"main.go": buggedMain, "main_test.go": "package main\n", BugDir + "/wrong.txt": text})
 		_, _, err := Build(root, t.TempDir())
-		require.ErrorContains(t, err, BugFolder+"/wrong.txt", text)
+		require.ErrorContains(t, err, BugDir+"/wrong.txt", text)
 		require.ErrorContains(t, err, want, text)
 	}
-	_, _, err := Build(module(t, map[string]string{BugFolder + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
-	require.ErrorContains(t, err, BugFolder+"/Wrong_name.txt: invalid bug file name")
+	_, _, err := Build(module(t, map[string]string{BugDir + "/Wrong_name.txt": "main.go\n"}), t.TempDir())
+	require.ErrorContains(t, err, BugDir+"/Wrong_name.txt: invalid bug file name")
 }

@@ -82,7 +82,7 @@ func TestBuildIsStableAndCached(t *testing.T) {
 	t.Parallel()
 	cache := t.TempDir()
 	root := module(t, map[string]string{
-		"main.go": buggedMain, "a.go": "package main\n", BugFolder + "/a.txt": "main.go\n-	sum++\n",
+		"main.go": buggedMain, "a.go": "package main\n", BugDir + "/a.txt": "main.go\n-	sum++\n",
 	})
 	file, _, err := Build(root, cache)
 	require.NoError(t, err)

@@ -20,10 +20,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// besideTheSimulation lists the packages that are exempt from the determinism check. A run must be
+// exemptPackages lists the packages that are exempt from the determinism check. A run must be
 // reproducible, so it must not depend on the wall clock, goroutine scheduling, unseeded randomness
 // or map order. The check covers the non-test files of all other packages in the module.
-var besideTheSimulation = []struct{ pkg, why string }{
+var exemptPackages = []struct{ pkg, why string }{
 	{"world/real", "implements the real runtime"},
 	{"system/server/...", "serves real clients from a real node"},
 	{"system/client/...", "used by real applications"},
@@ -46,9 +46,9 @@ var besideTheSimulation = []struct{ pkg, why string }{
 	{"internal/proto/...", "generated code starts no background work"},
 }
 
-// besideTheSimulationFiles lists exempt files, as path.Match patterns, in packages that are
+// exemptFiles lists exempt files, as path.Match patterns, in packages that are
 // otherwise checked. An entry that suppresses no violation must be removed.
-var besideTheSimulationFiles = []struct{ files, why string }{
+var exemptFiles = []struct{ files, why string }{
 	{"cluster/remote.go", "queries a real cluster"},
 	{"cluster/single_node.go", "exposes the state of a real node"},
 	{"checker/internal/linear/parallel.go", "checks the histories of finished runs in parallel"},
@@ -91,12 +91,12 @@ var bannedFunctions = map[string]string{
 	"time.Until":                "use the time passed to Step, or Proc.Now",
 }
 
-func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
+func TestSimulatedCodeIsDeterministic(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	files := make(map[string][]goFile)
 	for _, file := range repo.sources {
-		if !file.test && !file.nested && !isBesideTheSimulation(file.pkg()) {
+		if !file.test && !file.nested && !isExempt(file.pkg()) {
 			files[file.pkg()] = append(files[file.pkg()], file)
 		}
 	}
@@ -110,7 +110,7 @@ func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
 		info, built := checker.check(t, pkg, files[pkg])
 		for _, file := range built {
 			for _, found := range findViolations(repo.fset, info, file.syntax) {
-				pattern := excuse(file.path)
+				pattern := exemptionFor(file.path)
 				excused[pattern] = true
 				if pattern == "" {
 					t.Errorf("%s: %s", found.pos, found.text)
@@ -118,15 +118,15 @@ func TestNothingAboveTheSeamDependsOnChance(t *testing.T) {
 			}
 		}
 	}
-	for _, row := range besideTheSimulationFiles {
+	for _, row := range exemptFiles {
 		if len(files[path.Dir(row.files)]) > 0 && !excused[row.files] {
 			t.Errorf("%s suppresses no violation: remove it from the exempt files", row.files)
 		}
 	}
 }
 
-func isBesideTheSimulation(pkg string) bool {
-	for _, row := range besideTheSimulation {
+func isExempt(pkg string) bool {
+	for _, row := range exemptPackages {
 		if matches(row.pkg, pkg) {
 			return true
 		}
@@ -134,9 +134,9 @@ func isBesideTheSimulation(pkg string) bool {
 	return false
 }
 
-// excuse returns the pattern that exempts file, or "".
-func excuse(file string) string {
-	for _, row := range besideTheSimulationFiles {
+// exemptionFor returns the pattern that exempts file, or "".
+func exemptionFor(file string) string {
+	for _, row := range exemptFiles {
 		if ok, err := path.Match(row.files, file); err != nil {
 			panic(err)
 		} else if ok {

@@ -96,7 +96,7 @@ func TestImportsPointDown(t *testing.T) {
 	}
 }
 
-func TestForeignLibrariesStayBehindTheirDoor(t *testing.T) {
+func TestThirdPartyImportsAreRestricted(t *testing.T) {
 	t.Parallel()
 	for _, file := range load(t).sources {
 		if file.nested {

@@ -28,15 +28,15 @@ import (
 // module is the module path. These tests name packages relative to it, such as "system/store".
 var module = failpoint.ModuleName
 
-// skippedFolders lists the directories that contain no hand-written sources.
-var skippedFolders = []string{
+// skippedDirs lists the directories that contain no hand-written sources.
+var skippedDirs = []string{
 	".git",
 	"internal/deps", // pins dependencies in go.mod until a package imports them
 }
 
-// outputFolders lists the names of the directories that Ordeal's commands and tests create in their
+// outputDirs lists the names of the directories that Ordeal's commands and tests create in their
 // working directory.
-var outputFolders = []string{"out", "ordeal-data"}
+var outputDirs = []string{"out", "ordeal-data"}
 
 // goFile is a parsed Go file in the repository.
 type goFile struct {
@@ -80,7 +80,7 @@ func loadRepository(root fs.FS) (repository, error) {
 			return err
 		}
 		if entry.IsDir() {
-			if slices.Contains(skippedFolders, name) || slices.Contains(outputFolders, entry.Name()) {
+			if slices.Contains(skippedDirs, name) || slices.Contains(outputDirs, entry.Name()) {
 				return fs.SkipDir
 			}
 			return nil
@@ -186,7 +186,7 @@ func TestPackageDocs(t *testing.T) {
 // so that it does not match itself.
 var openWork = regexp.MustCompile(`\b(TO` + `DO|FIX` + `ME)\b(\(#\d+\))?`)
 
-func TestOpenWorkNamesItsIssue(t *testing.T) {
+func TestTodosReferenceAnIssue(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	for _, name := range slices.Sorted(maps.Keys(repo.texts)) {

@@ -7,9 +7,9 @@ import (
 	"testing"
 )
 
-// fieldWords maps words that this project used to use to the standard terms of TiKV, PD, etcd raft,
+// standardTerms maps words that this project used to use to the standard terms of TiKV, PD, etcd raft,
 // Pebble or Jepsen. Identifiers must not contain the former.
-var fieldWords = map[string]string{
+var standardTerms = map[string]string{
 	"believer": "stale view",
 	"chore":    "admin command",
 	"driver":   "PD",
@@ -24,8 +24,8 @@ var fieldWords = map[string]string{
 	"witness":  "served at (in TiKV a witness is a replica without data)",
 }
 
-// excusedWords matches the identifiers that use such a word in its ordinary sense.
-var excusedWords = regexp.MustCompile(`^(letters|IsLetter)$`)
+// allowedIdentifiers matches the identifiers that use such a word in its ordinary sense.
+var allowedIdentifiers = regexp.MustCompile(`^(letters|IsLetter)$`)
 
 // runPackages lists the packages that use harness.Driver.
 var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "workloads"}
@@ -33,7 +33,7 @@ var runPackages = []string{"harness/...", "cluster/simtest/...", "cmd/ordeal", "
 // identifierWords splits camelCase and snake_case.
 var identifierWords = regexp.MustCompile(`[A-Z]?[a-z]+|[A-Z]+`)
 
-func TestIdentifiersUseTheFieldsWords(t *testing.T) {
+func TestIdentifiersUseStandardTerms(t *testing.T) {
 	t.Parallel()
 	repo := load(t)
 	for _, file := range repo.sources {
@@ -42,14 +42,14 @@ func TestIdentifiersUseTheFieldsWords(t *testing.T) {
 		}
 		ast.Inspect(file.syntax, func(n ast.Node) bool {
 			id, ok := n.(*ast.Ident)
-			if !ok || excusedWords.MatchString(id.Name) {
+			if !ok || allowedIdentifiers.MatchString(id.Name) {
 				return true
 			}
 			for _, word := range identifierWords.FindAllString(id.Name, -1) {
 				word = strings.TrimSuffix(strings.ToLower(word), "s")
 				// Outside the store, "driver" means harness.Driver or a database/sql driver.
 				excused := word == "driver" && allowed(runPackages, file.pkg())
-				if better := fieldWords[word]; better != "" && !excused {
+				if better := standardTerms[word]; better != "" && !excused {
 					t.Errorf("%s: %s: use %s instead of %s", repo.fset.Position(id.Pos()), id.Name, better, word)
 				}
 			}

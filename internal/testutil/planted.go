@@ -12,12 +12,12 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// PlantedMistake is a mutation that checks whether tests detect a plausible bug. In File, the text
+// PlantedBug is a mutation that checks whether tests detect a plausible bug. In File, the text
 // Is is replaced by Planted, which has planted(N, right, wrong) in place of the correct expression.
 // All mutations in a list are compiled into one test binary and selected by an environment
 // variable, so production code is unaffected. The type is an alias so that literals can omit field
 // names.
-type PlantedMistake = struct{ File, Is, Planted string }
+type PlantedBug = struct{ File, Is, Planted string }
 
 // chosen is the environment variable that selects the active mutation.
 const chosen = "ORDEAL_PLANTED_MISTAKE"
@@ -41,7 +41,7 @@ func (p PlantedProgram) Run(bug int, args ...string) (string, error) {
 // BuildPlanted builds the tests of the package in the working directory with the given bugs.
 // packages maps the relative directory of each mutated package ("" or ending in a slash) to its
 // name.
-func BuildPlanted(t *testing.T, bugs []PlantedMistake, packages map[string]string) PlantedProgram {
+func BuildPlanted(t *testing.T, bugs []PlantedBug, packages map[string]string) PlantedProgram {
 	t.Helper()
 	dir := t.TempDir()
 	here, err := os.Getwd()

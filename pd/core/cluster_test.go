@@ -12,7 +12,7 @@ import (
 	"ordeal/pd/internal/pdtest"
 )
 
-func TestRegionPrintsAsItParses(t *testing.T) {
+func TestRegionStringRoundTrip(t *testing.T) {
 	t.Parallel()
 	const line = "r1001 [a,m) v2 c3 {s1:1002,s2:1003,s3:1004} leader=1 term=5 pending=2 down=3 size=4096"
 	require.Equal(t, line, pdtest.MustRegion(line).String())
@@ -69,10 +69,10 @@ func TestViewShowsTheCurrentState(t *testing.T) {
 	require.Len(t, next.Stores(), 2)
 }
 
-// TestAnyOrderOfNews delivers the heartbeats of a model cluster late, duplicated and reordered
+// TestHeartbeatsInAnyOrder delivers the heartbeats of a model cluster late, duplicated and reordered
 // while its regions split, merge, move and elect leaders. PD's view must keep its invariants, never
 // regress, and match the model once every region has reported.
-func TestAnyOrderOfNews(t *testing.T) {
+func TestHeartbeatsInAnyOrder(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(rapid.Uint64().Draw(t, "seed"))

@@ -36,7 +36,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (Change, error) {
 	old := c.Region(r.ID())
 	if old != nil && sameShape(old.Region, r.Region) && r.Term >= old.Term &&
 		(r.Leader == nil || isPeer(old.Region, r.Leader)) {
-		c.heard(r)
+		c.recordHeartbeatTime(r)
 		r.keepSize(old)
 		if sameState(old, r) {
 			return Change{Old: old, Now: old}, nil
@@ -60,7 +60,7 @@ func (c *Cluster) ProcessHeartbeat(r *RegionInfo) (Change, error) {
 		c.drop(o)
 		c.evicted.add(o)
 	}
-	c.heard(r)
+	c.recordHeartbeatTime(r)
 	r.keepSize(old)
 	c.put(old, r)
 	return Change{Old: old, Now: r, Evicted: evicted}, nil
@@ -107,7 +107,7 @@ func staleError(r, known *RegionInfo) error {
 // there was none.
 func (c *Cluster) Reported(id uint64) world.Time { return c.reported[id] }
 
-func (c *Cluster) heard(r *RegionInfo) {
+func (c *Cluster) recordHeartbeatTime(r *RegionInfo) {
 	if r.Reported != 0 {
 		c.reported[r.ID()] = r.Reported
 	}

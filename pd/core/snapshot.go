@@ -22,7 +22,7 @@ func (c *Cluster) View(now world.Time) *Snapshot {
 	s := &Snapshot{regionTree: c.regionTree, now: now, stores: c.Stores(now)}
 	s.roles = make([]roleTrees, len(s.stores))
 	for i := range s.stores {
-		if has := c.shares[s.stores[i].ID()]; has != nil {
+		if has := c.statsByStore[s.stores[i].ID()]; has != nil {
 			s.roles[i] = has.byRole
 		}
 	}

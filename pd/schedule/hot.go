@@ -16,10 +16,10 @@ func BalanceHot(in Input) *Operator {
 	if in.Rules.HotBytes == 0 {
 		return nil
 	}
-	if op := in.coolReads(); op != nil {
+	if op := in.balanceReads(); op != nil {
 		return op
 	}
-	return in.coolWrites()
+	return in.balanceWrites()
 }
 
 func (in Input) readOn(s *core.StoreInfo) int64 {
@@ -40,15 +40,15 @@ func (in Input) hottest(store uint64, roles []core.Role, load func(*core.RegionI
 		})...)
 	}
 	slices.SortStableFunc(out, func(a, b *core.RegionInfo) int {
-		return -int(one(load(a) > load(b))) + int(one(load(a) < load(b)))
+		return -int(boolToInt(load(a) > load(b))) + int(boolToInt(load(a) < load(b)))
 	})
 	return out
 }
 
-func (in Input) coolReads() *Operator {
+func (in Input) balanceReads() *Operator {
 	read := func(r *core.RegionInfo) uint64 { return r.Load.ReadBytes }
-	targets := in.ranked(in.readOn, notUp, busyHandovers, slow, noLeaders)
-	sources := in.ranked(in.readOn, notUp, busyHandovers)
+	targets := in.ranked(in.readOn, notUp, busyTransfers, slow, noLeaders)
+	sources := in.ranked(in.readOn, notUp, busyTransfers)
 	if len(targets) == 0 || len(sources) == 0 {
 		return nil
 	}
@@ -57,7 +57,7 @@ func (in Input) coolReads() *Operator {
 	for _, r := range in.hottest(from.ID(), []core.Role{core.RoleLeader}, read) {
 		for _, to := range targets {
 			diff := in.readOn(from) - in.readOn(to)
-			if !in.uneven(diff, int64(read(r)), slack) {
+			if !in.imbalanced(diff, int64(read(r)), slack) {
 				break
 			}
 			if region.FindPeer(r.Region, to.ID()) == nil {
@@ -72,9 +72,9 @@ func (in Input) coolReads() *Operator {
 	return nil
 }
 
-func (in Input) coolWrites() *Operator {
+func (in Input) balanceWrites() *Operator {
 	written := func(r *core.RegionInfo) uint64 { return r.Load.WriteBytes }
-	targets := in.ranked(in.writeOn, evenFilters...)
+	targets := in.ranked(in.writeOn, balanceFilters...)
 	sources := in.ranked(in.writeOn, notUp, busyMoves, removeLimit)
 	if len(targets) == 0 || len(sources) == 0 {
 		return nil
@@ -84,7 +84,7 @@ func (in Input) coolWrites() *Operator {
 	for _, r := range in.hottest(from.ID(), []core.Role{core.RoleFollower, core.RoleLeader}, written) {
 		for _, to := range targets {
 			diff := in.writeOn(from) - in.writeOn(to)
-			if !in.uneven(diff, int64(written(r)), slack) {
+			if !in.imbalanced(diff, int64(written(r)), slack) {
 				break
 			}
 			if !in.fits(r, from.ID(), to.ID()) {

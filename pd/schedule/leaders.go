@@ -25,7 +25,7 @@ func EvictLeader(in Input, store uint64) *Operator {
 // given store, or nil.
 func GrantLeader(in Input, store uint64) *Operator {
 	s := in.Snapshot.Store(store)
-	if s == nil || reject(in, s, notUp, busyHandovers, noLeaders) != "" {
+	if s == nil || reject(in, s, notUp, busyTransfers, noLeaders) != "" {
 		return nil
 	}
 	regions := in.candidates(store, core.RoleFollower, func(r *core.RegionInfo) bool { return in.hasLiveLeader(r) })

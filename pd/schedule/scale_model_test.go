@@ -66,7 +66,7 @@ func newModel(o scale) (*model, error) {
 		stores:  uint64(o.stores), lastID: uint64((1 + replicas) * o.regions), catchUp: map[uint64]int{}, left: map[[2]uint64]bool{},
 	}
 	var err error
-	m.plan, err = schedule.NewPlan(string(schedule.KindReplica), string(schedule.KindBalanceRegion), string(schedule.KindBalanceLeader))
+	m.plan, err = schedule.NewSchedulerSet(string(schedule.KindReplica), string(schedule.KindBalanceRegion), string(schedule.KindBalanceLeader))
 	if err != nil {
 		return nil, err
 	}

@@ -31,7 +31,7 @@ func Scatter(in Input, r *core.RegionInfo) *Operator {
 		stores := in.Snapshot.Stores()
 		for i := range stores {
 			id := stores[i].ID()
-			if !slices.Contains(to, id) && in.fits(r, p.GetStoreId(), id) && reject(in, &stores[i], evenFilters...) == "" {
+			if !slices.Contains(to, id) && in.fits(r, p.GetStoreId(), id) && reject(in, &stores[i], balanceFilters...) == "" {
 				open = append(open, id)
 			}
 		}

@@ -22,12 +22,12 @@ const (
 	// fileBytesMax is the default approximate size of a file, in bytes of keys and values. An
 	// interrupted job resumes at the first incomplete file.
 	fileBytesMax = 256 << 20
-	// patience is how long a backup or restore retries without progress before it fails.
-	patience = time.Minute
-	// pause is the delay between two attempts, each of which includes the client's own retries.
-	pause = 100 * time.Millisecond
-	// tellEvery is the interval between progress reports.
-	tellEvery = 2 * time.Second
+	// retryTimeout is how long a backup or restore retries without progress before it fails.
+	retryTimeout = time.Minute
+	// retryDelay is the delay between two attempts, each of which includes the client's own retries.
+	retryDelay = 100 * time.Millisecond
+	// progressInterval is the interval between progress reports.
+	progressInterval = 2 * time.Second
 )
 
 // Client is the subset of the methods of client.Client and client.TxnClient that backup and restore
@@ -48,42 +48,42 @@ type Job struct {
 	ClusterNamed bool
 	// Dir is the backup directory.
 	Dir string
-	// Tell, if not nil, is called periodically with the totals so far and the current key.
-	Tell func(Total, []byte)
+	// Progress, if not nil, is called periodically with the totals so far and the current key.
+	Progress func(Total, []byte)
 	// Now returns the wall-clock time, which the manifest records for information only.
 	Now func() time.Time
 	// FileBytesMax is the approximate size of a file, in bytes of keys and values. Zero means 256
 	// MiB.
 	FileBytesMax int64
 
-	told world.Time
+	lastProgress world.Time
 }
 
-func (j *Job) tell(t Total, at []byte) {
-	if now := j.Proc.Now(); j.Tell != nil && now.Sub(j.told) >= tellEvery {
-		j.told = now
-		j.Tell(t, at)
+func (j *Job) reportProgress(t Total, at []byte) {
+	if now := j.Proc.Now(); j.Progress != nil && now.Sub(j.lastProgress) >= progressInterval {
+		j.lastProgress = now
+		j.Progress(t, at)
 	}
 }
 
-// insist calls f until it succeeds, fails with ErrInvalid, ctx is done, or the retry timeout
+// retry calls f until it succeeds, fails with ErrInvalid, ctx is done, or the retry timeout
 // expires. f must be idempotent.
-func (j *Job) insist(ctx context.Context, f func() error) error {
+func (j *Job) retry(ctx context.Context, f func() error) error {
 	for began := j.Proc.Now(); ; {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
 		err := f()
-		if err == nil || errors.Is(err, kvclient.ErrInvalid) || j.Proc.Now().Sub(began) > patience {
+		if err == nil || errors.Is(err, kvclient.ErrInvalid) || j.Proc.Now().Sub(began) > retryTimeout {
 			return err
 		}
-		j.Proc.Sleep(pause)
+		j.Proc.Sleep(retryDelay)
 	}
 }
 
 // read returns one page of a scan; see client.Client.ScanPart.
 func (j *Job) read(ctx context.Context, from, to []byte) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	err = j.insist(ctx, func() (err error) {
+	err = j.retry(ctx, func() (err error) {
 		pairs, next, last, err = j.Client.ScanPart(from, to, region.ScanLimitMax)
 		return err
 	})
@@ -116,7 +116,7 @@ func (j *Job) begin(from, to []byte) (Manifest, error) {
 	}
 	m, err := Read(j.Dir)
 	switch {
-	case errors.Is(err, ErrNone):
+	case errors.Is(err, ErrNotFound):
 		found, err := os.ReadDir(j.Dir)
 		if err == nil && len(found) > 0 {
 			err = fmt.Errorf("%s is not empty (it contains %s); use an empty or new directory", j.Dir, found[0].Name())
@@ -187,7 +187,7 @@ func (j *Job) nextFile(ctx context.Context, m *Manifest) (err error) {
 		}
 		so := m.Total
 		so.add(w.file.Total)
-		j.tell(so, next)
+		j.reportProgress(so, next)
 	}
 	f, err := w.finish()
 	if err != nil {

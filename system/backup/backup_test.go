@@ -41,8 +41,8 @@ func newCluster(t *testing.T, seed uint64, stores int, splitKeys ...[]byte) *clu
 	return c
 }
 
-// within runs f as the only client of c.
-func within(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
+// runJob runs f as the only client of c.
+func runJob(t *testing.T, c *cluster.Sim, f func(*backup.Job)) {
 	t.Helper()
 	done := false
 	c.World.Go(cluster.FirstClient, "client", func(p world.Proc) {
@@ -64,7 +64,7 @@ func withFaults(t *testing.T, c *cluster.Sim, p world.Proc, f func()) {
 	stop, healed := false, false
 	c.World.Go(cluster.NemesisNode, "nemesis", func(p world.Proc) {
 		for !stop {
-			nemesis.Run(p, c, nemesis.Draw(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}), duration, nil)
+			nemesis.Run(p, c, nemesis.Generate(p.Rand(), families, duration, len(c.Stores()), nemesis.Options{}), duration, nil)
 			p.Sleep(100 * time.Millisecond)
 		}
 		healed = true
@@ -104,8 +104,8 @@ func fill(t *testing.T, j *backup.Job) map[string]string {
 	return all
 }
 
-// held returns the cluster's contents.
-func held(t *testing.T, j *backup.Job) map[string]string {
+// contents returns the cluster's contents.
+func contents(t *testing.T, j *backup.Job) map[string]string {
 	found, _, err := j.Client.(*kvclient.Client).Scan(nil, nil, 10*keys)
 	require.NoError(t, err)
 	all := map[string]string{}
@@ -115,15 +115,15 @@ func held(t *testing.T, j *backup.Job) map[string]string {
 	return all
 }
 
-// TestThereAndBack checks backup and restore while regions split, merge and move, stores crash, and
+// TestBackupAndRestoreUnderFaults checks backup and restore while regions split, merge and move, stores crash, and
 // messages are lost or delayed.
-func TestThereAndBack(t *testing.T) {
+func TestBackupAndRestoreUnderFaults(t *testing.T) {
 	t.Parallel()
 	for seed := range testutil.Size[uint64](3, 12) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			t.Parallel()
 			c := newCluster(t, seed, 4, key(300), key(600))
-			within(t, c, func(j *backup.Job) {
+			runJob(t, c, func(j *backup.Job) {
 				want := fill(t, j)
 				withFaults(t, c, j.Proc, func() {
 					m, err := j.Backup(t.Context(), nil, nil)
@@ -138,12 +138,12 @@ func TestThereAndBack(t *testing.T) {
 				require.NoError(t, err)
 				_, err = j.Restore(t.Context(), false)
 				require.ErrorContains(t, err, "the cluster contains other data")
-				require.Equal(t, "other", held(t, j)[string(key(7))])
+				require.Equal(t, "other", contents(t, j)[string(key(7))])
 				withFaults(t, c, j.Proc, func() {
 					_, err = j.Restore(t.Context(), true)
 					require.NoError(t, err)
 				})
-				require.Equal(t, want, held(t, j))
+				require.Equal(t, want, contents(t, j))
 			})
 		})
 	}
@@ -152,13 +152,13 @@ func TestThereAndBack(t *testing.T) {
 // TestInterrupted checks that an interrupted backup or restore resumes where it stopped.
 func TestInterrupted(t *testing.T) {
 	t.Parallel()
-	within(t, newCluster(t, 1, 3, key(100), key(500)), func(j *backup.Job) {
+	runJob(t, newCluster(t, 1, 3, key(100), key(500)), func(j *backup.Job) {
 		want := fill(t, j)
 		tells := 0
 		interrupted := func() context.Context {
 			ctx, cancel := context.WithCancel(t.Context())
 			j.Proc.Sleep(5 * time.Second) // makes the first progress report immediate
-			j.Tell = func(backup.Total, []byte) { tells++; cancel() }
+			j.Progress = func(backup.Total, []byte) { tells++; cancel() }
 			return ctx
 		}
 		_, err := j.Backup(interrupted(), key(10), key(2400))
@@ -178,13 +178,13 @@ func TestInterrupted(t *testing.T) {
 		_, err = j.Restore(interrupted(), false)
 		require.ErrorIs(t, err, context.Canceled)
 		require.Equal(t, 2, tells)
-		some := len(held(t, j))
+		some := len(contents(t, j))
 		require.Greater(t, some, 0)
 		require.Less(t, some, 2390)
 		_, err = j.Restore(t.Context(), false)
 		require.NoError(t, err)
 		maps.DeleteFunc(want, func(k, _ string) bool { return k < string(key(10)) || k >= string(key(2400)) })
-		require.Equal(t, want, held(t, j))
+		require.Equal(t, want, contents(t, j))
 	})
 }
 
@@ -197,14 +197,14 @@ func TestSlowDeletion(t *testing.T) {
 		borders = append(borders, key(i))
 	}
 	c := newCluster(t, 1, 3, borders...)
-	within(t, c, func(j *backup.Job) {
+	runJob(t, c, func(j *backup.Job) {
 		fill(t, j)
 		busy := *j
 		busy.Client = kvclient.NewCaller(busyCaller{kvclient.ProcCaller(j.Proc)}, []world.Addr{{Node: cluster.PDNode}}, kvclient.Options{})
 		began := j.Proc.Now()
 		require.NoError(t, busy.Empty(t.Context()))
 		require.Greater(t, j.Proc.Now().Sub(began), 2*time.Minute)
-		require.Empty(t, held(t, j))
+		require.Empty(t, contents(t, j))
 	})
 }
 
@@ -212,7 +212,7 @@ func TestSlowDeletion(t *testing.T) {
 // replaces another cluster's data only if the user names that cluster.
 func TestOtherCluster(t *testing.T) {
 	t.Parallel()
-	within(t, newCluster(t, 1, 3), func(j *backup.Job) {
+	runJob(t, newCluster(t, 1, 3), func(j *backup.Job) {
 		all := fill(t, j)
 		ended, cancel := context.WithCancel(t.Context())
 		cancel()
@@ -231,10 +231,10 @@ func TestOtherCluster(t *testing.T) {
 		require.NoError(t, err)
 		_, err = j.Restore(t.Context(), true)
 		require.ErrorContains(t, err, "add -cluster=2")
-		require.Contains(t, held(t, j), "theirs")
+		require.Contains(t, contents(t, j), "theirs")
 		j.ClusterNamed = true
 		_, err = j.Restore(t.Context(), true)
 		require.NoError(t, err)
-		require.Equal(t, all, held(t, j))
+		require.Equal(t, all, contents(t, j))
 	})
 }

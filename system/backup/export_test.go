@@ -24,4 +24,4 @@ func ValueIn(t *testing.T, dir string, key []byte) (value []byte) {
 }
 
 // Empty runs the deletion phase of a restore with replace.
-func (j *Job) Empty(ctx context.Context) error { return j.empty(ctx, Manifest{}) }
+func (j *Job) Empty(ctx context.Context) error { return j.clearRange(ctx, Manifest{}) }

@@ -82,7 +82,7 @@ func (w *fileWriter) finish() (File, error) {
 		w.file.Size = info.Size()
 	}
 	w.file.SHA256 = hex.EncodeToString(w.sum.Sum(nil))
-	return w.file, keep(w.f, filepath.Join(w.dir, w.file.Name), err)
+	return w.file, commitFile(w.f, filepath.Join(w.dir, w.file.Name), err)
 }
 
 // abandon closes and removes an incomplete file.
@@ -110,7 +110,7 @@ func (want File) read(dir string, f func(pair) error) error {
 	}
 	defer lines.Close()
 	got, err := readPairs(lines, f)
-	var why *damage
+	var why *corruptionError
 	if err != nil && !errors.As(err, &why) {
 		return err
 	}
@@ -126,10 +126,10 @@ func (want File) read(dir string, f func(pair) error) error {
 	return nil
 }
 
-// damage is the error for malformed file contents.
-type damage struct{ text string }
+// corruptionError is the error for malformed file contents.
+type corruptionError struct{ text string }
 
-func (d *damage) Error() string { return d.text }
+func (d *corruptionError) Error() string { return d.text }
 
 // readPairs calls f for each pair in r. It returns f's error, or a *damage if the input is
 // malformed.
@@ -143,7 +143,7 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 			err = errors.Join(region.CheckKey(p.Key), region.CheckValue(p.Value))
 		}
 		if err != nil {
-			return got, &damage{fmt.Sprintf("pair %d: %v", got.Pairs+1, err)}
+			return got, &corruptionError{fmt.Sprintf("pair %d: %v", got.Pairs+1, err)}
 		}
 		if err := f(p); err != nil {
 			return got, err
@@ -151,7 +151,7 @@ func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 		got.add(Total{1, p.bytes()})
 	}
 	if err := lines.Err(); err != nil {
-		return got, &damage{err.Error()}
+		return got, &corruptionError{err.Error()}
 	}
 	return got, nil
 }

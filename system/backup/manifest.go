@@ -93,12 +93,12 @@ func (m Manifest) write(dir string) error {
 		return err
 	}
 	_, err = f.Write(append(text, '\n'))
-	return keep(f, filepath.Join(dir, manifestFile), err)
+	return commitFile(f, filepath.Join(dir, manifestFile), err)
 }
 
-// keep syncs and closes f and renames it to path, so that both name and contents survive a power
+// commitFile syncs and closes f and renames it to path, so that both name and contents survive a power
 // loss. If err, an earlier write error, is not nil, keep skips the rename and returns it.
-func keep(f *os.File, path string, err error) error {
+func commitFile(f *os.File, path string, err error) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err
 	}
@@ -112,16 +112,16 @@ func keep(f *os.File, path string, err error) error {
 	return errors.Join(dir.Sync(), dir.Close())
 }
 
-// ErrNone indicates that a directory contains no backup.
-var ErrNone = errors.New("no backup found")
+// ErrNotFound indicates that a directory contains no backup.
+var ErrNotFound = errors.New("no backup found")
 
-// Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNone if
+// Read returns the manifest in dir, which may describe an unfinished backup. It returns ErrNotFound if
 // there is no manifest.
 func Read(dir string) (Manifest, error) {
 	path := filepath.Join(dir, manifestFile)
 	info, err := os.Stat(path)
 	if errors.Is(err, fs.ErrNotExist) {
-		return Manifest{}, fmt.Errorf("%w in %s: missing %s", ErrNone, dir, manifestFile)
+		return Manifest{}, fmt.Errorf("%w in %s: missing %s", ErrNotFound, dir, manifestFile)
 	}
 	if err != nil {
 		return Manifest{}, err

@@ -25,7 +25,7 @@ func Verify(dir string) (Manifest, error) {
 	if m.Unfinished {
 		return m, fmt.Errorf("the backup in %s is unfinished; run the backup again with the same range to resume it", dir)
 	}
-	if err := m.strangers(dir); err != nil {
+	if err := m.checkUnlistedFiles(dir); err != nil {
 		return m, err
 	}
 	var last []byte
@@ -33,7 +33,7 @@ func Verify(dir string) (Manifest, error) {
 	for _, f := range m.Files {
 		if err := f.read(dir, func(p pair) error {
 			if bytes.Compare(p.Key, last) <= 0 || bytes.Compare(p.Key, m.From) < 0 || len(m.To) > 0 && bytes.Compare(p.Key, m.To) >= 0 {
-				return &damage{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
+				return &corruptionError{fmt.Sprintf("key %s is out of order or outside the range", region.FormatKey(p.Key))}
 			}
 			last = p.Key
 			return nil
@@ -48,8 +48,8 @@ func Verify(dir string) (Manifest, error) {
 	return m, nil
 }
 
-// strangers returns an error if dir contains a file that the manifest does not list.
-func (m Manifest) strangers(dir string) error {
+// checkUnlistedFiles returns an error if dir contains a file that the manifest does not list.
+func (m Manifest) checkUnlistedFiles(dir string) error {
 	found, err := os.ReadDir(dir)
 	if err != nil {
 		return err
@@ -78,14 +78,14 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 			m.Cluster, j.Cluster)
 	}
 	if err == nil && replace {
-		err = j.empty(ctx, m)
+		err = j.clearRange(ctx, m)
 	}
 	for range roundsMax {
 		if err != nil {
 			return m, err
 		}
 		var from int64
-		if from, err = j.there(ctx, m); err != nil || from == m.Pairs {
+		if from, err = j.restoredPrefix(ctx, m); err != nil || from == m.Pairs {
 			return m, err
 		}
 		err = j.write(ctx, m, from)
@@ -114,10 +114,10 @@ func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 	return b.flush()
 }
 
-// empty deletes all keys in the backup's range. Any progress resets the retry timeout.
-func (j *Job) empty(ctx context.Context, m Manifest) error {
+// clearRange deletes all keys in the backup's range. Any progress resets the retry timeout.
+func (j *Job) clearRange(ctx context.Context, m Manifest) error {
 	for next, further := m.From, true; further; {
-		if err := j.insist(ctx, func() error {
+		if err := j.retry(ctx, func() error {
 			done, _, err := j.Client.DeleteRange(next, m.To)
 			if further = err != nil && bytes.Compare(done, next) > 0; further {
 				next = done
@@ -131,9 +131,9 @@ func (j *Job) empty(ctx context.Context, m Manifest) error {
 	return nil
 }
 
-// there returns the length of the prefix of the backup that the cluster already contains, in pairs.
+// restoredPrefix returns the length of the prefix of the backup that the cluster already contains, in pairs.
 // It returns an error if the range contains data that is not in the backup.
-func (j *Job) there(ctx context.Context, m Manifest) (int64, error) {
+func (j *Job) restoredPrefix(ctx context.Context, m Manifest) (int64, error) {
 	c := &cursor{job: j, ctx: ctx, next: m.From, to: m.To}
 	var count, prefix int64
 	gap := false
@@ -225,7 +225,7 @@ func (b *batch) add(p pair) error {
 // flush writes the batch. Retries are safe because the write is idempotent.
 func (b *batch) flush() error {
 	for rest := b.pairs; len(rest) > 0; {
-		if err := b.job.insist(b.ctx, func() error {
+		if err := b.job.retry(b.ctx, func() error {
 			n, err := b.job.Client.BatchPutPart(rest)
 			rest = rest[n:]
 			return err
@@ -235,7 +235,7 @@ func (b *batch) flush() error {
 	}
 	b.done.add(Total{int64(len(b.pairs)), b.bytes})
 	if len(b.pairs) > 0 {
-		b.job.tell(b.done, b.pairs[len(b.pairs)-1].GetKey())
+		b.job.reportProgress(b.done, b.pairs[len(b.pairs)-1].GetKey())
 	}
 	b.pairs, b.bytes = b.pairs[:0], 0
 	return nil

@@ -145,7 +145,7 @@ func (s *session) run(ctx context.Context, f func(*kvclient.Client) error) error
 		return fmt.Errorf("%w: %w", ErrNotDone, context.DeadlineExceeded)
 	}
 	s.caller.Begin(ctx)
-	s.kv.Within(left)
+	s.kv.SetOpTimeout(left)
 	err := f(s.kv)
 	if err != nil && ctx.Err() != nil {
 		return fmt.Errorf("%w: %w", err, ctx.Err())

@@ -63,7 +63,7 @@ func TestCalls(t *testing.T) {
 	require.ErrorIs(t, c.Put(ended, []byte("c"), nil), client.ErrNotDone)
 }
 
-func TestNobodyThere(t *testing.T) {
+func TestUnreachableCluster(t *testing.T) {
 	t.Parallel()
 	c := connect(t, []string{"127.0.0.1:1"}, client.Options{Timeout: 100 * time.Millisecond})
 	err := c.Put(t.Context(), []byte("a"), nil)

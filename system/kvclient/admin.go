@@ -38,7 +38,7 @@ func (c *Client) BatchSplit(keys [][]byte, rightDerive bool) ([]*metapb.Region, 
 		resp, f = o.change(e, &ordealpb.AdminRequest{Body: &ordealpb.AdminRequest_Split{
 			Split: &ordealpb.SplitRequest{SplitKeys: keys, RightDerive: rightDerive},
 		}})
-		if f != nil && f.cause == keyNotInRegion && !cuts(e.region, keys) {
+		if f != nil && f.cause == keyNotInRegion && !splitsRegion(e.region, keys) {
 			// The store has the region at the same epoch, so a retry would find the same region.
 			f.cause = rejected
 		}
@@ -63,8 +63,8 @@ func checkSplitKeys(keys [][]byte) error {
 	return nil
 }
 
-// cuts reports whether every key is inside r and differs from its start key.
-func cuts(r *metapb.Region, keys [][]byte) bool {
+// splitsRegion reports whether every key is inside r and differs from its start key.
+func splitsRegion(r *metapb.Region, keys [][]byte) bool {
 	for _, k := range keys {
 		if !region.Contains(r, k) || bytes.Equal(k, r.GetStartKey()) {
 			return false
@@ -142,7 +142,7 @@ func (c *Client) CheckConsistency(r *metapb.Region) error {
 func (c *Client) Status(r *metapb.Region, peer *metapb.Peer) (*ordealpb.RegionStatus, *metapb.Region, error) {
 	o := c.begin(read, "status", nil)
 	o.attempts = 1
-	resp, f := o.askAdmin(newEntry(r, peer), &ordealpb.AdminRequest{
+	resp, f := o.sendAdmin(newEntry(r, peer), &ordealpb.AdminRequest{
 		Body: &ordealpb.AdminRequest_Status{Status: &ordealpb.StatusRequest{}},
 	})
 	if f != nil {
@@ -185,14 +185,14 @@ func (c *Client) changeRegion(r *metapb.Region, label string, req *ordealpb.Admi
 
 // change sends an admin request to e's leader and caches the resulting regions.
 func (o *op) change(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
-	resp, f := o.askAdmin(e, req)
+	resp, f := o.sendAdmin(e, req)
 	if f == nil {
 		o.c.remember(resp.GetAdmin().GetRegions(), e.leader.GetStoreId())
 	}
 	return resp, f
 }
 
-func (o *op) askAdmin(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
+func (o *op) sendAdmin(e *entry, req *ordealpb.AdminRequest) (*ordealpb.Response, *failure) {
 	req.Context = e.context()
-	return o.ask(e, req)
+	return o.send(e, req)
 }

@@ -89,7 +89,7 @@ func (c *Client) BatchPut(pairs []*kvrpcpb.KvPair) (*ordealpb.ServedAt, error) {
 			looked = true // the cache may be stale, so query PD once
 			return f
 		}
-		resp, f = o.ask(e, &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs})
+		resp, f = o.send(e, &kvrpcpb.RawBatchPutRequest{Context: e.context(), Pairs: pairs})
 		return f
 	})
 	return resp.GetServedAt(), err

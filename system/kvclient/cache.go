@@ -15,8 +15,8 @@ type entry struct {
 	region *metapb.Region
 	// leader is the peer to which requests are sent.
 	leader *metapb.Peer
-	// asked counts the peers that have failed since the last successful response.
-	asked int
+	// failedPeers counts the peers that have failed since the last successful response.
+	failedPeers int
 	// busy counts the current peer's consecutive busy errors, across all operations.
 	busy int
 }
@@ -44,8 +44,8 @@ func (e *entry) next() bool {
 	at := slices.IndexFunc(peers, func(p *metapb.Peer) bool { return p.GetId() == e.leader.GetId() })
 	e.leader = peers[(at+1)%len(peers)]
 	e.busy = 0
-	e.asked++
-	return e.asked < len(peers)
+	e.failedPeers++
+	return e.failedPeers < len(peers)
 }
 
 // cache holds non-overlapping regions in key order. A region is replaced only by a newer one.

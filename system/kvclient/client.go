@@ -61,10 +61,10 @@ type Options struct {
 	// BackoffMin and BackoffMax are the initial and maximum delay between attempts. The delay
 	// doubles each time, and is randomly reduced by up to half. The defaults are 2ms and 200ms.
 	BackoffMin, BackoffMax time.Duration
-	// AtOnceMax is the number of times that an operation retries without backoff after receiving
+	// ImmediateRetriesMax is the number of times that an operation retries without backoff after receiving
 	// new routing information. It keeps two stores that redirect to each other from causing a busy
 	// loop. The default is 3.
-	AtOnceMax int
+	ImmediateRetriesMax int
 	// ReadFrom selects the peers that serve reads. The default is Leader.
 	ReadFrom ReadFrom
 	// PDChanged, if not nil, is called with a new PD member list before the client contacts any
@@ -100,8 +100,8 @@ func (o Options) withDefaults() Options {
 	o.AttemptMin = min(o.AttemptMin, most)
 	or(&o.BackoffMin, 2*time.Millisecond)
 	or(&o.BackoffMax, 200*time.Millisecond)
-	if o.AtOnceMax <= 0 {
-		o.AtOnceMax = 3
+	if o.ImmediateRetriesMax <= 0 {
+		o.ImmediateRetriesMax = 3
 	}
 	return o
 }
@@ -116,8 +116,8 @@ type Client struct {
 
 	cache  cache
 	stores map[uint64]storeAddr
-	// answeredBy is the store that sent the last successful response.
-	answeredBy uint64
+	// servedBy is the store that sent the last successful response.
+	servedBy uint64
 	// last is the most recently started operation.
 	last *op
 }
@@ -135,13 +135,13 @@ func NewCaller(p Caller, pd []world.Addr, opts Options) *Client {
 	return &Client{p: p, opts: opts.withDefaults(), pd: pdleader.New(pd), stores: map[uint64]storeAddr{}}
 }
 
-// AnsweredBy returns the ID of the store that sent the last successful response, or 0 if there was
+// ServedBy returns the ID of the store that sent the last successful response, or 0 if there was
 // none.
-func (c *Client) AnsweredBy() uint64 { return c.answeredBy }
+func (c *Client) ServedBy() uint64 { return c.servedBy }
 
-// Within sets the timeout of subsequent operations, overriding Options.OpTimeout. d must be
+// SetOpTimeout sets the timeout of subsequent operations, overriding Options.OpTimeout. d must be
 // positive.
-func (c *Client) Within(d time.Duration) {
+func (c *Client) SetOpTimeout(d time.Duration) {
 	c.opts.OpTimeout = d
 	c.opts.AttemptMin = min(c.opts.CallTimeout, d) / 20
 }

@@ -163,9 +163,9 @@ func TestScan(t *testing.T) {
 	}
 }
 
-// TestManyPiecesOfStaleCache checks that a scan's retries in one region do not increase its backoff
+// TestScanResetsBackoffPerRegion checks that a scan's retries in one region do not increase its backoff
 // in the next.
-func TestManyPiecesOfStaleCache(t *testing.T) {
+func TestScanResetsBackoffPerRegion(t *testing.T) {
 	t.Parallel()
 	const regions = 80
 	var borders [][]byte

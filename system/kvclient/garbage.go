@@ -16,7 +16,7 @@ import (
 // their new values. barrier is set if its ttl_seconds is positive, and deleted otherwise. Both
 // arguments may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
-	resp, err := askPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
+	resp, err := callPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
 	return resp.GetGcState(), err
 }
 
@@ -64,7 +64,7 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 		return nil, false, err
 	}
 	got := resp.GetAdmin()
-	if err := c.endAll(got.GetLocks()); err != nil {
+	if err := c.resolveAll(got.GetLocks()); err != nil {
 		return nil, false, err
 	}
 	if next = got.GetNextKey(); len(next) == 0 && len(got.GetRegions()) > 0 {
@@ -77,8 +77,8 @@ func (c *Client) collectPart(from []byte, points *pdpb.GCState, resolve bool) (n
 	return next, len(next) > 0, nil
 }
 
-// endAll ends the transactions that own the given locks, and resolves the locks.
-func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
+// resolveAll ends the transactions that own the given locks, and resolves the locks.
+func (c *Client) resolveAll(locks []*kvrpcpb.LockInfo) error {
 	keys := map[uint64][][]byte{}
 	for _, l := range locks {
 		keys[l.GetLockVersion()] = append(keys[l.GetLockVersion()], l.GetKey())
@@ -91,7 +91,7 @@ func (c *Client) endAll(locks []*kvrpcpb.LockInfo) error {
 		t := &Txn{o: c.begin(read, "resolve lock on", l.GetKey())}
 		is, err := t.status(l, 0, latest)
 		if err == nil {
-			err = t.endLocks(start, is.GetCommitVersion(), keys[start])
+			err = t.resolveLocks(start, is.GetCommitVersion(), keys[start])
 		}
 		if err != nil {
 			return err

@@ -34,13 +34,13 @@ type failure struct {
 type op struct {
 	c     *Client
 	class class
-	what  string
+	label string
 	key   []byte
 
-	start, deadline world.Time
-	attempts, parts int
-	timeouts        int
-	atOnce          int
+	start, deadline  world.Time
+	attempts, parts  int
+	timeouts         int
+	immediateRetries int
 	// notFound counts RegionNotFound errors.
 	notFound int
 	backoff  time.Duration
@@ -48,9 +48,9 @@ type op struct {
 	// such attempts.
 	replica  *metapb.Peer
 	replicas int
-	// unsure is set if an earlier attempt of a retried request may have taken effect, or may still
+	// indeterminate is set if an earlier attempt of a retried request may have taken effect, or may still
 	// do so.
-	unsure bool
+	indeterminate bool
 }
 
 // busyTriesMax is the number of consecutive busy errors after which another peer is tried. A store
@@ -66,7 +66,7 @@ const notFoundMax = 3
 func (c *Client) begin(cl class, what string, key []byte) *op {
 	now := c.p.Now()
 	c.last = &op{
-		c: c, class: cl, what: what, key: key,
+		c: c, class: cl, label: what, key: key,
 		start: now, deadline: now.Add(c.opts.OpTimeout), backoff: c.opts.BackoffMin,
 	}
 	return c.last
@@ -81,7 +81,7 @@ func (o *op) atKey(key []byte, build func(*entry) wire.Call) (*ordealpb.Response
 		if f != nil {
 			return f
 		}
-		resp, f = o.ask(e, build(e))
+		resp, f = o.send(e, build(e))
 		return f
 	})
 	return resp, err
@@ -104,7 +104,7 @@ func (o *op) run(attempt func() *failure) error {
 		if f == nil {
 			// The next part of the operation, if there is one, goes to another region and starts
 			// without a backoff.
-			o.atOnce, o.replicas, o.notFound, o.backoff = 0, 0, 0, o.c.opts.BackoffMin
+			o.immediateRetries, o.replicas, o.notFound, o.backoff = 0, 0, 0, o.c.opts.BackoffMin
 			return nil
 		}
 		if last = f; f.cause == timedOut {
@@ -127,9 +127,9 @@ func (o *op) run(attempt func() *failure) error {
 			return o.failed(ErrNotExecuted, f)
 		case unknown:
 			return o.failed(ErrOutcomeUnknown, f)
-		case again:
-			if o.atOnce < o.c.opts.AtOnceMax {
-				o.atOnce++
+		case retryNow:
+			if o.immediateRetries < o.c.opts.ImmediateRetriesMax {
+				o.immediateRetries++
 				continue
 			}
 		}
@@ -158,10 +158,10 @@ func (o *op) learn(act action, e *entry) {
 		// Even if this operation ends here, the next one should avoid the unresponsive store.
 		if !e.next() {
 			o.c.cache.forget(e)
-			e.asked = 0
+			e.failedPeers = 0
 			// Look up unresponsive stores again along with the region, since they may have
 			// restarted at another address.
-			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.silent })
+			maps.DeleteFunc(o.c.stores, func(_ uint64, a storeAddr) bool { return a.unresponsive })
 		}
 	}
 }
@@ -190,7 +190,7 @@ func outOfTimeFailure(left time.Duration) *failure {
 }
 
 func (o *op) failed(as error, last *failure) error {
-	what := o.what
+	what := o.label
 	if len(o.key) > 0 {
 		what += " " + region.FormatKey(o.key)
 	}
@@ -198,7 +198,7 @@ func (o *op) failed(as error, last *failure) error {
 		panic(fmt.Sprintf("client: %s failed without an attempt: OpTimeout %v is below AttemptMin %v", what,
 			o.c.opts.OpTimeout, o.c.opts.AttemptMin))
 	}
-	if o.unsure {
+	if o.indeterminate {
 		as = ErrOutcomeUnknown
 	}
 	if last.cause == pdRejected {
@@ -222,8 +222,8 @@ func (o *op) context(e *entry) *kvrpcpb.Context {
 	return ctx
 }
 
-// ask sends one request to e's leader, or to the replica that context chose.
-func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
+// send sends one request to e's leader, or to the replica that context chose.
+func (o *op) send(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 	storeID := e.leader.GetStoreId()
 	if o.replica != nil {
 		storeID = o.replica.GetStoreId()
@@ -245,7 +245,7 @@ func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		timeout = max(timeout, min(o.c.opts.WriteTimeout, o.remaining()))
 	}
 	resp, err := o.c.p.CallStore(addr, call, timeout)
-	o.c.heard(storeID, err == nil)
+	o.c.recordResponse(storeID, err == nil)
 	if err != nil {
 		return fail(transportCause(err), err)
 	}
@@ -261,9 +261,9 @@ func (o *op) ask(e *entry, call wire.Call) (*ordealpb.Response, *failure) {
 		return fail(rejected, fmt.Errorf("rejected: %s", reason))
 	}
 	if o.replica == nil {
-		e.asked, e.busy = 0, 0
+		e.failedPeers, e.busy = 0, 0
 	}
-	o.c.answeredBy = storeID
+	o.c.servedBy = storeID
 	return resp, nil
 }
 

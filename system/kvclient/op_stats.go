@@ -24,11 +24,11 @@ func (c *Client) LastOpStats() OpStats {
 
 // TriesMax returns an upper bound on the attempts of an operation with the given number of parts
 // and duration, regardless of the errors it gets. A client that is redirected back and forth must
-// not overload the stores. Each part may retry AtOnceMax times without backoff; the delay then
+// not overload the stores. Each part may retry ImmediateRetriesMax times without backoff; the delay then
 // doubles up to BackoffMax, less up to half in jitter.
 func (o Options) TriesMax(parts int, took time.Duration) int {
 	o = o.withDefaults()
-	each := 1 + o.AtOnceMax
+	each := 1 + o.ImmediateRetriesMax
 	wait := o.BackoffMin
 	for ; wait < o.BackoffMax; wait *= 2 {
 		each++

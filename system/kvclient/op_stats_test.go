@@ -10,7 +10,7 @@ import (
 // TestTriesMax checks the bound that follows from the backoff schedule.
 func TestTriesMax(t *testing.T) {
 	t.Parallel()
-	o := Options{BackoffMin: 10 * time.Millisecond, BackoffMax: 40 * time.Millisecond, AtOnceMax: 2}
+	o := Options{BackoffMin: 10 * time.Millisecond, BackoffMax: 40 * time.Millisecond, ImmediateRetriesMax: 2}
 	require.Equal(t, 6, o.TriesMax(1, 0), "want the first attempt, two immediate retries, two short backoffs and a final attempt")
 	require.Equal(t, 11, o.TriesMax(2, 0))
 	require.Equal(t, 6+50, o.TriesMax(1, time.Second))

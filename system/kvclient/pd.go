@@ -31,7 +31,7 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 	var all []*pdpb.Region
 	for next := []byte(nil); ; {
 		req := &pdpb.ScanRegionsRequest{StartKey: next}
-		resp, err := askPD[*pdpb.ScanRegionsResponse](c, "list regions", req)
+		resp, err := callPD[*pdpb.ScanRegionsResponse](c, "list regions", req)
 		if err != nil {
 			return nil, err
 		}
@@ -47,14 +47,14 @@ func (c *Client) Regions() ([]*pdpb.Region, error) {
 // Stores returns all stores known to PD, including tombstones.
 func (c *Client) Stores() ([]*metapb.Store, error) {
 	req := &pdpb.GetAllStoresRequest{}
-	resp, err := askPD[*pdpb.GetAllStoresResponse](c, "list stores", req)
+	resp, err := callPD[*pdpb.GetAllStoresResponse](c, "list stores", req)
 	return resp.GetStores(), err
 }
 
 // AllocID allocates a unique ID from PD. It retries if a response is lost, which only wastes an ID.
 func (c *Client) AllocID() (uint64, error) {
 	req := &pdpb.AllocIDRequest{Count: 1}
-	resp, err := askPD[*pdpb.AllocIDResponse](c, "allocate ID", req)
+	resp, err := callPD[*pdpb.AllocIDResponse](c, "allocate ID", req)
 	return resp.GetId(), err
 }
 
@@ -62,7 +62,7 @@ func (c *Client) AllocID() (uint64, error) {
 // member, which may be a follower, does not know it.
 func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 	req := &pdpb.GetMembersRequest{}
-	resp, err := askPD[*pdpb.GetMembersResponse](c, "list placement driver members", req)
+	resp, err := callPD[*pdpb.GetMembersResponse](c, "list placement driver members", req)
 	for _, m := range resp.GetMembers() {
 		members = append(members, m.GetMemberId())
 	}
@@ -73,7 +73,7 @@ func (c *Client) PDMembers() (members []uint64, leader uint64, err error) {
 // means that the transfer has started.
 func (c *Client) TransferPDLeader(member uint64) error {
 	req := &ordealpb.TransferPDLeaderRequest{MemberId: member}
-	_, err := askPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("transfer placement driver leadership to member %d", member), req)
+	_, err := callPD[*ordealpb.TransferPDLeaderResponse](c, fmt.Sprintf("transfer placement driver leadership to member %d", member), req)
 	return err
 }
 
@@ -92,7 +92,7 @@ func (c *Client) RemovePDMember(id uint64) error {
 }
 
 func (c *Client) changePD(label string, req *ordealpb.ChangePDMemberRequest) error {
-	_, err := askPD[*ordealpb.ChangePDMemberResponse](c, label, req)
+	_, err := callPD[*ordealpb.ChangePDMemberResponse](c, label, req)
 	return err
 }
 
@@ -132,7 +132,7 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 	if !region.Contains(got.GetRegion(), key) || len(got.GetRegion().GetPeers()) == 0 {
 		err := fmt.Errorf("the placement driver has no region for key %s (got %s)", region.FormatKey(key),
 			region.Format(got.GetRegion()))
-		return nil, &failure{cause: pdRefused, err: err}
+		return nil, &failure{cause: pdRetryable, err: err}
 	}
 	return got, nil
 }
@@ -140,14 +140,14 @@ func (o *op) getRegion(key []byte) (*pdpb.GetRegionResponse, *failure) {
 // storeAddr is the cached address of a store.
 type storeAddr struct {
 	addr world.Addr
-	// silent is set if the last request to this address got no response.
-	silent bool
+	// unresponsive is set if the last request to this address got no response.
+	unresponsive bool
 }
 
-// heard records whether a store responded at its cached address.
-func (c *Client) heard(storeID uint64, answered bool) {
-	if a := c.stores[storeID]; a.silent == answered {
-		a.silent = !answered
+// recordResponse records whether a store responded at its cached address.
+func (c *Client) recordResponse(storeID uint64, answered bool) {
+	if a := c.stores[storeID]; a.unresponsive == answered {
+		a.unresponsive = !answered
 		c.stores[storeID] = a
 	}
 }
@@ -160,7 +160,7 @@ func (o *op) address(storeID uint64) (world.Addr, *failure) {
 	req := &pdpb.GetStoreRequest{StoreId: storeID}
 	got, f := pdCall[*pdpb.GetStoreResponse](o, req)
 	if f != nil {
-		if f.cause == pdRefused || f.cause == pdRejected && f.notFound {
+		if f.cause == pdRetryable || f.cause == pdRejected && f.notFound {
 			f.cause = storeUnknown
 		}
 		return world.Addr{}, f
@@ -179,13 +179,13 @@ type pdBody interface {
 	GetHeader() *pdpb.ResponseHeader
 }
 
-// askPD runs an operation that consists of a single PD request, whose response has type B.
-func askPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
+// callPD runs an operation that consists of a single PD request, whose response has type B.
+func callPD[B pdBody](c *Client, label string, body proto.Message) (B, error) {
 	var got B
 	o := c.begin(read, label, nil)
 	err := o.run(func() (f *failure) {
 		got, f = pdCall[B](o, body)
-		o.unsure = o.unsure || f != nil && (f.cause == pdSilent || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
+		o.indeterminate = o.indeterminate || f != nil && (f.cause == pdNoResponse || f.deposed) && changesPD(wire.Wrap(&ordealpb.PDRequest{}, body))
 		return f
 	})
 	return got, err
@@ -204,10 +204,10 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	at := c.pd.Leader()
 	defer func() {
 		switch {
-		case f == nil || f.cause == pdRefused || f.notFound:
+		case f == nil || f.cause == pdRetryable || f.notFound:
 			c.pd.Found()
 		// the member may belong to another cluster
-		case f.cause == pdSilent || f.cause == pdNotLeader || f.cause == pdRejected:
+		case f.cause == pdNoResponse || f.cause == pdNotLeader || f.cause == pdRejected:
 			c.pd.Next(at)
 		}
 	}()
@@ -221,7 +221,7 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 	}
 	resp, err := c.p.CallPD(at, req, timeout)
 	if err != nil {
-		return got, fail(pdSilent, err)
+		return got, fail(pdNoResponse, err)
 	}
 	if c.pd.Learn(resp.GetPdMembers()) && c.opts.PDChanged != nil {
 		c.opts.PDChanged(resp.GetPdMembers())
@@ -231,14 +231,14 @@ func pdCall[B pdBody](o *op, body proto.Message) (got B, f *failure) {
 		f := fail(pdNotLeader, fmt.Errorf("not the leader (leader hint: %q)", no.GetLeader()))
 		f.deposed = no.GetDeposed()
 		if c.pd.Follow(no.GetLeader()) && c.pd.Leader() != at {
-			f.cause = pdElsewhere
+			f.cause = pdRedirected
 		}
 		return none, f
 	}
 	got, _ = wire.Inner(resp).(B)
 	switch e := got.GetHeader().GetError(); {
 	case got == none:
-		return none, fail(pdSilent, fmt.Errorf("unexpected response %T to request %T", resp.GetBody(), req.GetBody()))
+		return none, fail(pdNoResponse, fmt.Errorf("unexpected response %T to request %T", resp.GetBody(), req.GetBody()))
 	case e != nil && e.GetType() != pdpb.ErrorType_OK:
 		f := fail(pdCause(e), fmt.Errorf("rejected: %s: %s", e.GetType(), e.GetMessage()))
 		f.notFound = e.GetType() == pdpb.ErrorType_ENTRY_NOT_FOUND || e.GetType() == pdpb.ErrorType_STORE_TOMBSTONE

@@ -20,15 +20,15 @@ type members struct {
 	rand   *rand.Rand
 	leader world.NodeID
 	down   map[world.NodeID]bool
-	// says overrides the leader hint that a follower returns.
-	says map[world.NodeID]string
+	// hints overrides the leader hint that a follower returns.
+	hints map[world.NodeID]string
 	// deposed is a member that loses its leadership while it handles the request.
 	deposed world.NodeID
-	asked   []world.NodeID
+	called  []world.NodeID
 }
 
 func newMembers(leader world.NodeID) *members {
-	return &members{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, says: map[world.NodeID]string{}}
+	return &members{rand: rand.New(rand.NewPCG(1, 2)), leader: leader, down: map[world.NodeID]bool{}, hints: map[world.NodeID]string{}}
 }
 
 func (m *members) client(o Options) *Client {
@@ -40,13 +40,13 @@ func (m *members) Rand() *rand.Rand      { return m.rand }
 func (m *members) Sleep(d time.Duration) { m.now = m.now.Add(d) }
 
 func (m *members) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, error) {
-	m.asked = append(m.asked, to.Node)
+	m.called = append(m.called, to.Node)
 	switch {
 	case m.down[to.Node]:
 		m.now = m.now.Add(timeout)
 		return nil, world.ErrTimeout
 	case to.Node != m.leader:
-		says, ok := m.says[to.Node]
+		says, ok := m.hints[to.Node]
 		if !ok {
 			says = world.Addr{Node: m.leader}.String()
 		}
@@ -55,7 +55,7 @@ func (m *members) Call(to world.Addr, _ []byte, timeout time.Duration) ([]byte, 
 	return proto.Marshal(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_AllocId{AllocId: &pdpb.AllocIDResponse{Id: 7, Count: 1}}})
 }
 
-func TestTheLeaderOfPDIsFound(t *testing.T) {
+func TestPDLeaderDiscovery(t *testing.T) {
 	t.Parallel()
 	m := newMembers(102)
 	c := m.client(Options{})
@@ -64,40 +64,40 @@ func TestTheLeaderOfPDIsFound(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, uint64(7), id)
 	}
-	require.Equal(t, []world.NodeID{100, 102, 102}, m.asked, "the leader must be cached")
+	require.Equal(t, []world.NodeID{100, 102, 102}, m.called, "the leader must be cached")
 	require.Zero(t, m.now, "a redirect must not cause a backoff")
 
 	// The leader fails, and the next member does not know its successor.
-	m.down[102], m.leader, m.asked = true, 101, nil
-	m.says[100] = ""
+	m.down[102], m.leader, m.called = true, 101, nil
+	m.hints[100] = ""
 	_, err := c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{102, 100, 101}, m.asked)
-	m.asked = nil
+	require.Equal(t, []world.NodeID{102, 100, 101}, m.called)
+	m.called = nil
 	_, err = c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{101}, m.asked)
+	require.Equal(t, []world.NodeID{101}, m.called)
 }
 
-// TestMembersThatAreWrong checks that redirect loops and redirects to unknown members cause a
+// TestPDRedirectLoop checks that redirect loops and redirects to unknown members cause a
 // bounded number of requests.
-func TestMembersThatAreWrong(t *testing.T) {
+func TestPDRedirectLoop(t *testing.T) {
 	t.Parallel()
 	m := newMembers(0)
-	m.says[100], m.says[101], m.says[102] = "101/0", "100/0", "77/0"
+	m.hints[100], m.hints[101], m.hints[102] = "101/0", "100/0", "77/0"
 	_, err := m.client(Options{OpTimeout: time.Second}).AllocID()
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.ErrorContains(t, err, "not the leader (leader hint:")
-	require.Less(t, len(m.asked), 40)
+	require.Less(t, len(m.called), 40)
 	require.LessOrEqual(t, m.now, world.Time(time.Second))
 }
 
-// TestDeposedPDLeaderMayHaveChanged checks that a change sent to a leader that is then deposed has
+// TestDeposedPDLeaderOutcomeUnknown checks that a change sent to a leader that is then deposed has
 // an unknown outcome, since it may be in the log.
-func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
+func TestDeposedPDLeaderOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	m := newMembers(0)
-	m.says[100], m.says[101], m.says[102] = "", "", ""
+	m.hints[100], m.hints[101], m.hints[102] = "", "", ""
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrNotExecuted, "no member was ever the leader")
 	m.deposed = 101
 	require.ErrorIs(t, m.client(Options{}).RemoveStore(1, false), ErrOutcomeUnknown)
@@ -105,9 +105,9 @@ func TestDeposedPDLeaderMayHaveChanged(t *testing.T) {
 	require.ErrorIs(t, err, ErrNotExecuted, "a lost ID allocation has no visible effect")
 }
 
-// TestSilentPDMayHaveChanged checks that a change to which PD does not respond has an unknown
+// TestPDTimeoutOutcomeUnknown checks that a change to which PD does not respond has an unknown
 // outcome.
-func TestSilentPDMayHaveChanged(t *testing.T) {
+func TestPDTimeoutOutcomeUnknown(t *testing.T) {
 	t.Parallel()
 	m := newMembers(100)
 	m.down[100], m.down[101], m.down[102] = true, true, true
@@ -116,7 +116,7 @@ func TestSilentPDMayHaveChanged(t *testing.T) {
 	require.ErrorIs(t, c.TransferPDLeader(101), ErrOutcomeUnknown)
 	_, err := c.Policy(&ordealpb.PolicyRequest{Change: &ordealpb.PolicyRequest_Remove{Remove: "balance-region"}})
 	require.ErrorIs(t, err, ErrOutcomeUnknown)
-	_, err = c.Order(&ordealpb.OperatorRequest{RegionId: 1})
+	_, err = c.AddOperator(&ordealpb.OperatorRequest{RegionId: 1})
 	require.ErrorIs(t, err, ErrOutcomeUnknown)
 	_, err = c.Policy(&ordealpb.PolicyRequest{})
 	require.ErrorIs(t, err, ErrNotExecuted, "a read has no effect")
@@ -147,12 +147,12 @@ func TestNewMembersOfPDAreLearned(t *testing.T) {
 	c := New(m, []world.Addr{{Node: 100}, {Node: 101}, {Node: 102}}, Options{})
 	_, err := c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{100, 104}, m.asked, "a removed member must redirect to the leader")
+	require.Equal(t, []world.NodeID{100, 104}, m.called, "a removed member must redirect to the leader")
 	require.Equal(t, uint64(4), c.ChangedPD().GetVersion())
 
 	// The client tries the new members in order, skipping the learner.
-	m.asked, m.down, m.leader = nil, map[world.NodeID]bool{104: true}, 102
+	m.called, m.down, m.leader = nil, map[world.NodeID]bool{104: true}, 102
 	_, err = c.AllocID()
 	require.NoError(t, err)
-	require.Equal(t, []world.NodeID{104, 102}, m.asked)
+	require.Equal(t, []world.NodeID{104, 102}, m.called)
 }

@@ -9,21 +9,21 @@ import (
 // too few stores would remain.
 func (c *Client) RemoveStore(id uint64, cancel bool) error {
 	req := &ordealpb.RemoveStoreRequest{StoreId: id, Cancel: cancel}
-	_, err := askPD[*ordealpb.RemoveStoreResponse](c, "remove store", req)
+	_, err := callPD[*ordealpb.RemoveStoreResponse](c, "remove store", req)
 	return err
 }
 
 // Policy applies the change in req, if any, to PD's scheduling policy, and returns the current
 // policy. It returns ErrNotExecuted if PD rejects the change.
 func (c *Client) Policy(req *ordealpb.PolicyRequest) (*ordealpb.PlacementPolicy, error) {
-	resp, err := askPD[*ordealpb.PolicyResponse](c, "change policy", req)
+	resp, err := callPD[*ordealpb.PolicyResponse](c, "change policy", req)
 	return resp.GetPolicy(), err
 }
 
-// Order requests an operator for a region from PD and returns its description. It returns
+// AddOperator requests an operator for a region from PD and returns its description. It returns
 // ErrNotExecuted if PD rejects the request. It follows redirects to find the leader, but leaves
 // retrying a rejected request to the caller.
-func (c *Client) Order(req *ordealpb.OperatorRequest) (string, error) {
+func (c *Client) AddOperator(req *ordealpb.OperatorRequest) (string, error) {
 	o := c.begin(read, "add operator", nil)
 	for {
 		o.attempts++
@@ -31,8 +31,8 @@ func (c *Client) Order(req *ordealpb.OperatorRequest) (string, error) {
 		if f == nil {
 			return resp.GetOperator(), nil
 		}
-		o.unsure = f.cause == pdSilent // a follower has not started anything
-		if (f.cause != pdNotLeader && f.cause != pdElsewhere) || o.attempts > len(c.pd.Members()) {
+		o.indeterminate = f.cause == pdNoResponse // a follower has not started anything
+		if (f.cause != pdNotLeader && f.cause != pdRedirected) || o.attempts > len(c.pd.Members()) {
 			return "", o.failed(ErrNotExecuted, f)
 		}
 	}

@@ -53,10 +53,10 @@ const (
 	malformed // the response was not of the expected kind
 
 	// PD failures.
-	pdSilent
-	pdElsewhere  // redirected to the leader, which the next call uses
+	pdNoResponse
+	pdRedirected // redirected to the leader, which the next call uses
 	pdNotLeader  // the member does not know the leader
-	pdRefused    // a retryable error
+	pdRetryable  // a retryable error
 	pdRejected   // a permanent error
 	storeUnknown // PD does not know the leader's store
 
@@ -70,8 +70,8 @@ const (
 type action int
 
 const (
-	// again retries immediately, since the cache was corrected.
-	again action = iota + 1
+	// retryNow retries immediately, since the cache was corrected.
+	retryNow action = iota + 1
 	// nextPeer tries another peer of the region, and queries PD once all were tried.
 	nextPeer
 	// refresh evicts the region from the cache and queries PD.
@@ -89,9 +89,9 @@ const (
 // The last three columns must be unknown for every cause that does not guarantee that the request
 // had no effect.
 var policy = [causes][4]action{
-	notLeaderHinted:      {again, again, again, again},
+	notLeaderHinted:      {retryNow, retryNow, retryNow, retryNow},
 	notLeader:            {nextPeer, nextPeer, nextPeer, nextPeer},
-	epochLearned:         {again, again, again, giveUp},
+	epochLearned:         {retryNow, retryNow, retryNow, giveUp},
 	epochUnknown:         {nextPeer, nextPeer, nextPeer, giveUp},
 	regionNotFound:       {refresh, refresh, refresh, nextPeer},
 	regionNotInitialized: {nextPeer, nextPeer, nextPeer, nextPeer},
@@ -114,10 +114,10 @@ var policy = [causes][4]action{
 	reset:     {nextPeer, unknown, unknown, unknown},
 	malformed: {nextPeer, unknown, unknown, unknown},
 
-	pdSilent:     {wait, wait, wait, wait},
-	pdElsewhere:  {again, again, again, again},
+	pdNoResponse: {wait, wait, wait, wait},
+	pdRedirected: {retryNow, retryNow, retryNow, retryNow},
 	pdNotLeader:  {wait, wait, wait, wait},
-	pdRefused:    {wait, wait, wait, wait},
+	pdRetryable:  {wait, wait, wait, wait},
 	pdRejected:   {giveUp, giveUp, giveUp, giveUp},
 	storeUnknown: {refresh, refresh, refresh, nextPeer},
 
@@ -141,7 +141,7 @@ func transportCause(err error) cause {
 func pdCause(e *pdpb.Error) cause {
 	switch e.GetType() {
 	case pdpb.ErrorType_UNKNOWN, pdpb.ErrorType_NOT_BOOTSTRAPPED, pdpb.ErrorType_REGION_NOT_FOUND:
-		return pdRefused
+		return pdRetryable
 	}
 	return pdRejected
 }

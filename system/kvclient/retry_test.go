@@ -22,26 +22,26 @@ import (
 
 var pdAddr = world.Addr{Node: 100}
 
-// answer is a scripted store's reaction to one request.
-type answer func(*ordealpb.Request) (*ordealpb.Response, error)
+// handler is a scripted store's reaction to one request.
+type handler func(*ordealpb.Request) (*ordealpb.Response, error)
 
 // script is a fake Proc whose stores return the scripted responses, and then succeed. Time advances
 // only during sleeps and timeouts.
 type script struct {
-	now     world.Time
-	rand    *rand.Rand
-	region  *metapb.Region
-	answers []answer
-	// asked lists the stores that were called, in order. pdAsked counts the calls to PD.
-	asked   []uint64
-	pdAsked int
+	now      world.Time
+	rand     *rand.Rand
+	region   *metapb.Region
+	handlers []handler
+	// called lists the stores that were called, in order. pdCalls counts the calls to PD.
+	called  []uint64
+	pdCalls int
 	waited  time.Duration
 	// actor is the part of each store's address that changes when the stores move.
 	actor uint16
 }
 
-func newScript(answers ...answer) *script {
-	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), answers: answers}
+func newScript(answers ...handler) *script {
+	return &script{rand: rand.New(rand.NewPCG(1, 2)), region: testRegion(1, "", "", 1, 1), handlers: answers}
 }
 
 func testRegion(id uint64, start, end string, version, confVer uint64) *metapb.Region {
@@ -58,20 +58,20 @@ func (s *script) Sleep(d time.Duration) { s.now, s.waited = s.now.Add(d), s.wait
 
 func (s *script) Call(to world.Addr, request []byte, timeout time.Duration) ([]byte, error) {
 	if to == pdAddr {
-		s.pdAsked++
+		s.pdCalls++
 		return s.servePD(request)
 	}
 	req := &ordealpb.Request{}
 	if err := proto.Unmarshal(request, req); err != nil {
 		return nil, err
 	}
-	s.asked = append(s.asked, uint64(to.Node))
+	s.called = append(s.called, uint64(to.Node))
 	if to.Actor != s.actor {
 		return nil, world.ErrRefused
 	}
-	do := answer(succeed)
-	if len(s.answers) > 0 {
-		do, s.answers = s.answers[0], s.answers[1:]
+	do := handler(succeed)
+	if len(s.handlers) > 0 {
+		do, s.handlers = s.handlers[0], s.handlers[1:]
 	}
 	resp, err := do(req)
 	if err != nil {
@@ -107,7 +107,7 @@ func succeed(req *ordealpb.Request) (*ordealpb.Response, error) {
 
 // refusing returns a handler that responds with the region error e or the error text reason. If
 // both are empty, it succeeds.
-func refusing(e *errorpb.Error, reason string) answer {
+func refusing(e *errorpb.Error, reason string) handler {
 	return func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		resp := &ordealpb.Response{}
 		switch req.GetBody().(type) {
@@ -124,7 +124,7 @@ func refusing(e *errorpb.Error, reason string) answer {
 	}
 }
 
-func failing(err error) answer {
+func failing(err error) handler {
 	return func(*ordealpb.Request) (*ordealpb.Response, error) { return nil, err }
 }
 
@@ -156,7 +156,7 @@ func TestPolicy(t *testing.T) {
 	wrongKind := func(*ordealpb.Request) (*ordealpb.Response, error) { return &ordealpb.Response{}, nil }
 	for _, tc := range []struct {
 		name                      string
-		first                     answer
+		first                     handler
 		read, write, split, admin string
 	}{
 		{"NotLeader with a hint", refusing(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""), retried, retried, retried, retried},
@@ -196,7 +196,7 @@ func TestPolicy(t *testing.T) {
 			if got == retried {
 				calls = 2
 			}
-			require.Len(t, s.asked, calls, "%s, class %d: %v", tc.name, class, err)
+			require.Len(t, s.called, calls, "%s, class %d: %v", tc.name, class, err)
 		}
 	}
 }
@@ -219,7 +219,7 @@ func TestRejectedRequest(t *testing.T) {
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.ErrorContains(t, err, "ttl is not supported")
-	require.Len(t, s.asked, 1)
+	require.Len(t, s.called, 1)
 }
 
 // TestPolicyIsComplete checks that every cause has a table entry, since a missing one would be
@@ -241,23 +241,23 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 	for class, do := range ops {
 		s := newScript()
 		for range 10_000 {
-			s.answers = append(s.answers, refusing(region.ServerIsBusy("full"), ""))
+			s.handlers = append(s.handlers, refusing(region.ServerIsBusy("full"), ""))
 		}
 		err := do(New(s, []world.Addr{pdAddr}, Options{OpTimeout: 3 * time.Second}))
 		require.ErrorIs(t, err, ErrNotExecuted)
 		require.ErrorContains(t, err, "full")
 		require.LessOrEqual(t, s.waited, 3*time.Second)
 		require.Greater(t, s.waited, 2*time.Second)
-		require.InDelta(t, 25, len(s.asked), 15, "the backoff must grow, class %d", class)
+		require.InDelta(t, 25, len(s.called), 15, "the backoff must grow, class %d", class)
 	}
 }
 
-// TestFirstPieceTakesTheTime checks the error of a scan whose first piece leaves no time for the
+// TestScanTimesOutBetweenPieces checks the error of a scan whose first piece leaves no time for the
 // next.
-func TestFirstPieceTakesTheTime(t *testing.T) {
+func TestScanTimesOutBetweenPieces(t *testing.T) {
 	t.Parallel()
 	s := newScript()
-	s.answers = []answer{func(*ordealpb.Request) (*ordealpb.Response, error) {
+	s.handlers = []handler{func(*ordealpb.Request) (*ordealpb.Response, error) {
 		s.now = s.now.Add(3*time.Second - time.Millisecond)
 		full := &kvrpcpb.KvPair{Key: []byte("a"), Value: make([]byte, region.ScanBytesMax)}
 		return &ordealpb.Response{Body: &ordealpb.Response_Scan{Scan: &kvrpcpb.RawScanResponse{Kvs: []*kvrpcpb.KvPair{full}}}, More: true}, nil
@@ -265,7 +265,7 @@ func TestFirstPieceTakesTheTime(t *testing.T) {
 	_, _, err := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 3 * time.Second}).Scan(nil, nil, 10)
 	require.ErrorIs(t, err, ErrNotExecuted)
 	require.ErrorContains(t, err, "after 1 attempts in 2.999s; last error: only 1ms left for the next request")
-	require.Len(t, s.asked, 1)
+	require.Len(t, s.called, 1)
 }
 
 // TestPingPong checks that two stores that redirect to each other do not cause a busy loop.
@@ -273,13 +273,13 @@ func TestPingPong(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	for range 10_000 {
-		s.answers = append(s.answers,
+		s.handlers = append(s.handlers,
 			refusing(region.NotLeader(1, &metapb.Peer{Id: 12, StoreId: 2}), ""),
 			refusing(region.NotLeader(1, &metapb.Peer{Id: 11, StoreId: 1}), ""))
 	}
 	_, _, _, err := New(s, []world.Addr{pdAddr}, Options{}).Get([]byte("k"))
 	require.ErrorIs(t, err, ErrNotExecuted)
-	require.Less(t, len(s.asked), 100)
+	require.Less(t, len(s.called), 100)
 }
 
 // TestNextPeer checks that without a leader hint, the client tries all peers and then queries PD.
@@ -289,12 +289,12 @@ func TestNextPeer(t *testing.T) {
 	s := newScript(none, none, none, none)
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
 	require.NoError(t, err)
-	require.Equal(t, []uint64{1, 2, 3, 1, 2}, s.asked)
-	require.Equal(t, 2+3, s.pdAsked, "want two region lookups and one address lookup per store")
+	require.Equal(t, []uint64{1, 2, 3, 1, 2}, s.called)
+	require.Equal(t, 2+3, s.pdCalls, "want two region lookups and one address lookup per store")
 }
 
-// TestAnswerEndsTheSearch checks that a successful response resets the count of failed peers.
-func TestAnswerEndsTheSearch(t *testing.T) {
+// TestSuccessResetsFailedPeers checks that a successful response resets the count of failed peers.
+func TestSuccessResetsFailedPeers(t *testing.T) {
 	t.Parallel()
 	none := refusing(region.NotLeader(1, nil), "")
 	s := newScript(none, succeed, none, none)
@@ -303,8 +303,8 @@ func TestAnswerEndsTheSearch(t *testing.T) {
 		_, err := c.Put([]byte("k"), []byte("v"))
 		require.NoError(t, err)
 	}
-	require.Equal(t, []uint64{1, 2, 2, 3, 1}, s.asked)
-	require.Equal(t, 1+3, s.pdAsked, "want one region lookup and one address lookup per store")
+	require.Equal(t, []uint64{1, 2, 2, 3, 1}, s.called)
+	require.Equal(t, 1+3, s.pdCalls, "want one region lookup and one address lookup per store")
 }
 
 // TestMovedStores checks that store addresses are looked up again once all peers have failed, but
@@ -319,7 +319,7 @@ func TestMovedStores(t *testing.T) {
 		_, err := c.Put([]byte("k"), []byte("v"))
 		require.NoError(t, err)
 	}
-	require.Equal(t, []uint64{1, 2, 3, 3, 1, 2, 1}, s.asked)
+	require.Equal(t, []uint64{1, 2, 3, 3, 1, 2, 1}, s.called)
 }
 
 // withoutPD is a script whose PD may be down.
@@ -335,9 +335,9 @@ func (s *withoutPD) Call(to world.Addr, request []byte, timeout time.Duration) (
 	return s.script.Call(to, request, timeout)
 }
 
-// TestSilentStoreAnswersAgain checks that the address of a store that has recovered stays cached
+// TestRecoveredStoreAddressStaysCached checks that the address of a store that has recovered stays cached
 // when another region fails, since PD may be down.
-func TestSilentStoreAnswersAgain(t *testing.T) {
+func TestRecoveredStoreAddressStaysCached(t *testing.T) {
 	t.Parallel()
 	s := &withoutPD{script: newScript(failing(world.ErrTimeout))}
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 5 * time.Second})
@@ -346,18 +346,18 @@ func TestSilentStoreAnswersAgain(t *testing.T) {
 	require.NoError(t, get("a"))
 	s.region = testRegion(2, "m", "", 1, 1)
 	require.NoError(t, get("z"))
-	require.Equal(t, []uint64{1, 2, 1}, s.asked)
+	require.Equal(t, []uint64{1, 2, 1}, s.called)
 
 	s.down = true
-	s.answers = slices.Repeat([]answer{refusing(region.NotLeader(1, nil), "")}, 100)
+	s.handlers = slices.Repeat([]handler{refusing(region.NotLeader(1, nil), "")}, 100)
 	require.ErrorIs(t, get("a"), ErrNotExecuted)
-	s.answers = nil
+	s.handlers = nil
 	require.NoError(t, get("z"))
 }
 
-// TestLostWriteTurnsAway checks that a write whose response is lost is not retried, and that the
+// TestLostWriteSwitchesPeer checks that a write whose response is lost is not retried, and that the
 // next write goes to another peer.
-func TestLostWriteTurnsAway(t *testing.T) {
+func TestLostWriteSwitchesPeer(t *testing.T) {
 	t.Parallel()
 	s := newScript(failing(world.ErrTimeout))
 	c := New(s, []world.Addr{pdAddr}, Options{})
@@ -366,26 +366,26 @@ func TestLostWriteTurnsAway(t *testing.T) {
 	require.ErrorIs(t, err, world.ErrTimeout)
 	_, err = c.Put([]byte("k"), []byte("2"))
 	require.NoError(t, err)
-	require.Equal(t, []uint64{1, 2}, s.asked)
+	require.Equal(t, []uint64{1, 2}, s.called)
 }
 
-// TestSplitWhereARegionBegins checks that a split at a region boundary fails without retries, which
+// TestSplitAtRegionBoundary checks that a split at a region boundary fails without retries, which
 // could never succeed.
-func TestSplitWhereARegionBegins(t *testing.T) {
+func TestSplitAtRegionBoundary(t *testing.T) {
 	t.Parallel()
 	s := newScript()
 	s.region = testRegion(1, "k", "", 1, 1)
 	for range 10 {
-		s.answers = append(s.answers, refusing(region.KeyNotInRegion([]byte("k"), s.region), ""))
+		s.handlers = append(s.handlers, refusing(region.KeyNotInRegion([]byte("k"), s.region), ""))
 	}
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Split([]byte("k"))
 	require.ErrorIs(t, err, ErrNotExecuted)
-	require.Len(t, s.asked, 1)
+	require.Len(t, s.called, 1)
 }
 
-// TestBusyStoreLeadsNoMore checks that the client moves on from a store with a stalled disk, which
+// TestBusyStoreSwitchesPeer checks that the client moves on from a store with a stalled disk, which
 // rejects everything as busy and never learns of the new leader.
-func TestBusyStoreLeadsNoMore(t *testing.T) {
+func TestBusyStoreSwitchesPeer(t *testing.T) {
 	t.Parallel()
 	busy := func(req *ordealpb.Request) (*ordealpb.Response, error) {
 		if req.GetPut().GetContext().GetPeer().GetStoreId() == 1 {
@@ -393,21 +393,21 @@ func TestBusyStoreLeadsNoMore(t *testing.T) {
 		}
 		return succeed(req)
 	}
-	s := newScript(slices.Repeat([]answer{busy}, 1000)...)
+	s := newScript(slices.Repeat([]handler{busy}, 1000)...)
 	c := New(s, []world.Addr{pdAddr}, Options{})
 	for range 2 {
 		_, err := c.Put([]byte("k"), []byte("v"))
 		require.NoError(t, err)
 	}
 	require.Less(t, s.waited, time.Second)
-	require.Equal(t, []uint64{2, 2}, s.asked[len(s.asked)-2:], "the next operation must start at the store that responded")
+	require.Equal(t, []uint64{2, 2}, s.called[len(s.called)-2:], "the next operation must start at the store that responded")
 }
 
-// TestBusyStoreAndImpatientClient checks that busy errors accumulate across operations that are
+// TestBusyErrorsAccumulateAcrossOperations checks that busy errors accumulate across operations that are
 // each too short to switch peers.
-func TestBusyStoreAndImpatientClient(t *testing.T) {
+func TestBusyErrorsAccumulateAcrossOperations(t *testing.T) {
 	t.Parallel()
-	s := newScript(slices.Repeat([]answer{refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
+	s := newScript(slices.Repeat([]handler{refusing(region.BusyFor("disk is stalled", 20*time.Millisecond), "")}, busyTriesMax)...)
 	c := New(s, []world.Addr{pdAddr}, Options{OpTimeout: 50 * time.Millisecond})
 	for tries := 0; ; tries++ {
 		require.Less(t, tries, busyTriesMax)
@@ -415,10 +415,10 @@ func TestBusyStoreAndImpatientClient(t *testing.T) {
 			break
 		}
 	}
-	require.Equal(t, uint64(2), s.asked[len(s.asked)-1])
+	require.Equal(t, uint64(2), s.called[len(s.called)-1])
 }
 
-func TestBusyStoreSaysHowLong(t *testing.T) {
+func TestBusyStoreBackoffHint(t *testing.T) {
 	t.Parallel()
 	s := newScript(refusing(&errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{BackoffMs: 120}}, ""))
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).Put([]byte("k"), []byte("v"))
@@ -461,7 +461,7 @@ func TestInvalidArguments(t *testing.T) {
 			}
 		}
 	}
-	require.Empty(t, s.asked)
+	require.Empty(t, s.called)
 	require.NoError(t, put(k, nil), "empty values")
 }
 
@@ -473,13 +473,13 @@ func TestBatchSplitKeys(t *testing.T) {
 		_, err := c.BatchSplit(keys, false)
 		require.ErrorIs(t, err, ErrInvalid, "%q", keys)
 	}
-	require.Empty(t, s.asked)
+	require.Empty(t, s.called)
 
 	// A split at keys in two regions can never succeed, so it is not retried.
 	s = newScript()
 	s.region = testRegion(1, "k", "p", 1, 1)
-	s.answers = append(s.answers, refusing(region.KeyNotInRegion([]byte("q"), s.region), ""))
+	s.handlers = append(s.handlers, refusing(region.KeyNotInRegion([]byte("q"), s.region), ""))
 	_, err := New(s, []world.Addr{pdAddr}, Options{}).BatchSplit([][]byte{[]byte("m"), []byte("q")}, true)
 	require.ErrorIs(t, err, ErrNotExecuted)
-	require.Len(t, s.asked, 1)
+	require.Len(t, s.called, 1)
 }

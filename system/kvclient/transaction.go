@@ -36,8 +36,8 @@ type Txn struct {
 	// locked are the keys with pessimistic locks, and forUpdate is their latest for_update_ts.
 	locked    [][]byte
 	forUpdate uint64
-	// passed are the transactions whose locks reads may ignore, because they commit after read.
-	passed []uint64
+	// bypassed are the transactions whose locks reads may ignore, because they commit after read.
+	bypassed []uint64
 }
 
 // TxnOptions configures a transaction.
@@ -45,14 +45,14 @@ type TxnOptions struct {
 	// LockTTL is the minimum lifetime of the transaction's locks if the client crashes. The default
 	// is 3s.
 	LockTTL time.Duration
-	// Dies, if not nil, is called before each request. If it returns true, the transaction
-	// simulates a client crash: it fails with ErrClientDied and leaves its locks in place.
-	Dies func() bool
+	// Crash, if not nil, is called before each request. If it returns true, the transaction
+	// simulates a client crash: it fails with ErrClientCrashed and leaves its locks in place.
+	Crash func() bool
 }
 
-// ErrClientDied indicates that a transaction simulated a client crash before it committed; see
+// ErrClientCrashed indicates that a transaction simulated a client crash before it committed; see
 // TxnOptions.
-var ErrClientDied = errors.New("client crashed")
+var ErrClientCrashed = errors.New("client crashed")
 
 const (
 	// lockPause is the interval at which a transaction polls another transaction's lock.
@@ -73,12 +73,12 @@ func (c *Client) Begin(opts TxnOptions) (*Txn, error) {
 	return t, err
 }
 
-// dies reports whether the client crashes before its next request.
-func (t *Txn) dies() bool { return t.opts.Dies != nil && t.opts.Dies() }
+// crashes reports whether the client crashes before its next request.
+func (t *Txn) crashes() bool { return t.opts.Crash != nil && t.opts.Crash() }
 
 func (t *Txn) timestamp() (ts uint64, err error) {
-	if t.dies() {
-		return 0, ErrClientDied
+	if t.crashes() {
+		return 0, ErrClientCrashed
 	}
 	return t.o.timestamp()
 }
@@ -94,11 +94,11 @@ type part struct {
 // builder creates the call for a part.
 type builder func(part) wire.Call
 
-// ask sends the call that build creates for the keys in the region of keys[0], and returns the
+// send sends the call that build creates for the keys in the region of keys[0], and returns the
 // remaining keys. Commands are idempotent and may be retried, but must go to the leader.
-func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]byte, err error) {
-	if t.dies() {
-		return p, nil, ErrClientDied
+func (t *Txn) send(keys [][]byte, command bool, build builder) (p part, rest [][]byte, err error) {
+	if t.crashes() {
+		return p, nil, ErrClientCrashed
 	}
 	err = t.o.run(func() *failure {
 		e, f := t.o.locate(mvcc.Encode(keys[0]))
@@ -116,8 +116,8 @@ func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]
 		if command {
 			t.o.replica, p.ctx = nil, e.context()
 		}
-		p.Response, f = t.o.ask(e, build(p))
-		t.o.unsure = command && f != nil && (t.o.unsure || policy[f.cause][write] == unknown)
+		p.Response, f = t.o.send(e, build(p))
+		t.o.indeterminate = command && f != nil && (t.o.indeterminate || policy[f.cause][write] == unknown)
 		return f
 	})
 	return p, rest, err
@@ -127,7 +127,7 @@ func (t *Txn) ask(keys [][]byte, command bool, build builder) (p part, rest [][]
 // error.
 func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
-		p, rest, err := t.ask(keys, true, build)
+		p, rest, err := t.send(keys, true, build)
 		if err == nil && take != nil {
 			err = take(wire.Inner(p.GetTxn()))
 		}
@@ -166,8 +166,8 @@ var ErrConflict = errors.New("transaction conflict")
 func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 	found := map[string][]byte{}
 	for rest := slices.Clone(keys); len(rest) > 0; {
-		p, others, err := t.ask(rest, false, func(p part) wire.Call {
-			if p.ctx.ResolvedLocks = t.passed; len(p.keys) == 1 {
+		p, others, err := t.send(rest, false, func(p part) wire.Call {
+			if p.ctx.ResolvedLocks = t.bypassed; len(p.keys) == 1 {
 				return &kvrpcpb.GetRequest{Context: p.ctx, Key: p.keys[0], Version: t.read}
 			}
 			return &kvrpcpb.BatchGetRequest{Context: p.ctx, Keys: p.keys, Version: t.read}
@@ -188,7 +188,7 @@ func (t *Txn) Get(keys ...[]byte) ([]Value, error) {
 				found[string(pair.GetKey())] = pair.GetValue()
 				continue
 			}
-			if err := t.pass(pair.GetError()); err != nil {
+			if err := t.handleReadLock(pair.GetError()); err != nil {
 				return nil, err
 			}
 			rest = append(rest, pair.GetError().GetLocked().GetKey())
@@ -216,8 +216,8 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 // scanPart returns the first piece of a Scan, from one region. next is the key at which to
 // continue, unless last is true.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
-	p, _, err := t.ask([][]byte{start}, false, func(p part) wire.Call {
-		p.ctx.ResolvedLocks = t.passed
+	p, _, err := t.send([][]byte{start}, false, func(p part) wire.Call {
+		p.ctx.ResolvedLocks = t.bypassed
 		return &kvrpcpb.ScanRequest{
 			Context: p.ctx, StartKey: start, EndKey: end, Version: t.read, Limit: uint32(min(limit, math.MaxUint32)),
 		}
@@ -228,7 +228,7 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	pairs = p.GetTxn().GetScan().GetPairs()
 	if i := slices.IndexFunc(pairs, func(pair *kvrpcpb.KvPair) bool { return pair.GetError() != nil }); i >= 0 {
 		met := pairs[i].GetError()
-		return pairs[:i], met.GetLocked().GetKey(), false, t.pass(met)
+		return pairs[:i], met.GetLocked().GetKey(), false, t.handleReadLock(met)
 	}
 	if p.GetMore() {
 		return pairs, slices.Clone(p.GetNextKey()), false, nil
@@ -240,15 +240,15 @@ func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, n
 	return pairs, next, len(end) > 0 && bytes.Compare(next, end) >= 0, nil
 }
 
-// pass handles a lock that blocks a read, by resolving it, bypassing it or waiting.
-func (t *Txn) pass(e *kvrpcpb.KeyError) error {
+// handleReadLock handles a lock that blocks a read, by resolving it, bypassing it or waiting.
+func (t *Txn) handleReadLock(e *kvrpcpb.KeyError) error {
 	lock := e.GetLocked()
 	if lock == nil {
 		return txnError(e)
 	}
 	gone, later, err := t.resolve(lock, t.read)
 	if later {
-		t.passed = append(t.passed, lock.GetLockVersion())
+		t.bypassed = append(t.bypassed, lock.GetLockVersion())
 	} else if !gone {
 		t.o.c.p.Sleep(lockPause)
 	}
@@ -268,7 +268,7 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err
 		return false, is.GetAction() == kvrpcpb.Action_MinCommitTSPushed, err
 	}
 	if l.GetLockType() != kvrpcpb.Op_PessimisticLock {
-		return true, false, t.endLocks(l.GetLockVersion(), is.GetCommitVersion(), [][]byte{l.GetKey()})
+		return true, false, t.resolveLocks(l.GetLockVersion(), is.GetCommitVersion(), [][]byte{l.GetKey()})
 	}
 	return true, false, t.command([][]byte{l.GetKey()}, func(p part) wire.Call {
 		return &kvrpcpb.PessimisticRollbackRequest{
@@ -298,9 +298,9 @@ func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.Check
 	return is, err
 }
 
-// endLocks commits a transaction's locks on keys at the timestamp commit, or rolls them back if
+// resolveLocks commits a transaction's locks on keys at the timestamp commit, or rolls them back if
 // commit is 0.
-func (t *Txn) endLocks(start, commit uint64, keys [][]byte) error {
+func (t *Txn) resolveLocks(start, commit uint64, keys [][]byte) error {
 	return t.command(keys, func(p part) wire.Call {
 		return &kvrpcpb.ResolveLockRequest{Context: p.ctx, StartVersion: start, CommitVersion: commit, Keys: p.keys}
 	}, nil)

@@ -33,7 +33,7 @@ func (t *Txn) Lock(keys ...[]byte) error {
 	if err == nil {
 		t.read, err = t.timestamp()
 	}
-	return t.giveUp(err, keys)
+	return t.rollback(err, keys)
 }
 
 func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
@@ -48,7 +48,7 @@ func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
 	holds := t.forUpdate != 0
 	for tries := 0; len(keys) > 0; {
 		var met []*kvrpcpb.KeyError
-		p, rest, err := t.ask(keys, true, build)
+		p, rest, err := t.send(keys, true, build)
 		if err != nil {
 			return err
 		}
@@ -115,7 +115,7 @@ func (t *Txn) Commit(writes []*kvrpcpb.Mutation) error {
 		return req
 	}, nil)
 	if err != nil {
-		return t.giveUp(err, keys)
+		return t.rollback(err, keys)
 	}
 	at, err := t.commitPrimary()
 	if err == nil && len(keys) > 1 {
@@ -158,9 +158,9 @@ func (t *Txn) commitAt(at uint64, keys [][]byte) error {
 	})
 }
 
-// giveUp rolls back a transaction that failed with err, so that others need not wait for its locks.
-func (t *Txn) giveUp(err error, keys [][]byte) error {
-	if err == nil || errors.Is(err, ErrClientDied) {
+// rollback rolls back a transaction that failed with err, so that others need not wait for its locks.
+func (t *Txn) rollback(err error, keys [][]byte) error {
+	if err == nil || errors.Is(err, ErrClientCrashed) {
 		return err
 	}
 	// If the rollback fails, other transactions must wait for the locks to expire, so allow it some
@@ -175,7 +175,7 @@ func (t *Txn) giveUp(err error, keys [][]byte) error {
 // notCommitted returns the error for a transaction whose primary was never committed. Such a
 // transaction has no effect, even if the outcome of the failed call is unknown.
 func notCommitted(err error) error {
-	if errors.Is(err, ErrNotExecuted) || errors.Is(err, ErrClientDied) {
+	if errors.Is(err, ErrNotExecuted) || errors.Is(err, ErrClientCrashed) {
 		return err
 	}
 	return fmt.Errorf("%w: %s", ErrNotExecuted, err.Error())

@@ -92,11 +92,11 @@ func (t *TxnClient) BatchPutPart(pairs []*kvrpcpb.KvPair) (done int, err error) 
 
 // write commits mutations, retrying on conflicts.
 func (t *TxnClient) write(all ...*kvrpcpb.Mutation) error {
-	return t.untilFirst(func(x *Txn) error { return x.Commit(all) })
+	return t.retryOnConflict(func(x *Txn) error { return x.Commit(all) })
 }
 
-// untilFirst runs a transaction, and retries it on conflicts until OpTimeout expires.
-func (t *TxnClient) untilFirst(do func(*Txn) error) error {
+// retryOnConflict runs a transaction, and retries it on conflicts until OpTimeout expires.
+func (t *TxnClient) retryOnConflict(do func(*Txn) error) error {
 	for end := t.c.p.Now().Add(t.c.opts.OpTimeout); ; {
 		x, err := t.c.Begin(TxnOptions{})
 		if err == nil {
@@ -113,7 +113,7 @@ func (t *TxnClient) untilFirst(do func(*Txn) error) error {
 func (t *TxnClient) CompareAndSwap(key, expect []byte, expectAbsent bool, value []byte) (
 	swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error,
 ) {
-	err = t.untilFirst(func(x *Txn) error {
+	err = t.retryOnConflict(func(x *Txn) error {
 		got, err := x.Get(key)
 		if err != nil {
 			return err

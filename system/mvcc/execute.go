@@ -100,8 +100,8 @@ func (c *command) save(r record) {
 	c.put(stateKey(r.encoded), wire.Marshal(r.TxnKey))
 }
 
-// locks reports whether the transaction with the given start timestamp holds the lock.
-func (r record) locks(start uint64) bool { return r.Lock != nil && r.Lock.GetLockVersion() == start }
+// lockedBy reports whether the transaction with the given start timestamp holds the lock.
+func (r record) lockedBy(start uint64) bool { return r.Lock != nil && r.Lock.GetLockVersion() == start }
 
 // locked returns the error for a request that is blocked by the lock.
 func (r record) locked() *kvrpcpb.KeyError { return &kvrpcpb.KeyError{Locked: r.lockInfo()} }
@@ -126,9 +126,9 @@ func (c *command) ended(r record, start uint64) (commit uint64, ok bool) {
 // end records a transaction's outcome at a key and releases its lock, if it holds one. commit is 0
 // for a rollback.
 func (c *command) end(r record, start, commit uint64) {
-	if r.locks(start) {
+	if r.lockedBy(start) {
 		if commit != 0 {
-			c.release(r, commit)
+			c.commitValue(r, commit)
 		} else if r.ValueApart {
 			c.writes = append(c.writes, &ordealpb.Op{Kind: ordealpb.Op_DELETE, Key: timeKey(r.encoded, recordValue, start)})
 		}
@@ -137,15 +137,15 @@ func (c *command) end(r record, start, commit uint64) {
 	c.put(timeKey(r.encoded, recordEnd, start), binary.BigEndian.AppendUint64(nil, commit))
 }
 
-// release turns the value stored in the lock into a committed version.
-func (c *command) release(r record, commit uint64) {
+// commitValue turns the value stored in the lock into a committed version.
+func (c *command) commitValue(r record, commit uint64) {
 	v := version{startTS: r.Lock.GetLockVersion()}
 	r.CommitTs, r.StartTs = commit, v.startTS
 	switch r.Lock.GetLockType() {
 	case kvrpcpb.Op_Put:
 		r.ValueTs = commit
 		if v.kind, v.value = versionPut, r.Value; r.ValueApart {
-			v.kind = versionApart
+			v.kind = versionLongValue
 		}
 	case kvrpcpb.Op_Del:
 		r.ValueTs, v.kind = 0, versionDelete
@@ -163,7 +163,7 @@ func (c *command) commit(req *kvrpcpb.CommitRequest) *kvrpcpb.CommitResponse {
 	var earlier uint64
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		if !r.locks(start) {
+		if !r.lockedBy(start) {
 			if commit, ok := c.ended(r, start); ok && commit != 0 {
 				earlier = commit
 				continue // duplicate request, or another client resolved the lock
@@ -214,7 +214,7 @@ func (c *command) batchRollback(req *kvrpcpb.BatchRollbackRequest) *kvrpcpb.Batc
 
 func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartBeatResponse {
 	r := c.load(req.GetPrimaryLock())
-	if !r.locks(req.GetStartVersion()) {
+	if !r.lockedBy(req.GetStartVersion()) {
 		return &kvrpcpb.TxnHeartBeatResponse{Error: &kvrpcpb.KeyError{TxnNotFound: &kvrpcpb.TxnNotFound{
 			StartTs: req.GetStartVersion(), PrimaryKey: req.GetPrimaryLock(),
 		}}}
@@ -229,7 +229,7 @@ func (c *command) heartbeat(req *kvrpcpb.TxnHeartBeatRequest) *kvrpcpb.TxnHeartB
 // resolveLock commits or rolls back a transaction's locks according to its known outcome.
 func (c *command) resolveLock(req *kvrpcpb.ResolveLockRequest) *kvrpcpb.ResolveLockResponse {
 	for _, key := range req.GetKeys() {
-		if r := c.load(key); r.locks(req.GetStartVersion()) {
+		if r := c.load(key); r.lockedBy(req.GetStartVersion()) {
 			c.end(r, req.GetStartVersion(), req.GetCommitVersion())
 		}
 	}

@@ -41,7 +41,7 @@ func FindGarbage(r Region, from []byte, safePoint, locksUntil uint64) (g Garbage
 			return false
 		}
 		size += len(k) + len(v) + recordCost
-		s.see(k, v)
+		s.visit(k, v)
 		return true
 	})
 	if next == nil {
@@ -67,7 +67,7 @@ type sweep struct {
 
 // resume restores the state that the sweep would have if it had started at the key's first record.
 func (s *sweep) resume(r Region, from []byte) error {
-	if len(from) == 0 || IsBorder(from) {
+	if len(from) == 0 || IsEncodedKey(from) {
 		return nil
 	}
 	encoded, kind, ts := splitRecord(from)
@@ -81,7 +81,7 @@ func (s *sweep) resume(r Region, from []byte) error {
 	})
 }
 
-func (s *sweep) see(k, v []byte) {
+func (s *sweep) visit(k, v []byte) {
 	encoded, kind, ts := splitRecord(k)
 	if !bytes.Equal(encoded, s.encoded) {
 		s.endVersions()
@@ -89,14 +89,14 @@ func (s *sweep) see(k, v []byte) {
 	}
 	switch kind {
 	case recordState:
-		s.seeState(k, v)
+		s.visitState(k, v)
 	case recordVersion:
 		switch {
 		case ts > s.safePoint:
 			s.Later = true
 		case s.found:
 			s.remove(k)
-			if old := readVersion(v); old.kind == versionApart {
+			if old := readVersion(v); old.kind == versionLongValue {
 				s.remove(timeKey(encoded, recordValue, old.startTS))
 			}
 		default:
@@ -114,7 +114,7 @@ func (s *sweep) see(k, v []byte) {
 	}
 }
 
-func (s *sweep) seeState(k, v []byte) {
+func (s *sweep) visitState(k, v []byte) {
 	r := record{key: Decode(s.encoded), encoded: s.encoded, TxnKey: readState(v)}
 	switch {
 	case r.Lock != nil:
@@ -151,9 +151,9 @@ func tooOld(start, safePoint uint64) *kvrpcpb.KeyError {
 		"retry with a new transaction", start, safePoint)}
 }
 
-// Refuse returns an error response if call would lock keys for a transaction that started before
+// CheckSafePoint returns an error response if call would lock keys for a transaction that started before
 // the safe point, and nil otherwise.
-func Refuse(call proto.Message, safePoint uint64) proto.Message {
+func CheckSafePoint(call proto.Message, safePoint uint64) proto.Message {
 	switch r := call.(type) {
 	case *kvrpcpb.PrewriteRequest:
 		if r.GetStartVersion() < safePoint {

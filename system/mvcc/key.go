@@ -43,8 +43,8 @@ func EncodeEnd(key []byte) []byte {
 	return Encode(key)
 }
 
-// border returns the length of the encoded key at the start of b, or 0 if there is none.
-func border(b []byte) int {
+// encodedLen returns the length of the encoded key at the start of b, or 0 if there is none.
+func encodedLen(b []byte) int {
 	for i := groupSize; i < len(b); i += groupSize + 1 {
 		if b[i] == groupFull {
 			continue
@@ -58,15 +58,15 @@ func border(b []byte) int {
 	return 0
 }
 
-// Border returns the encoded-key prefix of a record key.
-func Border(record []byte) []byte { return record[:border(record)] }
+// EncodedPrefix returns the encoded-key prefix of a record key.
+func EncodedPrefix(record []byte) []byte { return record[:encodedLen(record)] }
 
-// IsBorder reports whether b is a valid region boundary, that is, an encoded key with no suffix.
-func IsBorder(b []byte) bool { return len(b) > 0 && border(b) == len(b) }
+// IsEncodedKey reports whether b is a valid region boundary, that is, an encoded key with no suffix.
+func IsEncodedKey(b []byte) bool { return len(b) > 0 && encodedLen(b) == len(b) }
 
 // Decode reverses Encode. It panics if encoded does not start with an encoded key.
 func Decode(encoded []byte) []byte {
-	n := border(encoded)
+	n := encodedLen(encoded)
 	if n == 0 {
 		panic(fmt.Sprintf("mvcc: invalid encoded key %x", encoded))
 	}
@@ -97,7 +97,7 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 	if !IsRecord(b) {
 		panic(fmt.Sprintf("mvcc: invalid record key %x", b))
 	}
-	n := border(b)
+	n := encodedLen(b)
 	if encoded, kind = b[:n], b[n]; kind != recordState {
 		ts = ^binary.BigEndian.Uint64(b[n+1:])
 	}
@@ -106,7 +106,7 @@ func splitRecord(b []byte) (encoded []byte, kind byte, ts uint64) {
 
 // IsRecord reports whether b is a valid record key.
 func IsRecord(b []byte) bool {
-	n := border(b)
+	n := encodedLen(b)
 	rest := b[n:]
 	return n > 0 && (len(rest) == 1 && rest[0] == recordState || len(rest) == 1+8 && rest[0] != recordState)
 }
@@ -120,9 +120,9 @@ type version struct {
 }
 
 const (
-	versionPut    = 'p'
-	versionApart  = 'r'
-	versionDelete = 'd'
+	versionPut       = 'p'
+	versionLongValue = 'r'
+	versionDelete    = 'd'
 )
 
 // shortValueMax is the size in bytes of the largest value that is stored inline, as in TiKV.
@@ -135,7 +135,7 @@ func (v version) marshal() []byte {
 
 // readVersion decodes a version. The returned value aliases b.
 func readVersion(b []byte) version {
-	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionApart, versionDelete}, rune(b[8])) {
+	if len(b) < 9 || !bytes.ContainsRune([]byte{versionPut, versionLongValue, versionDelete}, rune(b[8])) {
 		panic(fmt.Sprintf("mvcc: invalid version record %x", b[:min(len(b), 9)]))
 	}
 	return version{startTS: binary.BigEndian.Uint64(b), kind: b[8], value: b[9:]}
@@ -146,7 +146,7 @@ func valueOf(data Reader, encoded []byte, v version) ([]byte, error) {
 	switch v.kind {
 	case versionDelete:
 		return nil, nil
-	case versionApart:
+	case versionLongValue:
 		return longValue(data, encoded, v.startTS)
 	}
 	return v.value, nil

@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestEncodedAsInTiKV checks the examples in the documentation of TiKV's encoder.
-func TestEncodedAsInTiKV(t *testing.T) {
+// TestEncodingMatchesTiKV checks the examples in the documentation of TiKV's encoder.
+func TestEncodingMatchesTiKV(t *testing.T) {
 	t.Parallel()
 	for key, want := range map[string]string{
 		"":                                 "0000000000000000f7",
@@ -30,9 +30,9 @@ func FuzzEncode(f *testing.F) {
 	f.Fuzz(func(t *testing.T, a, b []byte) {
 		require.True(t, bytes.Equal(a, Decode(Encode(a))))
 		require.Equal(t, bytes.Compare(a, b), bytes.Compare(Encode(a), Encode(b)), "encoding must preserve order")
-		require.True(t, IsBorder(Encode(a)))
-		require.Equal(t, Encode(a), Border(timeKey(Encode(a), recordEnd, 7)))
-		if IsBorder(b) {
+		require.True(t, IsEncodedKey(Encode(a)))
+		require.Equal(t, Encode(a), EncodedPrefix(timeKey(Encode(a), recordEnd, 7)))
+		if IsEncodedKey(b) {
 			require.Equal(t, b, Encode(Decode(b)))
 		}
 	})

@@ -157,16 +157,16 @@ func (m *model) lock(x *transaction, key string) bool {
 		StartVersion: x.start, ForUpdateTs: x.forUpdate, MinCommitTs: x.forUpdate + 1, LockTtl: modelTTL, ReturnValues: true,
 	})
 	if errs := resp.GetErrors(); len(errs) > 0 {
-		return m.meet(x, errs[0])
+		return m.handleLockError(x, errs[0])
 	}
 	require.Equal(m.t, m.want(key, x.forUpdate), string(resp.GetValues()[0]))
 	x.since[key] = x.forUpdate
 	return true
 }
 
-// meet handles a failure to lock a key. It resolves a conflicting lock, and rolls x back on any
+// handleLockError handles a failure to lock a key. It resolves a conflicting lock, and rolls x back on any
 // other error.
-func (m *model) meet(x *transaction, e *kvrpcpb.KeyError) bool {
+func (m *model) handleLockError(x *transaction, e *kvrpcpb.KeyError) bool {
 	if e.GetLocked() == nil {
 		m.rollback(x)
 		return false
@@ -182,7 +182,7 @@ func (m *model) step(x *transaction) bool {
 	}
 	if x.locked < len(x.keys) {
 		if errs := m.prewrite(x, x.keys[x.locked]); len(errs) > 0 {
-			return m.meet(x, errs[0])
+			return m.handleLockError(x, errs[0])
 		}
 		x.locked++
 		return true
@@ -386,8 +386,8 @@ func TestAgainstModel(t *testing.T) {
 	require.Greater(t, total, 500, "too few transactions committed for a meaningful test")
 }
 
-// TestAllOrNone checks that a command that fails on one key changes no keys.
-func TestAllOrNone(t *testing.T) {
+// TestCommandsAreAtomic checks that a command that fails on one key changes no keys.
+func TestCommandsAreAtomic(t *testing.T) {
 	t.Parallel()
 	keys := [][]byte{[]byte("good"), []byte("bad")}
 	mutations := []*kvrpcpb.Mutation{{Key: keys[0]}, {Key: keys[1]}}

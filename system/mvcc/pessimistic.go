@@ -14,7 +14,7 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	force := req.GetWakeUpMode() == kvrpcpb.PessimisticLockWakeUpMode_WakeUpModeForceLock
 	for _, m := range req.GetMutations() {
 		r := c.load(m.GetKey())
-		if why := c.lockedAlready(r, req, m); why != nil && (!force || why.GetConflict() == nil) {
+		if why := c.checkPessimisticLock(r, req, m); why != nil && (!force || why.GetConflict() == nil) {
 			resp.Errors = append(resp.Errors, why)
 			continue
 		}
@@ -66,14 +66,14 @@ func (c *command) pessimisticLock(req *kvrpcpb.PessimisticLockRequest) *kvrpcpb.
 	return resp
 }
 
-// lockedAlready returns the error that prevents a transaction from taking a pessimistic lock, or
+// checkPessimisticLock returns the error that prevents a transaction from taking a pessimistic lock, or
 // nil.
-func (c *command) lockedAlready(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
+func (c *command) checkPessimisticLock(r record, req *kvrpcpb.PessimisticLockRequest, m *kvrpcpb.Mutation) *kvrpcpb.KeyError {
 	start := req.GetStartVersion()
 	switch _, ended := c.ended(r, start); {
-	case ended || r.locks(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
+	case ended || r.lockedBy(start) && r.Lock.GetLockType() != kvrpcpb.Op_PessimisticLock:
 		return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock: transaction %d is already prewritten or finished", start)}
-	case r.Lock != nil && !r.locks(start):
+	case r.Lock != nil && !r.lockedBy(start):
 		return r.locked()
 	case r.CommitTs > req.GetForUpdateTs():
 		return r.conflict(start, req.GetPrimaryLock(), kvrpcpb.WriteConflict_PessimisticRetry)
@@ -86,7 +86,7 @@ func (c *command) lockedAlready(r record, req *kvrpcpb.PessimisticLockRequest, m
 func (c *command) pessimisticRollback(req *kvrpcpb.PessimisticRollbackRequest) *kvrpcpb.PessimisticRollbackResponse {
 	for _, key := range req.GetKeys() {
 		r := c.load(key)
-		if r.locks(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
+		if r.lockedBy(req.GetStartVersion()) && r.Lock.GetLockType() == kvrpcpb.Op_PessimisticLock &&
 			r.Lock.GetLockForUpdateTs() <= req.GetForUpdateTs() {
 			c.unlock(r)
 		}

@@ -43,9 +43,9 @@ func TestLostPessimisticLock(t *testing.T) {
 	require.Empty(t, prewrite(5, 20, "b"))
 }
 
-// TestAnswersToFailedLocks checks the response fields that TiKV's client requires when locking
+// TestFailedLockResponses checks the response fields that TiKV's client requires when locking
 // fails.
-func TestAnswersToFailedLocks(t *testing.T) {
+func TestFailedLockResponses(t *testing.T) {
 	t.Parallel()
 	data := memory{}
 	mutations := []*kvrpcpb.Mutation{{Key: []byte("a")}}
@@ -69,7 +69,7 @@ func TestAnswersToFailedLocks(t *testing.T) {
 	require.Equal(t, kvrpcpb.PessimisticLockKeyResultType_LockResultFailed, failed.GetResults()[0].GetType())
 }
 
-func TestLocksReturnABoundedAnswer(t *testing.T) {
+func TestPessimisticLockResponseLimit(t *testing.T) {
 	t.Parallel()
 	data := memory{}
 	lock := &kvrpcpb.PessimisticLockRequest{PrimaryLock: []byte("a"), StartVersion: 20, ForUpdateTs: 20, ReturnValues: true}

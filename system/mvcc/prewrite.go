@@ -19,12 +19,12 @@ func (c *command) prewrite(req *kvrpcpb.PrewriteRequest) *kvrpcpb.PrewriteRespon
 			action = req.GetPessimisticActions()[i]
 		}
 		old := r.Lock
-		if !r.locks(req.GetStartVersion()) {
+		if !r.lockedBy(req.GetStartVersion()) {
 			old = nil
 		} else if old.GetLockType() != kvrpcpb.Op_PessimisticLock {
 			continue // duplicate request
 		}
-		if why := c.obstacle(r, req, i, action); why != nil {
+		if why := c.checkPrewrite(r, req, i, action); why != nil {
 			resp.Errors = append(resp.Errors, why)
 			continue
 		}
@@ -64,17 +64,17 @@ func lostLock(start uint64) *kvrpcpb.KeyError {
 	return &kvrpcpb.KeyError{Abort: fmt.Sprintf("pessimistic lock not found: transaction %d no longer holds the lock", start)}
 }
 
-// obstacle returns the error that prevents a transaction from prewriting a mutation, or nil. The
+// checkPrewrite returns the error that prevents a transaction from prewriting a mutation, or nil. The
 // transaction may hold a pessimistic lock on the key.
-func (c *command) obstacle(r record, req *kvrpcpb.PrewriteRequest, mutation int,
+func (c *command) checkPrewrite(r record, req *kvrpcpb.PrewriteRequest, mutation int,
 	action kvrpcpb.PrewriteRequest_PessimisticAction) *kvrpcpb.KeyError {
 	start, m := req.GetStartVersion(), req.GetMutations()[mutation]
 	for _, want := range req.GetForUpdateTsConstraints() {
-		if int(want.GetIndex()) == mutation && (!r.locks(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
+		if int(want.GetIndex()) == mutation && (!r.lockedBy(start) || r.Lock.GetLockForUpdateTs() != want.GetExpectedForUpdateTs()) {
 			return lostLock(start) // another transaction may have committed between the two locks
 		}
 	}
-	if !r.locks(start) {
+	if !r.lockedBy(start) {
 		// Losing a pessimistic lock is harmless if the key has had no commit since the transaction
 		// started.
 		mustBeLocked := action == kvrpcpb.PrewriteRequest_DO_PESSIMISTIC_CHECK
@@ -131,7 +131,7 @@ func physical(ts uint64) uint64 { return ts >> 18 }
 // commit timestamp past the caller's start timestamp, so that the caller need not wait.
 func (c *command) checkTxnStatus(req *kvrpcpb.CheckTxnStatusRequest) *kvrpcpb.CheckTxnStatusResponse {
 	r, start := c.load(req.GetPrimaryKey()), req.GetLockTs()
-	if !r.locks(start) {
+	if !r.lockedBy(start) {
 		return c.checkEnded(r, req)
 	}
 	if req.GetVerifyIsPrimary() && string(r.Lock.GetPrimaryLock()) != string(req.GetPrimaryKey()) {

@@ -52,7 +52,7 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 		if q.GetVersion() < r.SafePoint {
 			return &kvrpcpb.GetResponse{Error: tooOld(q.GetVersion(), r.SafePoint)}, next, nil
 		}
-		at := &reading{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
+		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
 		pair, err := at.get(q.GetKey())
 		if pair == nil {
 			return &kvrpcpb.GetResponse{NotFound: true}, next, err
@@ -62,14 +62,14 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 		if q.GetVersion() < r.SafePoint {
 			return &kvrpcpb.BatchGetResponse{Pairs: []*kvrpcpb.KvPair{{Error: tooOld(q.GetVersion(), r.SafePoint)}}}, next, nil
 		}
-		at := &reading{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
+		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext(), commitTS: q.GetNeedCommitTs()}
 		pairs, next, err := at.batchGet(q.GetKeys())
 		return &kvrpcpb.BatchGetResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanRequest:
 		if q.GetVersion() < r.SafePoint {
 			return &kvrpcpb.ScanResponse{Pairs: []*kvrpcpb.KvPair{{Error: tooOld(q.GetVersion(), r.SafePoint)}}}, next, nil
 		}
-		at := &reading{Region: r, ts: q.GetVersion(), context: q.GetContext()}
+		at := &snapshotRead{Region: r, ts: q.GetVersion(), context: q.GetContext()}
 		pairs, next, err := at.scan(q)
 		return &kvrpcpb.ScanResponse{Pairs: pairs}, next, err
 	case *kvrpcpb.ScanLockRequest:
@@ -79,8 +79,8 @@ func Read(r Region, call proto.Message) (answer proto.Message, next Next, err er
 	panic(fmt.Sprintf("mvcc: %T is not a read request", call))
 }
 
-// reading is a read at a timestamp.
-type reading struct {
+// snapshotRead is a read at a timestamp.
+type snapshotRead struct {
 	Region
 	ts      uint64
 	context *kvrpcpb.Context
@@ -90,12 +90,12 @@ type reading struct {
 
 // get returns the key with its value or with the lock that blocks the read, or nil if the key does
 // not exist.
-func (at *reading) get(key []byte) (*kvrpcpb.KvPair, error) {
+func (at *snapshotRead) get(key []byte) (*kvrpcpb.KvPair, error) {
 	r, err := at.load(Encode(key))
 	if err != nil {
 		return nil, err
 	}
-	return at.see(r)
+	return at.getLoaded(r)
 }
 
 // load reads the state of a key.
@@ -108,8 +108,8 @@ func (r Region) load(encoded []byte) (record, error) {
 	return found, err
 }
 
-// see is like get for a key whose state is already loaded.
-func (at *reading) see(r record) (*kvrpcpb.KvPair, error) {
+// getLoaded is like get for a key whose state is already loaded.
+func (at *snapshotRead) getLoaded(r record) (*kvrpcpb.KvPair, error) {
 	if pair, done, err := at.fromLock(r); done || err != nil {
 		return pair, err
 	}
@@ -140,7 +140,7 @@ func (at *reading) see(r record) (*kvrpcpb.KvPair, error) {
 }
 
 // pair converts a stored version to a response pair, or to nil for a deletion.
-func (at *reading) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
+func (at *snapshotRead) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair, error) {
 	v := readVersion(stored)
 	value, err := valueOf(at, r.encoded, v)
 	if err != nil || v.kind == versionDelete {
@@ -155,7 +155,7 @@ func (at *reading) pair(r record, commit uint64, stored []byte) (*kvrpcpb.KvPair
 
 // fromLock returns done if the key's lock determines the result: either it blocks the read, or the
 // client has listed its transaction as committed.
-func (at *reading) fromLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
+func (at *snapshotRead) fromLock(r record) (pair *kvrpcpb.KvPair, done bool, err error) {
 	l := r.Lock
 	writes := l.GetLockType() == kvrpcpb.Op_Put || l.GetLockType() == kvrpcpb.Op_Del
 	switch start := l.GetLockVersion(); {
@@ -177,7 +177,7 @@ func (at *reading) fromLock(r record) (pair *kvrpcpb.KvPair, done bool, err erro
 	return &kvrpcpb.KvPair{Key: r.key, Value: value}, true, err
 }
 
-func (at *reading) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
+func (at *snapshotRead) batchGet(keys [][]byte) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	size := 0
 	for _, key := range keys {
 		if size > at.BytesMax {
@@ -208,13 +208,13 @@ func (r Region) clip(start, end []byte) (lo, hi []byte) {
 	return lo, hi
 }
 
-func (at *reading) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
+func (at *snapshotRead) scan(q *kvrpcpb.ScanRequest) (pairs []*kvrpcpb.KvPair, next Next, err error) {
 	lo, hi := at.clip(q.GetStartKey(), q.GetEndKey())
 	if q.GetReverse() {
 		lo, hi = at.clip(q.GetEndKey(), q.GetStartKey())
 	}
 	next, err = at.eachKey(lo, hi, q.GetReverse(), int(q.GetLimit()), func(r record) (size int, accepted bool, err error) {
-		pair, err := at.see(r)
+		pair, err := at.getLoaded(r)
 		if pair == nil || err != nil {
 			return 0, false, err
 		}
@@ -243,7 +243,7 @@ func (r Region) eachKey(lo, hi []byte, reverse bool, limit int,
 	for accepted, size := 0, 0; ; {
 		var encoded []byte
 		err := r.Scan(lo, hi, reverse, func(k, _ []byte) bool {
-			encoded = bytes.Clone(Border(k))
+			encoded = bytes.Clone(EncodedPrefix(k))
 			return false
 		})
 		if err != nil || encoded == nil {

@@ -10,21 +10,21 @@ import (
 	"ordeal/internal/proto/kvrpcpb"
 )
 
-// counted counts the records that scans visit.
-type counted struct {
+// countingSnapshot counts the records that scans visit.
+type countingSnapshot struct {
 	memory
 	records *int
 }
 
-func (c counted) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
+func (c countingSnapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byte) bool) error {
 	return c.memory.Scan(start, end, reverse, func(k, v []byte) bool {
 		*c.records++
 		return fn(k, v)
 	})
 }
 
-// TestScansPassOverHistory checks that a scan does not visit every version of a key.
-func TestScansPassOverHistory(t *testing.T) {
+// TestScanSkipsOldVersions checks that a scan does not visit every version of a key.
+func TestScanSkipsOldVersions(t *testing.T) {
 	t.Parallel()
 	data := memory{}
 	commit(t, data, 1, 2, "a", "first")
@@ -38,7 +38,7 @@ func TestScansPassOverHistory(t *testing.T) {
 		&kvrpcpb.ScanLockRequest{MaxVersion: latest},
 	} {
 		visited := 0
-		answer, next, err := Read(Region{Snapshot: counted{data, &visited}, BytesMax: 1 << 20}, call)
+		answer, next, err := Read(Region{Snapshot: countingSnapshot{data, &visited}, BytesMax: 1 << 20}, call)
 		require.NoError(t, err)
 		require.False(t, next.More)
 		require.Less(t, visited, 10, "%T", call)

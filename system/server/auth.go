@@ -42,8 +42,8 @@ func permitted(has, needs secure.Role) error {
 		"the client certificate has role %s, but this call requires %s (the role is the certificate's organizational unit, OU)", has, needs)
 }
 
-// needs returns the role that a call requires.
-func needs(req wire.Call) secure.Role {
+// requiredRole returns the role that a call requires.
+func requiredRole(req wire.Call) secure.Role {
 	switch req.(type) {
 	case *kvrpcpb.RawGetRequest, *kvrpcpb.RawBatchGetRequest, *kvrpcpb.RawScanRequest, *kvrpcpb.RawGetKeyTTLRequest,
 		*kvrpcpb.RawChecksumRequest:
@@ -57,16 +57,16 @@ func needs(req wire.Call) secure.Role {
 	return secure.Write
 }
 
-// guarded wraps an HTTP handler with access control. GET and HEAD require the read role, and other
+// withAccessControl wraps an HTTP handler with access control. GET and HEAD require the read role, and other
 // methods the administer role.
-func (c Config) guarded(pages http.Handler) http.Handler {
+func (c Config) withAccessControl(pages http.Handler) http.Handler {
 	// Prevent cross-site request forgery from a browser that can reach this port.
 	pages = http.NewCrossOriginProtection().Handler(pages)
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		if c.Identity == nil && !c.Insecure && r.Header.Get("Origin") != "" && !isLoopback(r.Host) {
 			// A site can make its own name resolve to loopback (DNS rebinding); its requests then
 			// look same-origin.
-			tell(w, http.StatusForbidden, "use localhost or 127.0.0.1 to open this page, not "+r.Host)
+			writeJSON(w, http.StatusForbidden, "use localhost or 127.0.0.1 to open this page, not "+r.Host)
 			return
 		}
 		needs := secure.Administer
@@ -75,7 +75,7 @@ func (c Config) guarded(pages http.Handler) http.Handler {
 		}
 		if state, ok := r.Context().Value(stateKey{}).(*tls.ConnectionState); ok {
 			if err := permitted(secure.RoleOf(state), needs); err != nil {
-				tell(w, http.StatusForbidden, status.Convert(err).Message())
+				writeJSON(w, http.StatusForbidden, status.Convert(err).Message())
 				return
 			}
 		}
@@ -99,12 +99,12 @@ func withState(ctx context.Context, c net.Conn) context.Context {
 	return ctx
 }
 
-// shaken provides gRPC with the TLS state of a connection whose handshake has already completed.
-type shaken struct {
+// handshakeDoneCreds provides gRPC with the TLS state of a connection whose handshake has already completed.
+type handshakeDoneCreds struct {
 	credentials.TransportCredentials
 }
 
-func (shaken) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
+func (handshakeDoneCreds) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error) {
 	own, ok := c.(*conn)
 	if !ok || own.state == nil {
 		return nil, nil, errors.New("the connection is not encrypted")
@@ -114,11 +114,11 @@ func (shaken) ServerHandshake(c net.Conn) (net.Conn, credentials.AuthInfo, error
 	}, nil
 }
 
-func (s shaken) Clone() credentials.TransportCredentials { return s }
+func (s handshakeDoneCreds) Clone() credentials.TransportCredentials { return s }
 
-// exposed returns an error if listening at the address would expose an unauthenticated server to
+// checkListenAddr returns an error if listening at the address would expose an unauthenticated server to
 // other machines.
-func (c Config) exposed(at net.Addr) error {
+func (c Config) checkListenAddr(at net.Addr) error {
 	tcp, ok := at.(*net.TCPAddr)
 	if c.Identity != nil || c.Insecure || !ok || tcp.IP.IsLoopback() {
 		return nil

@@ -15,7 +15,7 @@ type codec struct{ encoding.CodecV2 }
 // Marshal implements encoding.CodecV2.
 func (c codec) Marshal(v any) (mem.BufferSlice, error) {
 	switch m := v.(type) {
-	case *tikvrpc.HeldAnswer:
+	case *tikvrpc.HeldResponse:
 		b, err := proto.Marshal(m.Message)
 		if err != nil {
 			return nil, err

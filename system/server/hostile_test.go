@@ -24,9 +24,9 @@ import (
 
 const connsMax = 64
 
-// TestStrangersKeepNobodyFromWorking checks that a client keeps working while every port receives
+// TestHostileConnectionsDoNotBlockClients checks that a client keeps working while every port receives
 // garbage, idle connections and unterminated messages.
-func TestStrangersKeepNobodyFromWorking(t *testing.T) {
+func TestHostileConnectionsDoNotBlockClients(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, func(s *server.Config) { s.ConnsMax = connsMax })
 	kv := connect(t, c, nil)
@@ -83,7 +83,7 @@ func TestOversizedMessages(t *testing.T) {
 	require.NoError(t, kv.Put(t.Context(), []byte("a"), nil))
 }
 
-func TestWhatIsNotThereIsSaid(t *testing.T) {
+func TestUnsupportedMethods(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)
 	conn, err := grpc.NewClient(c.Stores[1], grpc.WithTransportCredentials(insecure.NewCredentials()))
@@ -100,7 +100,7 @@ func TestWhatIsNotThereIsSaid(t *testing.T) {
 	require.Equal(t, codes.InvalidArgument, status.Code(stream.RecvMsg(&tikvpb.BatchCommandsResponse{})))
 }
 
-func TestOtherMachinesNeedCertificates(t *testing.T) {
+func TestPublicAddressRequiresTLS(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)
 	members := func() map[world.NodeID]string { return map[world.NodeID]string{cluster.PDNode: c.PDs[0]} }

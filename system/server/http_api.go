@@ -21,7 +21,7 @@ import (
 // bodyBytesMax is the maximum size of a request body.
 const bodyBytesMax = 1 << 20
 
-const orderRoute = "POST /pd/api/v1/operators"
+const addOperatorRoute = "POST /pd/api/v1/operators"
 
 // pages registers the HTTP API on mux.
 func (d *pdService) pages(mux *http.ServeMux) {
@@ -33,12 +33,12 @@ func (d *pdService) pages(mux *http.ServeMux) {
 		"GET /pd/api/v1/health":                  d.showHealth,
 		"GET /pd/api/v1/stores":                  d.showStores,
 		"GET /pd/api/v1/store/{id}":              d.showStore,
-		"DELETE /pd/api/v1/store/{id}":           d.emptyStore,
+		"DELETE /pd/api/v1/store/{id}":           d.removeStore,
 		"GET /pd/api/v1/regions":                 d.showRegions,
 		"GET /pd/api/v1/region/id/{id}":          d.showRegion,
 		"GET /pd/api/v1/region/key/{key}":        d.showRegionOf,
-		orderRoute:                               d.order,
-		"DELETE /pd/api/v1/operators/{id}":       d.cancelOrder,
+		addOperatorRoute:                         d.addOperator,
+		"DELETE /pd/api/v1/operators/{id}":       d.cancelOperator,
 		"GET /pd/api/v1/min-resolved-ts":         d.showMinResolvedTS,
 		"GET /pd/api/v1/schedulers":              d.showSchedulers,
 		"POST /pd/api/v1/schedulers":             d.addScheduler,
@@ -49,7 +49,7 @@ func (d *pdService) pages(mux *http.ServeMux) {
 		mux.HandleFunc(path, d.page(show))
 	}
 	mux.HandleFunc("/pd/", func(w http.ResponseWriter, r *http.Request) {
-		tell(w, http.StatusNotFound, "unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
+		writeJSON(w, http.StatusNotFound, "unknown endpoint "+r.Method+" "+r.URL.Path+"; see docs/wire.md for the supported endpoints")
 	})
 }
 
@@ -63,16 +63,16 @@ func (d *pdService) page(show func(*http.Request) (any, error)) http.HandlerFunc
 		var wrong *badRequest
 		switch {
 		case errors.As(err, &wrong):
-			tell(w, wrong.status, wrong.text)
+			writeJSON(w, wrong.status, wrong.text)
 		case err != nil:
-			tell(w, http.StatusServiceUnavailable, err.Error())
+			writeJSON(w, http.StatusServiceUnavailable, err.Error())
 		case shown != nil:
-			tell(w, http.StatusOK, shown)
+			writeJSON(w, http.StatusOK, shown)
 		}
 	}
 }
 
-func tell(w http.ResponseWriter, status int, what any) {
+func writeJSON(w http.ResponseWriter, status int, what any) {
 	w.Header().Set("Content-Type", "application/json")
 	w.WriteHeader(status)
 	_ = json.NewEncoder(w).Encode(what) // a write error means that the client has disconnected
@@ -86,8 +86,8 @@ type badRequest struct {
 
 func (w *badRequest) Error() string { return w.text }
 
-// refusedBy returns the error in a PD response header as a *badRequest, or nil.
-func refusedBy(header *pdpb.ResponseHeader) error {
+// headerError returns the error in a PD response header as a *badRequest, or nil.
+func headerError(header *pdpb.ResponseHeader) error {
 	e := header.GetError()
 	switch e.GetType() {
 	case pdpb.ErrorType_OK:
@@ -128,7 +128,7 @@ func (d *pdService) showHealth(r *http.Request) (any, error) {
 	got, err := d.getMembers(r.Context(), &pdpb.GetMembersRequest{})
 	all := []map[string]any{}
 	for _, m := range got.GetMembers() {
-		_, bad := d.ask.member(r.Context(), world.NodeID(m.GetMemberId()),
+		_, bad := d.pd.member(r.Context(), world.NodeID(m.GetMemberId()),
 			&ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: &pdpb.GetMembersRequest{}}})
 		all = append(all, map[string]any{
 			"name": m.GetName(), "member_id": m.GetMemberId(), "client_urls": m.GetClientUrls(), "health": bad == nil,
@@ -137,8 +137,8 @@ func (d *pdService) showHealth(r *http.Request) (any, error) {
 	return all, err
 }
 
-// shownStore is the JSON representation of a store in PD's API.
-type shownStore struct {
+// storeJSON is the JSON representation of a store in PD's API.
+type storeJSON struct {
 	Store  storeMeta   `json:"store"`
 	Status storeStatus `json:"status"`
 }
@@ -159,7 +159,7 @@ func (d *pdService) showStores(r *http.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	all := []*shownStore{}
+	all := []*storeJSON{}
 	for _, s := range got.GetStores() {
 		one, err := d.store(r.Context(), s.GetId())
 		if err != nil {
@@ -178,23 +178,23 @@ func (d *pdService) showStore(r *http.Request) (any, error) {
 	return d.store(r.Context(), id)
 }
 
-func (d *pdService) store(ctx context.Context, id uint64) (*shownStore, error) {
+func (d *pdService) store(ctx context.Context, id uint64) (*storeJSON, error) {
 	got, err := d.getStore(ctx, &pdpb.GetStoreRequest{StoreId: id})
 	if err == nil {
-		err = refusedBy(got.GetHeader())
+		err = headerError(got.GetHeader())
 	}
 	if err != nil {
 		return nil, err
 	}
 	s := got.GetStats()
-	return &shownStore{
+	return &storeJSON{
 		Store:  storeMeta{got.GetStore(), got.GetStore().GetState().String()},
 		Status: storeStatus{Capacity: s.GetCapacity(), Available: s.GetAvailable(), RegionCount: s.GetRegionCount()},
 	}, nil
 }
 
-// shownRegion is the JSON representation of a region in PD's API. Keys are hexadecimal.
-type shownRegion struct {
+// regionJSON is the JSON representation of a region in PD's API. Keys are hexadecimal.
+type regionJSON struct {
 	ID           uint64              `json:"id"`
 	StartKey     string              `json:"start_key"`
 	EndKey       string              `json:"end_key"`
@@ -205,25 +205,25 @@ type shownRegion struct {
 	PendingPeers []*metapb.Peer      `json:"pending_peers,omitempty"`
 }
 
-func shown(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats, pending []*metapb.Peer) *shownRegion {
-	return &shownRegion{
+func newRegionJSON(r *metapb.Region, leader *metapb.Peer, down []*pdpb.PeerStats, pending []*metapb.Peer) *regionJSON {
+	return &regionJSON{
 		ID: r.GetId(), StartKey: hex.EncodeToString(r.GetStartKey()), EndKey: hex.EncodeToString(r.GetEndKey()),
 		Epoch: r.GetRegionEpoch(), Peers: r.GetPeers(), Leader: leader, DownPeers: down, PendingPeers: pending,
 	}
 }
 
 func (d *pdService) showRegions(r *http.Request) (any, error) {
-	all := []*shownRegion{}
+	all := []*regionJSON{}
 	for next := []byte(nil); ; {
 		got, err := d.scanRegions(r.Context(), &pdpb.ScanRegionsRequest{StartKey: next})
 		if err == nil {
-			err = refusedBy(got.GetHeader())
+			err = headerError(got.GetHeader())
 		}
 		if err != nil {
 			return nil, err
 		}
 		for _, one := range got.GetRegions() {
-			all = append(all, shown(one.GetRegion(), one.GetLeader(), one.GetDownPeers(), one.GetPendingPeers()))
+			all = append(all, newRegionJSON(one.GetRegion(), one.GetLeader(), one.GetDownPeers(), one.GetPendingPeers()))
 			next = one.GetRegion().GetEndKey()
 		}
 		if len(got.GetRegions()) == 0 || len(next) == 0 {
@@ -255,7 +255,7 @@ func (d *pdService) showRegionOf(r *http.Request) (any, error) {
 
 func oneRegion(got *pdpb.GetRegionResponse, err error) (any, error) {
 	if err == nil {
-		err = refusedBy(got.GetHeader())
+		err = headerError(got.GetHeader())
 	}
 	if err == nil && got.GetRegion() == nil {
 		err = &badRequest{http.StatusNotFound, "region not found"}
@@ -263,5 +263,5 @@ func oneRegion(got *pdpb.GetRegionResponse, err error) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return shown(got.GetRegion(), got.GetLeader(), got.GetDownPeers(), got.GetPendingPeers()), nil
+	return newRegionJSON(got.GetRegion(), got.GetLeader(), got.GetDownPeers(), got.GetPendingPeers()), nil
 }

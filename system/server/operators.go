@@ -30,8 +30,8 @@ type operatorRequest struct {
 	SplitKey []string `json:"keys"`
 }
 
-// order handles a request to add an operator.
-func (d *pdService) order(r *http.Request) (any, error) {
+// addOperator handles a request to add an operator.
+func (d *pdService) addOperator(r *http.Request) (any, error) {
 	var o operatorRequest
 	if err := decode(r, &o); err != nil {
 		return nil, err
@@ -58,7 +58,7 @@ func (d *pdService) order(r *http.Request) (any, error) {
 	return d.operator(r.Context(), req)
 }
 
-func (d *pdService) cancelOrder(r *http.Request) (any, error) {
+func (d *pdService) cancelOperator(r *http.Request) (any, error) {
 	id, err := number(r, "id")
 	if err != nil {
 		return nil, err
@@ -69,9 +69,9 @@ func (d *pdService) cancelOrder(r *http.Request) (any, error) {
 
 // command sends a request to the PD leader. If PD rejects it, the error is a *badRequest.
 func (d *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
-	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	resp, err := d.pd.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {
-		err = refusedBy(body.GetHeader())
+		err = headerError(body.GetHeader())
 	}
 	return resp, err
 }
@@ -90,14 +90,14 @@ func (d *pdService) splitAt(ctx context.Context, texts []string) (any, error) {
 			return nil, &badRequest{http.StatusBadRequest, fmt.Sprintf("invalid hexadecimal key %q: %v", text, err)}
 		}
 	}
-	_, err := d.ask.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		_, err := kvclient.New(p, d.ask.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax}).BatchSplit(keys, false)
+	_, err := d.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+		_, err := kvclient.New(p, d.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax}).BatchSplit(keys, false)
 		return nil, err
 	})
 	return "split", err
 }
 
-func (d *pdService) emptyStore(r *http.Request) (any, error) {
+func (d *pdService) removeStore(r *http.Request) (any, error) {
 	id, err := number(r, "id")
 	if err != nil {
 		return nil, err

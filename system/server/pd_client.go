@@ -13,8 +13,8 @@ import (
 	"ordeal/world"
 )
 
-// askedMax is the maximum number of concurrent requests to PD.
-const askedMax = 1024
+// pdRequestsMax is the maximum number of concurrent requests to PD.
+const pdRequestsMax = 1024
 
 // pdClient sends requests to the PD members over the internal protocol.
 type pdClient struct {
@@ -24,8 +24,8 @@ type pdClient struct {
 	open chan struct{}
 }
 
-func newAsker(cfg Config) *pdClient {
-	a := &pdClient{cfg: cfg, open: make(chan struct{}, askedMax)}
+func newPDClient(cfg Config) *pdClient {
+	a := &pdClient{cfg: cfg, open: make(chan struct{}, pdRequestsMax)}
 	if a.last.Store(uint64(cfg.Node)); cfg.IsStore {
 		a.last.Store(uint64(a.members()[0]))
 	}
@@ -37,13 +37,13 @@ func (a *pdClient) members() []world.NodeID { return slices.Sorted(maps.Keys(a.c
 
 // member sends a request to one member.
 func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
-	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.AskMember(p, id, req) })
+	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
 }
 
 // leader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderMax.
 func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
-		resp, at, err := tikvrpc.AskLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)
+		resp, at, err := tikvrpc.CallLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)
 		if err == nil {
 			a.last.Store(uint64(at))
 		}

@@ -25,10 +25,10 @@ import (
 // the leader if necessary.
 type pdService struct {
 	cfg Config
-	ask *pdClient
+	pd  *pdClient
 }
 
-func newPD(cfg Config) *pdService { return &pdService{cfg: cfg, ask: newAsker(cfg)} }
+func newPD(cfg Config) *pdService { return &pdService{cfg: cfg, pd: newPDClient(cfg)} }
 
 func (d *pdService) register(r grpc.ServiceRegistrar) {
 	tso := relay[*pdpb.TsoRequest, *pdpb.TsoResponse](d)
@@ -55,10 +55,10 @@ func (d *pdService) register(r grpc.ServiceRegistrar) {
 		},
 		Streams: []grpc.StreamDesc{{
 			StreamName: "Tso", ServerStreams: true, ClientStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, tso) },
+			Handler: func(_ any, stream grpc.ServerStream) error { return serveEach(stream, tso) },
 		}, {
 			StreamName: "QueryRegion", ServerStreams: true, ClientStreams: true,
-			Handler: func(_ any, stream grpc.ServerStream) error { return answerEach(stream, d.queryRegion) },
+			Handler: func(_ any, stream grpc.ServerStream) error { return serveEach(stream, d.queryRegion) },
 		}},
 	}, d)
 	d.registerEtcd(r)
@@ -66,7 +66,7 @@ func (d *pdService) register(r grpc.ServiceRegistrar) {
 
 // getMembers is served by the local member, since clients use it to find a live one.
 func (d *pdService) getMembers(ctx context.Context, req *pdpb.GetMembersRequest) (*pdpb.GetMembersResponse, error) {
-	resp, err := d.ask.member(ctx, d.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
+	resp, err := d.pd.member(ctx, d.cfg.Node, &ordealpb.PDRequest{Body: &ordealpb.PDRequest_GetMembers{GetMembers: req}})
 	if err != nil {
 		return nil, unavailable(err)
 	}
@@ -96,7 +96,7 @@ func (d *pdService) locate(m *pdpb.Member) {
 // forward sends a request to the PD leader and returns the response, which has type R. Its errors
 // are gRPC statuses.
 func forward[R proto.Message](ctx context.Context, d *pdService, req proto.Message) (R, error) {
-	resp, err := d.ask.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
+	resp, err := d.pd.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	got, _ := wire.Inner(resp).(R)
 	return got, unavailable(err)
 }
@@ -168,8 +168,8 @@ func (d *pdService) scanRegions(ctx context.Context, req *pdpb.ScanRegionsReques
 	return forward[*pdpb.ScanRegionsResponse](ctx, d, req)
 }
 
-// answerEach serves the requests of a stream sequentially. It requires the read role.
-func answerEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
+// serveEach serves the requests of a stream sequentially. It requires the read role.
+func serveEach[Q, R any](stream grpc.ServerStream, serve func(context.Context, *Q) (R, error)) error {
 	if err := authorize(stream.Context(), secure.Read); err != nil {
 		return err
 	}

@@ -26,13 +26,13 @@ type protocolMux struct {
 	ln       net.Listener
 	rpc, web *muxListener
 	// tls is nil if connections are not encrypted.
-	tls  *tls.Config
-	room *real.ConnLimiter
+	tls     *tls.Config
+	limiter *real.ConnLimiter
 }
 
-func newSplitter(ln net.Listener, connsMax int) *protocolMux {
-	s := &protocolMux{ln: ln, room: real.NewConnLimiter(connsMax)}
-	s.rpc, s.web = newHalf(ln), newHalf(ln)
+func newProtocolMux(ln net.Listener, connsMax int) *protocolMux {
+	s := &protocolMux{ln: ln, limiter: real.NewConnLimiter(connsMax)}
+	s.rpc, s.web = newMuxListener(ln), newMuxListener(ln)
 	return s
 }
 
@@ -49,18 +49,18 @@ func (s *protocolMux) run() error {
 			time.Sleep(acceptPause) // the process may be out of file descriptors
 			continue
 		}
-		if guest := s.room.Enter(c); guest != nil {
-			accepted := &conn{Conn: c, guest: guest, nextScan: make(chan struct{}, 1)}
+		if guest := s.limiter.Acquire(c); guest != nil {
+			accepted := &conn{Conn: c, limited: guest, nextScan: make(chan struct{}, 1)}
 			accepted.open, accepted.cancel = context.WithCancel(context.Background())
-			go s.sort(accepted)
+			go s.dispatch(accepted)
 		} else {
 			c.Close()
 		}
 	}
 }
 
-// sort detects a connection's protocol from its first bytes and passes it to the matching server.
-func (s *protocolMux) sort(c *conn) {
+// dispatch detects a connection's protocol from its first bytes and passes it to the matching server.
+func (s *protocolMux) dispatch(c *conn) {
 	first := make([]byte, len(preface))
 	err := c.SetDeadline(time.Now().Add(firstBytesMax))
 	if err == nil && s.tls != nil {
@@ -79,7 +79,7 @@ func (s *protocolMux) sort(c *conn) {
 		c.Close()
 		return
 	}
-	c.guest.MarkActive()
+	c.limited.MarkActive()
 	c.first = first
 	to := s.web
 	if string(first) == preface {
@@ -97,8 +97,8 @@ type conn struct {
 	net.Conn
 	first []byte
 	// state is the TLS state, or nil for an unencrypted connection.
-	state *tls.ConnectionState
-	guest *real.LimitedConn
+	state   *tls.ConnectionState
+	limited *real.LimitedConn
 	// open is canceled when the connection is closed.
 	open   context.Context
 	cancel context.CancelFunc
@@ -128,7 +128,7 @@ func (c *conn) Read(b []byte) (int, error) {
 
 func (c *conn) Close() error {
 	c.cancel()
-	c.guest.Leave()
+	c.limited.Release()
 	return c.Conn.Close()
 }
 
@@ -140,7 +140,7 @@ type muxListener struct {
 	once   sync.Once
 }
 
-func newHalf(ln net.Listener) *muxListener {
+func newMuxListener(ln net.Listener) *muxListener {
 	return &muxListener{ln: ln, conns: make(chan net.Conn), closed: make(chan struct{})}
 }
 

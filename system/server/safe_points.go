@@ -22,10 +22,10 @@ const savedSafePoint = "/tidb/store/gcworker/saved_safe_point"
 // safePoints advances the safe points, which requires the write role, and returns them. If raise is
 // nil, it only reads them.
 func (d *pdService) safePoints(ctx context.Context, header *pdpb.RequestHeader, raise *pdpb.GCState) (*pdpb.GetGCStateResponse, error) {
-	return d.askSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
+	return d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: header, Raise: raise})
 }
 
-func (d *pdService) askSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
+func (d *pdService) updateSafePoints(ctx context.Context, req *ordealpb.SafePointsRequest) (*pdpb.GetGCStateResponse, error) {
 	role := secure.Write
 	if req.GetRaise() == nil && req.GetBarrier() == nil {
 		role = secure.Read
@@ -61,7 +61,7 @@ func (d *pdService) updateGCSafePoint(ctx context.Context, req *pdpb.UpdateGCSaf
 
 func (d *pdService) setGCBarrier(ctx context.Context, req *pdpb.SetGCBarrierRequest) (*pdpb.SetGCBarrierResponse, error) {
 	b := &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId(), BarrierTs: req.GetBarrierTs(), TtlSeconds: max(req.GetTtlSeconds(), 1)}
-	now, err := d.askSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
+	now, err := d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{Header: req.GetHeader(), Barrier: b})
 	return &pdpb.SetGCBarrierResponse{Header: now.GetHeader(), NewBarrierInfo: b}, err
 }
 
@@ -76,7 +76,7 @@ func (d *pdService) deleteGCBarrier(ctx context.Context, req *pdpb.DeleteGCBarri
 			resp.DeletedBarrierInfo = b
 		}
 	}
-	now, err := d.askSafePoints(ctx, &ordealpb.SafePointsRequest{
+	now, err := d.updateSafePoints(ctx, &ordealpb.SafePointsRequest{
 		Header: req.GetHeader(), Barrier: &pdpb.GCBarrierInfo{BarrierId: req.GetBarrierId()},
 	})
 	resp.Header = now.GetHeader()
@@ -90,7 +90,7 @@ const gcWorker = "gc_worker"
 func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.UpdateServiceGCSafePointRequest) (
 	*pdpb.UpdateServiceGCSafePointResponse, error) {
 	ask, id := &ordealpb.SafePointsRequest{Header: req.GetHeader()}, string(req.GetServiceId())
-	now, err := d.askSafePoints(ctx, ask)
+	now, err := d.updateSafePoints(ctx, ask)
 	if err != nil {
 		return nil, err
 	}
@@ -102,7 +102,7 @@ func (d *pdService) updateServiceGCSafePoint(ctx context.Context, req *pdpb.Upda
 	case req.GetSafePoint() >= now.GetGcState().GetTxnSafePoint():
 		ask.Barrier = &pdpb.GCBarrierInfo{BarrierId: id, BarrierTs: req.GetSafePoint(), TtlSeconds: req.GetTTL()}
 	}
-	now, err = d.askSafePoints(ctx, ask)
+	now, err = d.updateSafePoints(ctx, ask)
 	return &pdpb.UpdateServiceGCSafePointResponse{
 		Header: now.GetHeader(), ServiceId: []byte(gcWorker), TTL: math.MaxInt64, MinSafePoint: now.GetGcState().GetTxnSafePoint(),
 	}, err
@@ -136,7 +136,7 @@ func (d *pdService) etcdHeader(h *pdpb.ResponseHeader) *pdpb.EtcdHeader {
 // cluster and, if scope is set, for each store. It uses the GC safe point, since the locks of all
 // earlier transactions are known to be resolved.
 func (d *pdService) showMinResolvedTS(r *http.Request) (any, error) {
-	now, err := d.ask.leader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
+	now, err := d.pd.leader(r.Context(), wire.Wrap(&ordealpb.PDRequest{}, &ordealpb.SafePointsRequest{}))
 	if err != nil {
 		return nil, err
 	}

@@ -23,7 +23,7 @@ func TestUnreadScansWait(t *testing.T) {
 	const scans, values, unreadMost = 24, 2, 4 + 4
 	var answered atomic.Int64
 	c := servertest.Start(t, func(s *server.Config) {
-		s.Answered = func(call string, _ time.Duration, reason string) {
+		s.OnResponse = func(call string, _ time.Duration, reason string) {
 			if call == "RawScan" && reason == "" {
 				answered.Add(1)
 			}

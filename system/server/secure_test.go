@@ -31,7 +31,7 @@ func connect(t *testing.T, c *servertest.Cluster, secure *tls.Config) *client.Cl
 	return kv
 }
 
-func TestCertificatesSayWhatOneMayDo(t *testing.T) {
+func TestCertificateRoles(t *testing.T) {
 	t.Parallel()
 	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
 	servers := open(t, ours.Issue(t, "node"))
@@ -85,9 +85,9 @@ func TestCertificatesSayWhatOneMayDo(t *testing.T) {
 	}
 }
 
-// TestCertificatesAreReadAgain checks that a client's renewed certificate is picked up without
+// TestCertificateReload checks that a client's renewed certificate is picked up without
 // reopening its identity.
-func TestCertificatesAreReadAgain(t *testing.T) {
+func TestCertificateReload(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)
 	files := ours.Issue(t, "read")
@@ -101,9 +101,9 @@ func TestCertificatesAreReadAgain(t *testing.T) {
 	}, 30*time.Second, 100*time.Millisecond)
 }
 
-// TestOtherSitesOrderNothing checks that both PD and the stores accept operators from a browser
+// TestCrossOriginRequestsAreRejected checks that both PD and the stores accept operators from a browser
 // only if they come from the cluster's own page.
-func TestOtherSitesOrderNothing(t *testing.T) {
+func TestCrossOriginRequestsAreRejected(t *testing.T) {
 	t.Parallel()
 	c := servertest.Start(t, nil)
 	for _, at := range []string{c.PDs[0], c.Stores[1]} {

@@ -71,9 +71,9 @@ type Config struct {
 	// unless Insecure is set.
 	Identity *secure.Identity
 	Insecure bool
-	// Answered, if not nil, is called for each store response with the name of the call (such as
+	// OnResponse, if not nil, is called for each store response with the name of the call (such as
 	// RawPut), its duration, and the error reason or "". It must not block.
-	Answered func(call string, took time.Duration, reason string)
+	OnResponse func(call string, took time.Duration, reason string)
 	// ConnsMax is the maximum number of concurrent connections. Zero means ConnsMaxDefault.
 	ConnsMax int
 }
@@ -111,7 +111,7 @@ func New(cfg Config) (*Server, error) {
 	s.stopping, s.stop = context.WithCancel(context.Background())
 	creds := insecure.NewCredentials()
 	if cfg.Identity != nil {
-		creds = shaken{creds}
+		creds = handshakeDoneCreds{creds}
 	}
 	s.rpc = grpc.NewServer(
 		grpc.Creds(creds), grpc.ForceServerCodecV2(codec{encoding.GetCodecV2(proto.Name)}),
@@ -121,7 +121,7 @@ func New(cfg Config) (*Server, error) {
 		grpc.ReadBufferSize(readBuffer),
 		grpc.KeepaliveParams(keepalive.ServerParameters{Time: aliveEvery, Timeout: aliveMax}),
 		grpc.KeepaliveEnforcementPolicy(keepalive.EnforcementPolicy{MinTime: pingsMin, PermitWithoutStream: true}),
-		grpc.UnknownServiceHandler(notThere),
+		grpc.UnknownServiceHandler(handleUnknownMethod),
 	)
 	grpc_health_v1.RegisterHealthServer(s.rpc, s.health)
 	pages := http.NewServeMux()
@@ -131,13 +131,13 @@ func New(cfg Config) (*Server, error) {
 	if d := newPD(cfg); cfg.IsStore {
 		newStore(cfg, s.stopping.Done()).register(s.rpc)
 		// used by the buttons on the cluster page, which every node serves
-		pages.HandleFunc(orderRoute, d.page(d.order))
+		pages.HandleFunc(addOperatorRoute, d.page(d.addOperator))
 	} else {
 		d.register(s.rpc)
 		d.pages(pages)
 	}
 	s.web = &http.Server{
-		Handler: cfg.guarded(pages), ConnContext: withState,
+		Handler: cfg.withAccessControl(pages), ConnContext: withState,
 		ReadHeaderTimeout: firstBytesMax, ReadTimeout: requestMax, WriteTimeout: pageMax, IdleTimeout: time.Minute,
 		MaxHeaderBytes: headerBytesMax,
 	}
@@ -147,10 +147,10 @@ func New(cfg Config) (*Server, error) {
 // Serve accepts connections on ln. It returns nil after Stop, and an error if the listener fails or
 // would expose the server without TLS; see Config.Identity.
 func (s *Server) Serve(ln net.Listener) error {
-	if err := s.cfg.exposed(ln.Addr()); err != nil {
+	if err := s.cfg.checkListenAddr(ln.Addr()); err != nil {
 		return errors.Join(err, ln.Close())
 	}
-	split := newSplitter(ln, s.cfg.ConnsMax)
+	split := newProtocolMux(ln, s.cfg.ConnsMax)
 	if s.cfg.Identity != nil {
 		split.tls = s.cfg.Identity.Server()
 	}
@@ -189,8 +189,8 @@ func (s *Server) Stop() {
 	_ = s.web.Close()
 }
 
-// notThere handles calls to unknown methods.
-func notThere(_ any, stream grpc.ServerStream) error {
+// handleUnknownMethod handles calls to unknown methods.
+func handleUnknownMethod(_ any, stream grpc.ServerStream) error {
 	name, _ := grpc.MethodFromServerStream(stream)
 	return status.Errorf(codes.Unimplemented,
 		"unsupported method %s: stores support the raw API without TTLs and the transactional API, and the "+

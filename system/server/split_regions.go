@@ -17,8 +17,8 @@ import (
 	"ordeal/world/secure"
 )
 
-// cutKeysMax is the maximum number of keys in one SplitRegions request.
-const cutKeysMax = 1024
+// splitKeysMax is the maximum number of keys in one SplitRegions request.
+const splitKeysMax = 1024
 
 // splitRegions splits regions at arbitrary keys. It responds once PD knows the new regions, since
 // tools use their IDs next. Splits that do not complete in time reduce FinishedPercentage.
@@ -27,18 +27,18 @@ func (d *pdService) splitRegions(ctx context.Context, req *pdpb.SplitRegionsRequ
 		return nil, err
 	}
 	keys := req.GetSplitKeys()
-	if len(keys) == 0 || len(keys) > cutKeysMax {
-		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), cutKeysMax)
+	if len(keys) == 0 || len(keys) > splitKeysMax {
+		return nil, status.Errorf(codes.InvalidArgument, "invalid split key count %d (want 1 to %d)", len(keys), splitKeysMax)
 	}
 	resp, done := &pdpb.SplitRegionsResponse{Header: &pdpb.ResponseHeader{ClusterId: req.GetHeader().GetClusterId()}}, 0
-	_, err := d.ask.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
+	_, err := d.pd.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		end := p.Now().Add(tikvrpc.LeaderMax)
-		c := kvclient.New(p, d.ask.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax})
+		c := kvclient.New(p, d.pd.addresses(), kvclient.Options{OpTimeout: tikvrpc.LeaderMax})
 		for _, key := range keys {
 			if p.Now() >= end || ctx.Err() != nil {
 				break
 			}
-			c.Within(end.Sub(p.Now()))
+			c.SetOpTimeout(end.Sub(p.Now()))
 			id, err := splitAtKey(p, c, key, end)
 			switch {
 			case err != nil && done == 0:
@@ -77,7 +77,7 @@ func splitAtKey(p world.Proc, c *kvclient.Client, key []byte, end world.Time) (u
 		if err != nil || bytes.Equal(at.GetStartKey(), key) {
 			return at.GetId(), err
 		}
-		p.Sleep(tikvrpc.AskAgain)
+		p.Sleep(tikvrpc.RetryDelay)
 	}
 	return 0, errPDNotUpdated
 }

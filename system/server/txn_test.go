@@ -22,14 +22,14 @@ import (
 // caller sends calls to the leader of the first region, and retries if the leader changes.
 type caller struct {
 	*testing.T
-	cluster *servertest.Cluster
-	conn    *grpc.ClientConn
-	about   *kvrpcpb.Context
+	cluster    *servertest.Cluster
+	conn       *grpc.ClientConn
+	reqContext *kvrpcpb.Context
 }
 
 func connectToLeader(t *testing.T, c *servertest.Cluster) *caller {
 	conn, about := leader(t, c)
-	return &caller{T: t, cluster: c, conn: conn, about: about}
+	return &caller{T: t, cluster: c, conn: conn, reqContext: about}
 }
 
 // call sends req in a BatchCommands message, together with an unsupported call.
@@ -39,12 +39,12 @@ func call[R interface{ GetRegionError() *errorpb.Error }](
 	c.Helper()
 	for {
 		context := req.ProtoReflect().Descriptor().Fields().ByName("context")
-		req.ProtoReflect().Set(context, protoreflect.ValueOfMessage(c.about.ProtoReflect()))
+		req.ProtoReflect().Set(context, protoreflect.ValueOfMessage(c.reqContext.ProtoReflect()))
 		got := answer(c.batch(req))
 		if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil || e.GetKeyNotInRegion() != nil {
 			return got
 		}
-		c.conn, c.about = leader(c.T, c.cluster)
+		c.conn, c.reqContext = leader(c.T, c.cluster)
 	}
 }
 
@@ -98,9 +98,9 @@ func (c *caller) commit(start, commit uint64, keys int, size int) {
 
 func key(i int) []byte { return fmt.Appendf(nil, "key %02d", i) }
 
-// TestLargeAnswersAreWhole checks that large responses are not truncated, since clients treat a
+// TestLargeResponsesAreComplete checks that large responses are not truncated, since clients treat a
 // short response as the end of the region.
-func TestLargeAnswersAreWhole(t *testing.T) {
+func TestLargeResponsesAreComplete(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
 	const keys = 12
@@ -193,19 +193,19 @@ func TestDeadlock(t *testing.T) {
 	require.Nil(t, (<-ends).GetDeadlock())
 }
 
-func TestBordersOfTransactionalRegionsAreEncoded(t *testing.T) {
+func TestTxnSplitKeysAreEncoded(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
 	split := func(raw bool, key []byte) *kvrpcpb.SplitRegionResponse {
 		for {
 			got := &kvrpcpb.SplitRegionResponse{}
 			require.NoError(t, c.conn.Invoke(t.Context(), "/tikvpb.Tikv/SplitRegion", &kvrpcpb.SplitRegionRequest{
-				Context: c.about, SplitKeys: [][]byte{key}, IsRawKv: raw,
+				Context: c.reqContext, SplitKeys: [][]byte{key}, IsRawKv: raw,
 			}, got))
 			if e := got.GetRegionError(); e == nil || e.GetRaftEntryTooLarge() != nil {
 				return got
 			}
-			c.conn, c.about = leader(t, c.cluster)
+			c.conn, c.reqContext = leader(t, c.cluster)
 		}
 	}
 	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "not encoded")
@@ -217,7 +217,7 @@ func TestBordersOfTransactionalRegionsAreEncoded(t *testing.T) {
 	require.NotNil(t, call(c, get, (*tikvpb.BatchCommandsResponse_Response).GetGet).GetRegionError().GetKeyNotInRegion())
 }
 
-func TestCallsOfTheOtherKindAreRefused(t *testing.T) {
+func TestAPIMismatchIsRejected(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
 	put := call(c, &kvrpcpb.RawPutRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetRawPut)

@@ -33,7 +33,7 @@ func confState(r *metapb.Region, self *metapb.Peer, autoLeave bool) *raft.ConfSt
 	joint := region.Joint(r)
 	for _, m := range r.GetPeers() {
 		role, id := m.GetRole(), m.GetId()
-		if region.Votes(m) {
+		if region.IsVoter(m) {
 			cs.Voters = append(cs.Voters, id)
 		}
 		if joint && (role == metapb.PeerRole_Voter || role == metapb.PeerRole_DemotingVoter) {
@@ -89,10 +89,10 @@ func changeOf(t pdpb.ConfChangeType) raft.Change {
 	return raft.AddVoter
 }
 
-// changed returns a copy of r with c applied. validateChanges must have accepted c at r's epoch.
-func changed(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
+// regionAfterChange returns a copy of r with c applied. validateChanges must have accepted c at r's epoch.
+func regionAfterChange(r *metapb.Region, c *ordealpb.ChangePeerV2Request) *metapb.Region {
 	if len(c.GetChanges()) == 0 {
-		return jointLeft(r)
+		return regionAfterLeaveJoint(r)
 	}
 	r = region.Clone(r)
 	joint := raftChange(c).EntersJoint()
@@ -127,8 +127,8 @@ func applyPeerChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool
 	}
 }
 
-// jointLeft returns a copy of r after leaving its joint configuration.
-func jointLeft(r *metapb.Region) *metapb.Region {
+// regionAfterLeaveJoint returns a copy of r after leaving its joint configuration.
+func regionAfterLeaveJoint(r *metapb.Region) *metapb.Region {
 	r = region.Clone(r)
 	for _, m := range r.GetPeers() {
 		switch m.GetRole() {

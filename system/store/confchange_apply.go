@@ -23,7 +23,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	if e.GetTerm() < p.group.Term() && p.group.IsLeader() {
 		s.recordPeerState(p, stateChangeByDeposed)
 	}
-	if !p.takesChanges() {
+	if !p.acceptsConfChanges() {
 		s.recordPeerState(p, stateChangeRefused)
 		s.ops.failProposal(p, pr, region.ProposalInMergingMode(p.region.GetId()))
 		return
@@ -33,7 +33,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.ops.failProposal(p, pr, region.EpochNotMatch(p.region))
 		return
 	}
-	r := changed(p.region, c)
+	r := regionAfterChange(p.region, c)
 	if !p.member() {
 		// The leader that proposed this change had applied the earlier removal, and any log with
 		// this change also has the earlier one. This peer's vote is therefore no longer needed.
@@ -46,7 +46,7 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 		s.leave(p, r)
 		return
 	}
-	s.tellChange(p, c, cc, e, m == nil)
+	s.recordChange(p, c, cc, e, m == nil)
 	now := p.group.ApplyConfChange(cc)
 	if m == nil {
 		s.destroyWithData(p, r, "peer was removed from its region")
@@ -57,20 +57,20 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 	p.meta = m
 	s.setRegion(p, r)
-	p.changed = s.turn.nextBarrier()
+	p.confChangeBarrier = s.turn.nextBarrier()
 	for _, one := range c.GetChanges() {
 		delete(p.lastContact, one.GetPeer().GetId())
 	}
-	s.applier.answerAdmin(p, pr, &ordealpb.AdminResponse{Regions: []*metapb.Region{r}})
+	s.applier.replyToProposal(p, pr, &ordealpb.AdminResponse{Regions: []*metapb.Region{r}})
 	if p.group.IsLeader() {
 		s.pd.heartbeatRegion(p)
 	}
 }
 
-// tellChange records the coverage states of a membership change that is about to be applied. gone
+// recordChange records the coverage states of a membership change that is about to be applied. gone
 // is set if the change removes this peer.
-func (s *membership) tellChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, gone bool) {
-	if s.snapshots.sends(p) {
+func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, gone bool) {
+	if s.snapshots.isSending(p) {
 		s.recordPeerState(p, stateSnapshotWhileChanging)
 	}
 	if !gone && slices.ContainsFunc(c.GetChanges(), func(one *ordealpb.ChangePeerRequest) bool {
@@ -121,14 +121,14 @@ func (s *membership) decodeChange(p *peer, e *raft.Entry) (cc raft.ConfChange, c
 // removed peer.
 func (s *membership) leave(p *peer, r *metapb.Region) {
 	s.setRegion(p, r)
-	s.handOver(p)
+	s.transferFromRemoved(p)
 }
 
-// handOver transfers leadership from a removed leader to a remaining voter.
-func (s *membership) handOver(p *peer) {
+// transferFromRemoved transfers leadership from a removed leader to a remaining voter.
+func (s *membership) transferFromRemoved(p *peer) {
 	for _, m := range p.region.GetPeers() {
-		if region.Votes(m) && s.transferLeader(p, m) == nil { // on failure, the next tick retries
-			s.recordPeerState(p, stateLeaverLeads)
+		if region.IsVoter(m) && s.transferLeader(p, m) == nil { // on failure, the next tick retries
+			s.recordPeerState(p, stateRemovedPeerLeads)
 		}
 	}
 }
@@ -136,11 +136,11 @@ func (s *membership) handOver(p *peer) {
 // destroyWithData removes a peer and its data from this store and leaves a tombstone. r is a
 // version of the region that no longer includes the peer.
 func (s *Store) destroyWithData(p *peer, r *metapb.Region, why string) {
-	s.cfg.Events.PeerRemoved.Tell(event.PeerRemoved{
+	s.cfg.Events.PeerRemoved.Publish(event.PeerRemoved{
 		Store: s.id(), Region: p.region.GetId(), ConfVer: r.GetRegionEpoch().GetConfVer(),
 	})
 	s.ops.failAll(p, why)
-	if p.initialised() {
+	if p.initialized() {
 		lo, hi := engine.DataRange(p.region.GetStartKey(), p.region.GetEndKey())
 		s.batch.DeleteRange(lo, hi)
 	}
@@ -169,7 +169,7 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 		// The sender has probably applied a split that this store has not. Buffer its vote request,
 		// or the new region would wait for another election timeout.
 		if kind == raft.KindVote {
-			s.splits.keepVote(m)
+			s.splits.bufferVote(m)
 		}
 		return nil
 	}
@@ -183,6 +183,6 @@ func (s *Store) createByMessage(m *ordealpb.RaftMessage, kind raft.Kind) *peer {
 	}
 	s.recordPeerState(p, statePeerByMessage)
 	s.addPeer(p)
-	s.cfg.Events.PeerCreated.Tell(event.PeerCreated{Store: s.id(), Region: id, Peer: to.GetId()})
+	s.cfg.Events.PeerCreated.Publish(event.PeerCreated{Store: s.id(), Region: id, Peer: to.GetId()})
 	return p
 }

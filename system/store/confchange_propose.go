@@ -20,10 +20,10 @@ type membership struct{ *Store }
 // proposeConfChange validates and proposes a membership change. It returns a permanent error for an
 // invalid change, and a retryable regionError for a change that cannot be made yet.
 func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request, req *request) error {
-	if !p.takesChanges() {
+	if !p.acceptsConfChanges() {
 		return regionError{region.ProposalInMergingMode(p.region.GetId())}
 	}
-	if why := refuseChanges(p.region, c); why != "" {
+	if why := validateChanges(p.region, c); why != "" {
 		return errors.New("change peer: " + why + " in " + region.Format(p.region))
 	}
 	if why := s.delayChanges(p, c); why != "" {
@@ -43,16 +43,16 @@ func (s *membership) proposeConfChange(p *peer, c *ordealpb.ChangePeerV2Request,
 	if err := p.group.ProposeConfChange(s.nextToken, cc); err != nil {
 		return regionError{s.ops.groupError(p, err)}
 	}
-	if region.Voters(p.region) == 2 && region.Voters(changed(p.region, c)) == 1 {
-		s.recordPeerState(p, stateSecondVoterGoes)
+	if region.Voters(p.region) == 2 && region.Voters(regionAfterChange(p.region, c)) == 1 {
+		s.recordPeerState(p, stateSecondVoterRemovalProposed)
 	}
 	p.unindexed = append(p.unindexed, proposal{token: s.nextToken, admin: req})
 	s.markReady(p)
 	return nil
 }
 
-// refuseChanges returns the reason that c is invalid for r, or "" if it is valid.
-func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
+// validateChanges returns the reason that c is invalid for r, or "" if it is valid.
+func validateChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	cc := raftChange(c)
 	switch joint := region.Joint(r); {
 	case cc.Leaves() && !joint:
@@ -72,13 +72,13 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 				return "multiple changes for the same peer or store"
 			}
 		}
-		if why := refuseChange(r, one, cc.EntersJoint()); why != "" {
+		if why := validateChange(r, one, cc.EntersJoint()); why != "" {
 			return why
 		}
 		on := region.FindPeer(r, one.GetPeer().GetStoreId())
-		voting = voting || one.GetChangeType() == pdpb.ConfChangeType_AddNode || (on != nil && region.Votes(on))
+		voting = voting || one.GetChangeType() == pdpb.ConfChangeType_AddNode || (on != nil && region.IsVoter(on))
 	}
-	after := changed(r, c)
+	after := regionAfterChange(r, c)
 	switch {
 	case cc.EntersJoint() && !voting:
 		// No peer's role would indicate that the configuration is joint.
@@ -91,15 +91,15 @@ func refuseChanges(r *metapb.Region, c *ordealpb.ChangePeerV2Request) string {
 	return ""
 }
 
-// refuseChange returns the reason that a single change is invalid for r, or "" if it is valid.
-func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) string {
+// validateChange returns the reason that a single change is invalid for r, or "" if it is valid.
+func validateChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) string {
 	id := c.GetPeer().GetId()
 	on := region.FindPeer(r, c.GetPeer().GetStoreId())
 	if c.GetChangeType() == pdpb.ConfChangeType_RemoveNode {
 		switch {
 		case on == nil || on.GetId() != id:
 			return "no such peer to remove"
-		case joint && region.Votes(on):
+		case joint && region.IsVoter(on):
 			return "joint change cannot remove a voter (demote it first)"
 		}
 		return ""
@@ -110,7 +110,7 @@ func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) s
 		return "new peer must have an ID and a store ID"
 	case on != nil && on.GetId() != id:
 		return "store already has a different peer"
-	case on != nil && region.Votes(on) == wantsVote:
+	case on != nil && region.IsVoter(on) == wantsVote:
 		return "peer already exists"
 	case on == nil && region.FindPeerByID(r, id) != nil:
 		return "peer already exists on another store"
@@ -122,9 +122,9 @@ func refuseChange(r *metapb.Region, c *ordealpb.ChangePeerRequest, joint bool) s
 // removes or demotes the leader, which must first transfer leadership; if it promotes a lagging
 // learner; or if either configuration would lack a healthy majority.
 func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) string {
-	after := changed(p.region, c)
+	after := regionAfterChange(p.region, c)
 	self := region.FindPeerByID(after, p.meta.GetId())
-	if (self == nil || !region.Votes(self)) && region.Votes(p.meta) ||
+	if (self == nil || !region.IsVoter(self)) && region.IsVoter(p.meta) ||
 		len(c.GetChanges()) == 0 && p.meta.GetRole() == metapb.PeerRole_DemotingVoter {
 		return s.transferBeforeRemoval(p, after)
 	}
@@ -151,11 +151,11 @@ func (s *membership) delayChanges(p *peer, c *ordealpb.ChangePeerV2Request) stri
 	if region.Voters(p.region) == 1 && !raftChange(c).EntersJoint() {
 		return "" // a peer added to a single voter cannot have caught up yet
 	}
-	return s.quorumDanger(p, after, followers)
+	return s.checkQuorumAfter(p, after, followers)
 }
 
-// quorumDanger returns the reason that the region would lose its quorum after the change, or "".
-func (s *membership) quorumDanger(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
+// checkQuorumAfter returns the reason that the region would lose its quorum after the change, or "".
+func (s *membership) checkQuorumAfter(p *peer, after *metapb.Region, followers map[uint64]raft.PeerProgress) string {
 	cs := confState(after, p.meta, false)
 	for _, half := range [][]uint64{cs.GetVoters(), cs.GetVotersOutgoing()} {
 		well := 0
@@ -188,7 +188,7 @@ func (s *membership) transferBeforeRemoval(p *peer, after *metapb.Region) string
 	for _, f := range p.group.Followers() {
 		m := region.FindPeerByID(p.region, f.Peer)
 		then := region.FindPeerByID(after, f.Peer)
-		votes := m != nil && region.Votes(m) && then != nil && region.Votes(then)
+		votes := m != nil && region.IsVoter(m) && then != nil && region.IsVoter(then)
 		if votes && s.isHealthyFollower(p, f) && !s.failedTransferee(p, f.Peer) && f.Match > best {
 			to, best = m, f.Match
 		}
@@ -243,7 +243,7 @@ func (s *membership) transferLeader(p *peer, to *metapb.Peer) error {
 	case err != nil:
 		return regionError{s.ops.groupError(p, err)}
 	}
-	s.cfg.Events.LeaderTransferStarted.Tell(event.LeaderTransferStarted{
+	s.cfg.Events.LeaderTransferStarted.Publish(event.LeaderTransferStarted{
 		Store: s.id(), Region: p.region.GetId(), Term: p.group.Term(), Applied: p.applied.Index, Peer: m.GetId(),
 	})
 	p.transferee = transferee{m.GetId(), s.ticks}

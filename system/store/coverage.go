@@ -28,7 +28,7 @@ const (
 	stateSnapshotWhileMerging
 	stateSnapshotAbsorbs
 	stateSnapshotBlocked
-	stateSnapshotNoPlace
+	stateSnapshotNoCapacity
 	stateSnapshotReplaced
 	stateSnapshotDropped
 	stateSnapshotRestarted
@@ -37,39 +37,39 @@ const (
 	stateSplit
 	stateSplitRefused
 	stateChildByMessage
-	stateChildGone
-	stateVoteKept
+	stateChildSuperseded
+	stateVoteBuffered
 	stateVoteUsed
 	stateWriteRefused
 	stateWaitingOutdated
 	stateReadRefused
-	stateScanCut
+	stateScanTruncated
 	stateChangeByDeposed
 	stateChangeRefused
 	stateJoint
 	stateJointLeftByOther
 	stateLeaderRemoved
-	stateSecondVoterGoes
+	stateSecondVoterRemovalProposed
 	stateSecondVoterLeaves
-	stateLeaverLeads
+	stateRemovedPeerLeads
 	statePeerByMessage
-	stateStalePeerGone
+	stateStalePeerNotified
 	stateStalePeerByPD
 	stateRemovalApplied
 	stateRemovalWaits
 	stateRemovalForgotten
 	stateMergeWithoutLeader
 	stateVoteWaits
-	stateAnswerWaits
+	stateAppendAckWaits
 	stateProposalsLost
 	stateProposalStale
 	stateBusy
 	stateDiskStalled
 	stateDiskLow
-	stateLogTaken
+	stateLogTruncatedEarly
 	stateHibernated
 	stateWokenBySilence
-	stateWokenUnasked
+	stateWokenWithoutRenewal
 	stateWokenByRestart
 	stateQuarantined
 	stateQuarantinedLeader
@@ -114,7 +114,7 @@ var states = []coverage.State{
 		About: "a snapshot replaced peers whose regions were merged into its region"},
 	stateSnapshotBlocked: {Name: "snapshot-blocked",
 		About: "a snapshot was rejected because its range overlaps another local region"},
-	stateSnapshotNoPlace: {Name: "snapshot-no-place",
+	stateSnapshotNoCapacity: {Name: "snapshot-no-place",
 		About: "a snapshot was rejected because too many were being received"},
 	stateSnapshotReplaced: {Name: "snapshot-replaced",
 		About: "a newer snapshot replaced one that was being received"},
@@ -132,9 +132,9 @@ var states = []coverage.State{
 		About: "a split had no effect because the region had changed"},
 	stateChildByMessage: {Name: "child-before-split",
 		About: "a split found that a message had already created the new region's peer"},
-	stateChildGone: {Name: "child-gone",
+	stateChildSuperseded: {Name: "child-gone",
 		About: "a split created no peer because the store has or had a newer peer of the new region"},
-	stateVoteKept: {Name: "vote-before-split",
+	stateVoteBuffered: {Name: "vote-before-split",
 		About: "a vote request was buffered for a region that a pending split will create"},
 	stateVoteUsed: {Name: "vote-after-split",
 		About: "a new region processed a buffered vote request"},
@@ -144,7 +144,7 @@ var states = []coverage.State{
 		About: "committed writes had no effect because the region had changed"},
 	stateReadRefused: {Name: "read-too-late",
 		About: "a confirmed read was rejected because the region had changed"},
-	stateScanCut: {Name: "scan-cut",
+	stateScanTruncated: {Name: "scan-cut",
 		About: "a scan response was truncated at the size limit"},
 	stateChangeByDeposed: {Name: "change-by-deposed",
 		About: "a leader applied a membership change that an earlier leader had proposed"},
@@ -156,15 +156,15 @@ var states = []coverage.State{
 		About: "one leader entered a joint configuration and another one left it"},
 	stateLeaderRemoved: {Name: "leader-removed",
 		About: "a leader applied its own removal"},
-	stateSecondVoterGoes: {Name: "second-voter-to-go",
+	stateSecondVoterRemovalProposed: {Name: "second-voter-to-go",
 		About: "a leader proposed removing one of two voters"},
 	stateSecondVoterLeaves: {Name: "second-voter-leaves",
 		About: "one of two voters was removed and stayed in case its vote was needed"},
-	stateLeaverLeads: {Name: "removed-peer-leads",
+	stateRemovedPeerLeads: {Name: "removed-peer-leads",
 		About: "a removed peer was the leader and started a leader transfer"},
 	statePeerByMessage: {Name: "peer-by-message",
 		About: "a message created an uninitialized peer"},
-	stateStalePeerGone: {Name: "stale-peer-told",
+	stateStalePeerNotified: {Name: "stale-peer-told",
 		About: "a peer learned from another peer that it had been removed"},
 	stateStalePeerByPD: {Name: "stale-peer-asked",
 		About: "a peer learned from the placement driver that it had been removed"},
@@ -178,7 +178,7 @@ var states = []coverage.State{
 		About: "a leader lost power before syncing a merge step that other peers had committed"},
 	stateVoteWaits: {Name: "vote-waits",
 		About: "a vote waited for a disk sync"},
-	stateAnswerWaits: {Name: "answer-waits",
+	stateAppendAckWaits: {Name: "answer-waits",
 		About: "an append response waited for a disk sync (recorded once per tick)"},
 	stateProposalsLost: {Name: "proposals-lost",
 		About: "proposals were lost in a leader change"},
@@ -190,13 +190,13 @@ var states = []coverage.State{
 		About: "a store dropped an event because its disk had stalled"},
 	stateDiskLow: {Name: "disk-low",
 		About: "a write was rejected because the disk was nearly full"},
-	stateLogTaken: {Name: "log-truncated-early",
+	stateLogTruncatedEarly: {Name: "log-truncated-early",
 		About: "a log was compacted although a follower still needed it"},
 	stateHibernated: {Name: "hibernating",
 		About: "a leader hibernated after all its followers"},
 	stateWokenBySilence: {Name: "woken-by-silence",
 		About: "hibernating peers woke because a store was silent"},
-	stateWokenUnasked: {Name: "woken-unasked",
+	stateWokenWithoutRenewal: {Name: "woken-unasked",
 		About: "a hibernating leader woke because no majority had renewed hibernation"},
 	stateWokenByRestart: {Name: "woken-by-restart",
 		About: "hibernating peers woke because a store had restarted"},
@@ -215,7 +215,7 @@ var states = []coverage.State{
 // recordState publishes that a region reached a coverage state. other is a second region involved,
 // such as a merge target or a split child, or 0.
 func (s *Store) recordState(st state, region, other uint64) {
-	s.cfg.Events.Reached.Tell(event.Reached{Store: s.id(), State: states[st].Name, Region: region, Other: other})
+	s.cfg.Events.Reached.Publish(event.Reached{Store: s.id(), State: states[st].Name, Region: region, Other: other})
 }
 
 // recordPeerState calls recordState for p's region.

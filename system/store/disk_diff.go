@@ -21,15 +21,15 @@ import (
 // State in corrupt blocks is skipped.
 func (s *Store) DiffWithDisk() (id uint64, how string) {
 	for _, p := range s.sortedPeers {
-		if how = s.unlike(p); how != "" {
+		if how = s.diffPeerWithDisk(p); how != "" {
 			return p.region.GetId(), how
 		}
 	}
 	return 0, ""
 }
 
-func (s *Store) unlike(p *peer) (how string) {
-	if !p.initialised() {
+func (s *Store) diffPeerWithDisk(p *peer) (how string) {
+	if !p.initialized() {
 		return ""
 	}
 	defer func() {
@@ -53,9 +53,9 @@ func (s *Store) unlike(p *peer) (how string) {
 			return fmt.Sprintf("decode apply state: %v", err)
 		}
 		if at.GetAppliedIndex() == was.GetAppliedIndex() && at.GetTruncatedIndex() != was.GetTruncatedIndex() {
-			return event.Disagree("truncated index", at.GetTruncatedIndex(), was.GetTruncatedIndex())
+			return event.DescribeMismatch("truncated index", at.GetTruncatedIndex(), was.GetTruncatedIndex())
 		}
-		return event.Disagree("apply state", at, was)
+		return event.DescribeMismatch("apply state", at, was)
 	}
 	return ""
 }
@@ -65,11 +65,11 @@ func regionStateDiff(is, was *ordealpb.RegionLocalState) string {
 	a, b := is.GetRegion(), was.GetRegion()
 	switch {
 	case is.GetState() != was.GetState() || !proto.Equal(is.GetMerge(), was.GetMerge()):
-		return event.Disagree("merge state", is.GetState(), was.GetState())
+		return event.DescribeMismatch("merge state", is.GetState(), was.GetState())
 	case a.GetRegionEpoch().GetVersion() != b.GetRegionEpoch().GetVersion():
-		return event.Disagree("key range", region.Format(a), region.Format(b))
+		return event.DescribeMismatch("key range", region.Format(a), region.Format(b))
 	case !proto.Equal(a, b):
-		return event.Disagree("membership", region.Format(a), region.Format(b))
+		return event.DescribeMismatch("membership", region.Format(a), region.Format(b))
 	}
-	return event.Disagree("region state", is, was)
+	return event.DescribeMismatch("region state", is, was)
 }

@@ -10,8 +10,8 @@ import (
 	"ordeal/world"
 )
 
-// MaxOthers is the maximum number of non-member peers that a local peer tracks.
-const MaxOthers = 64
+// MaxNonMembers is the maximum number of non-member peers that a local peer tracks.
+const MaxNonMembers = 64
 
 // RegionShare limits each region to 1/RegionShare of the store's capacity for pending requests, but
 // at least one request. This keeps an unavailable region from starving the others.
@@ -85,8 +85,8 @@ func (s *operations) overload(p *peer, cost uint64) *errorpb.Error {
 	return nil
 }
 
-// settle releases the capacity charged to a request, if any.
-func (req *request) settle() {
+// release releases the capacity charged to a request, if any.
+func (req *request) release() {
 	if req.waits[0] == nil {
 		return
 	}
@@ -110,14 +110,14 @@ func (s *operations) ignore(ev *world.Event) {
 	}
 }
 
-// tellLoad publishes the store's queue lengths and their limits.
-func (s *operations) tellLoad() {
-	s.cfg.Events.Load.Tell(event.Load{
+// publishLoad publishes the store's queue lengths and their limits.
+func (s *operations) publishLoad() {
+	s.cfg.Events.Load.Publish(event.Load{
 		Store:    s.id(),
 		Requests: uint64(s.load.requests), RequestsMax: uint64(s.cfg.WaitingMax),
 		Bytes: s.load.bytes, BytesMax: s.cfg.WaitingBytesMax,
 		Barriers: s.turn.openBarriers(), BarriersMax: uint64(s.cfg.BarriersMax), DiskStalled: s.turn.diskStalled(),
 		PDCalls: s.pd.openCalls(), PDCallsMax: MaxPDCalls,
-		Votes: s.splits.keptVotes(), VotesMax: MaxPendingVotes,
+		Votes: s.splits.bufferedVotes(), VotesMax: MaxPendingVotes,
 	})
 }

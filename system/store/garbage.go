@@ -44,7 +44,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 	if !s.cfg.Txn {
 		return errors.New("collect garbage: cluster is not transactional")
 	}
-	if start := c.GetStartKey(); len(start) > 0 && !mvcc.IsBorder(start) && !mvcc.IsRecord(start) {
+	if start := c.GetStartKey(); len(start) > 0 && !mvcc.IsEncodedKey(start) && !mvcc.IsRecord(start) {
 		return errors.New("collect garbage: start_key must be a region boundary or the previous response's next_key")
 	}
 	if p.applied.Term != p.group.Term() {
@@ -61,7 +61,7 @@ func (s *operations) collectGarbage(p *peer, req *request, c *ordealpb.CollectGa
 		},
 	}}
 	answer := &ordealpb.AdminResponse{Regions: []*metapb.Region{p.region}, Locks: found.Locks, NextKey: next}
-	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, answer: answer}); err != nil {
+	if err := s.propose(p, wire.Marshal(cmd), proposal{admin: req, response: answer}); err != nil {
 		return regionError{err}
 	}
 	return nil
@@ -101,10 +101,10 @@ func (s *applier) applyGarbage(p *peer, epoch *metapb.RegionEpoch, c *ordealpb.C
 			return
 		}
 		if out.done {
-			s.wrote(p, op)
+			s.recordWrite(p, op)
 		}
 	}
 	if pr != nil {
-		s.answerAdmin(p, pr, pr.answer)
+		s.replyToProposal(p, pr, pr.response)
 	}
 }

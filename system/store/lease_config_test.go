@@ -9,7 +9,7 @@ import (
 	"ordeal/world"
 )
 
-func TestLeasesFitPromises(t *testing.T) {
+func TestLeaseWithinPromise(t *testing.T) {
 	t.Parallel()
 	cfg := DefaultConfig()
 	cfg.LeaseReads, cfg.TickInterval, cfg.ElectionTicks, cfg.ClockDrift = true, 100*time.Millisecond, 10, 0.1

@@ -13,7 +13,7 @@ import (
 // there is none. The store must be quiescent, because snapshot chunks count as leftovers. Data in
 // corrupt blocks is not detected.
 func (s *Store) LeftoverData() string {
-	for _, look := range []func() string{s.strayData, s.strayRaft, s.strayPieces, s.strayViews} {
+	for _, look := range []func() string{s.strayData, s.strayRaft, s.strayChunks, s.strayViews} {
 		if what := look(); what != "" {
 			return what
 		}
@@ -71,7 +71,7 @@ func (s *Store) strayEntry(p *peer) (what string) {
 	return what
 }
 
-func (s *Store) strayPieces() (what string) {
+func (s *Store) strayChunks() (what string) {
 	lo, hi := engine.AllSpools()
 	s.firstKey(lo, hi, func(k []byte) { what = fmt.Sprintf("a snapshot chunk (%x)", k) })
 	return what

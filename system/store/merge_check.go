@@ -35,30 +35,30 @@ func (s *merges) check(p *peer) {
 	}
 	z.small, z.mergeChecked = 0, true
 	if !p.destroyed && p.member() && p.group.IsLeader() {
-		s.seek(p)
+		s.mergeIntoNeighbor(p)
 	}
 }
 
-// seek finds a neighbor that can absorb p's region and starts the merge. Of two adjacent regions,
+// mergeIntoNeighbor finds a neighbor that can absorb p's region and starts the merge. Of two adjacent regions,
 // only the one with the higher ID initiates a merge; otherwise each would change the epoch that the
 // other expects. This store may not lead the neighbor, but it has the neighbor's data and measures
 // it, over several attempts if necessary.
-func (s *merges) seek(p *peer) {
-	before, behind := s.ranges.neighbours(p.region)
+func (s *merges) mergeIntoNeighbor(p *peer) {
+	before, behind := s.ranges.neighbors(p.region)
 	var best *peer
 	for _, r := range []*metapb.Region{before, behind} {
 		if r == nil || r.GetId() > p.region.GetId() {
 			continue
 		}
 		t := s.peers[r.GetId()]
-		if refuseMerge(p, t) != "" {
+		if validateMerge(p, t) != "" {
 			continue
 		}
 		if t.merging() || t.size.due(&s.cfg) && !s.splits.scanSize(t) {
 			p.size.mergeChecked = false // the neighbor's size is not known yet
 			continue
 		}
-		if !s.leavesRoom(p, t) {
+		if !s.fitsAfterMerge(p, t) {
 			continue
 		}
 		// Prefer a neighbor with a local leader, which saves messages between the leaders.
@@ -71,9 +71,9 @@ func (s *merges) seek(p *peer) {
 	}
 }
 
-// leavesRoom reports whether the combined size of p's and t's regions is at most half the split
+// fitsAfterMerge reports whether the combined size of p's and t's regions is at most half the split
 // limits, so that the result will not be split again soon.
-func (s *merges) leavesRoom(p, t *peer) bool {
+func (s *merges) fitsAfterMerge(p, t *peer) bool {
 	fits := func(n, bound uint64) bool { return bound == 0 || n <= bound/2 }
 	return fits(p.size.bytes+t.size.bytes, s.cfg.RegionSplitBytes) &&
 		fits(p.size.keys+t.size.keys, s.cfg.RegionSplitKeys)

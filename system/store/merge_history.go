@@ -63,7 +63,7 @@ func provenOutcome(
 	if findMerged(m, source) != nil {
 		return ordealpb.MergeAnswer_MERGED
 	}
-	if leftOtherwise(m, target) {
+	if changedByOtherMerge(m, target) {
 		return ordealpb.MergeAnswer_NOT_MERGED
 	}
 	if target == nil || m.GetForgotten() >= mergedVersion(version, target.GetRegionEpoch().GetVersion()) {
@@ -78,11 +78,11 @@ func provenOutcome(
 	return ordealpb.MergeAnswer_UNKNOWN
 }
 
-// leftOtherwise reports whether m proves that target's next version resulted from a different
+// changedByOtherMerge reports whether m proves that target's next version resulted from a different
 // merge: target absorbed another region, or was itself frozen. In that case evicted records do not
 // matter. There may be many, because frequently merged regions have high versions and displace the
 // others.
-func leftOtherwise(m *ordealpb.Merged, target *metapb.Region) bool {
+func changedByOtherMerge(m *ordealpb.Merged, target *metapb.Region) bool {
 	then := target.GetRegionEpoch().GetVersion()
 	return slices.ContainsFunc(m.GetRegions(), func(e *ordealpb.MergedRegion) bool {
 		absorbed := e.GetInto() == target.GetId() && e.GetTargetVersion() == then

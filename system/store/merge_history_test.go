@@ -9,7 +9,7 @@ import (
 	"ordeal/internal/proto/ordealpb"
 )
 
-func TestRememberMerges(t *testing.T) {
+func TestMergeHistory(t *testing.T) {
 	t.Parallel()
 	var m *ordealpb.Merged
 	require.Nil(t, findMerged(m, 7))
@@ -36,7 +36,7 @@ func TestRememberMerges(t *testing.T) {
 	require.Equal(t, uint64(8), later.GetForgotten(), "the target inherits the eviction watermark and evicts one more record")
 }
 
-func TestJudgeMerge(t *testing.T) {
+func TestProvenOutcome(t *testing.T) {
 	t.Parallel()
 	region := func(id uint64, start, end string, version, confVer uint64) *metapb.Region {
 		return &metapb.Region{Id: id, StartKey: []byte(start), EndKey: []byte(end),

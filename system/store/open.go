@@ -51,12 +51,12 @@ func (s *Store) loadPeers() error {
 			return err
 		}
 	}
-	s.cfg.Events.Loaded.Tell(event.Loaded{Store: s.id(), Regions: livingIn(states)})
+	s.cfg.Events.Loaded.Publish(event.Loaded{Store: s.id(), Regions: liveRegionIDs(states)})
 	return nil
 }
 
-// livingIn returns the sorted IDs of the regions that are not tombstones.
-func livingIn(states []*ordealpb.RegionLocalState) (ids []uint64) {
+// liveRegionIDs returns the sorted IDs of the regions that are not tombstones.
+func liveRegionIDs(states []*ordealpb.RegionLocalState) (ids []uint64) {
 	for _, st := range states {
 		if st.GetState() != ordealpb.PeerState_TOMBSTONE {
 			ids = append(ids, st.GetRegion().GetId())

@@ -110,8 +110,8 @@ func outside(r *metapb.Region, body *ordealpb.Request) (key []byte, out bool) {
 	return key, !region.Contains(r, key)
 }
 
-// logged returns the log operation for a request, or nil for a read.
-func logged(body *ordealpb.Request) *ordealpb.Op {
+// logOp returns the log operation for a request, or nil for a read.
+func logOp(body *ordealpb.Request) *ordealpb.Op {
 	switch b := body.GetBody().(type) {
 	case *ordealpb.Request_Put:
 		return &ordealpb.Op{Kind: ordealpb.Op_PUT, Key: b.Put.GetKey(), Value: b.Put.GetValue()}
@@ -137,7 +137,7 @@ func logged(body *ordealpb.Request) *ordealpb.Op {
 		}
 		return op
 	case *ordealpb.Request_Txn:
-		return loggedTxn(b.Txn)
+		return txnLogOp(b.Txn)
 	}
 	return nil
 }

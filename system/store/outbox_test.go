@@ -42,8 +42,8 @@ func TestOutboxMemory(t *testing.T) {
 	require.Empty(t, box.take(nil, 1))
 }
 
-// TestOutboxRest checks that Raft messages and other messages share a packet.
-func TestOutboxRest(t *testing.T) {
+// TestOutboxMixedMessages checks that Raft messages and other messages share a packet.
+func TestOutboxMixedMessages(t *testing.T) {
 	t.Parallel()
 	to := world.Addr{Node: 1}
 	var box outbox
@@ -82,8 +82,8 @@ func TestOutboxReusesBuffers(t *testing.T) {
 	}
 }
 
-// TestOutboxCutsPackets checks that a large burst to one store is split into several packets.
-func TestOutboxCutsPackets(t *testing.T) {
+// TestOutboxSplitsPackets checks that a large burst to one store is split into several packets.
+func TestOutboxSplitsPackets(t *testing.T) {
 	t.Parallel()
 	const each, regions = packetMax/2 + 1, 7
 	to, other := world.Addr{Node: 1}, world.Addr{Node: 2}

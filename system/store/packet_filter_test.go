@@ -11,8 +11,8 @@ import (
 	"ordeal/world"
 )
 
-// TestDivide checks that each message in a packet is passed, held or dropped independently.
-func TestDivide(t *testing.T) {
+// TestFilterPacket checks that each message in a packet is passed, held or dropped independently.
+func TestFilterPacket(t *testing.T) {
 	t.Parallel()
 	to := world.Addr{Node: 1}
 	var box outbox

@@ -25,7 +25,7 @@ func (s *pdClient) loadIdent() error {
 	id := &ordealpb.StoreIdent{ClusterId: s.cfg.ClusterID, StoreId: s.cfg.StoreID, DiskId: s.env.Nonce, Txn: s.cfg.Txn}
 	if !ok {
 		// Registration waits until this write is durable, because a crash would lose the disk ID.
-		s.keepIdent(id)
+		s.saveIdent(id)
 		return nil
 	}
 	if err := proto.Unmarshal(v, id); err != nil {
@@ -43,7 +43,7 @@ func (s *pdClient) loadIdent() error {
 	return nil
 }
 
-func (s *pdClient) keepIdent(id *ordealpb.StoreIdent) {
+func (s *pdClient) saveIdent(id *ordealpb.StoreIdent) {
 	s.ident = id
 	s.batch.Put(engine.StoreIdentKey(), wire.Marshal(id))
 	s.commit()
@@ -77,7 +77,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 		s.refused = true
 		s.final = bad.GetType() == pdpb.ErrorType_STORE_TOMBSTONE || bad.GetType() == pdpb.ErrorType_DUPLICATED_ENTRY
 		if !s.admitted() {
-			s.cfg.Events.RegistrationRefused.Tell(event.RegistrationRefused{Store: s.id(), Why: bad.GetMessage()})
+			s.cfg.Events.RegistrationRefused.Publish(event.RegistrationRefused{Store: s.id(), Why: bad.GetMessage()})
 		}
 		return
 	}
@@ -87,7 +87,7 @@ func (s *pdClient) onRegistered(resp *pdpb.PutStoreResponse) {
 		id := proto.Clone(s.ident).(*ordealpb.StoreIdent)
 		id.Registered = true
 		id.ClusterId = cmp.Or(id.GetClusterId(), resp.GetHeader().GetClusterId())
-		s.keepIdent(id)
+		s.saveIdent(id)
 	}
 	s.register()
 }

@@ -15,18 +15,18 @@ import (
 	"ordeal/world"
 )
 
-// newcomer is a store with an empty disk. The test acts as its PD.
-type newcomer struct {
-	t       *testing.T
-	disk    *engine.SimDisk
-	s       *Store
-	refused []string
-	lives   uint64
+// emptyStore is a store with an empty disk. The test acts as its PD.
+type emptyStore struct {
+	t            *testing.T
+	disk         *engine.SimDisk
+	s            *Store
+	refused      []string
+	incarnations uint64
 	// change, if not nil, modifies the store's configuration.
 	change func(*Config)
 }
 
-func (n *newcomer) boot() {
+func (n *emptyStore) boot() {
 	e, err := n.disk.Open()
 	require.NoError(n.t, err)
 	cfg := DefaultConfig()
@@ -37,14 +37,14 @@ func (n *newcomer) boot() {
 	if n.change != nil {
 		n.change(&cfg)
 	}
-	n.lives++
-	n.s, err = New(cfg, world.Env{Nonce: n.lives << 16}, e)
+	n.incarnations++
+	n.s, err = New(cfg, world.Env{Nonce: n.incarnations << 16}, e)
 	require.NoError(n.t, err)
 }
 
 // step runs one turn and returns the requests that the store sends to PD immediately and after its
 // barriers.
-func (n *newcomer) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
+func (n *emptyStore) step(payloads ...proto.Message) (now, durable []*ordealpb.PDRequest) {
 	var in []world.Event
 	for _, m := range payloads {
 		b, err := proto.Marshal(m)
@@ -91,7 +91,7 @@ func heartbeat() *ordealpb.StorePacket {
 
 func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	t.Parallel()
-	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	now, durable := n.step(heartbeat())
@@ -125,11 +125,11 @@ func TestEmptyDiskIsAdmittedOnce(t *testing.T) {
 	require.True(t, n.s.admitted())
 }
 
-// TestTombstoneAsksRarely checks that a removed store that is restarted retries registration once
+// TestTombstoneRegistrationBackoff checks that a removed store that is restarted retries registration once
 // per heartbeat interval rather than on every tick.
-func TestTombstoneAsksRarely(t *testing.T) {
+func TestTombstoneRegistrationBackoff(t *testing.T) {
 	t.Parallel()
-	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, asked := n.step()
@@ -143,11 +143,11 @@ func TestTombstoneAsksRarely(t *testing.T) {
 	require.Len(t, n.s.pd.calls, 1)
 }
 
-// TestRegistrationIsTriedAgain checks that a registration request that could not be sent is retried
+// TestRegistrationRetry checks that a registration request that could not be sent is retried
 // with the next heartbeat.
-func TestRegistrationIsTriedAgain(t *testing.T) {
+func TestRegistrationRetry(t *testing.T) {
 	t.Parallel()
-	n := &newcomer{t: t, disk: engine.NewSimDisk()}
+	n := &emptyStore{t: t, disk: engine.NewSimDisk()}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	s := n.s
@@ -166,7 +166,7 @@ func TestRegistrationIsTriedAgain(t *testing.T) {
 // registers it, and sends that ID in later requests.
 func TestStoreLearnsItsCluster(t *testing.T) {
 	t.Parallel()
-	n := &newcomer{t: t, disk: engine.NewSimDisk(), change: func(c *Config) { c.ClusterID = 0 }}
+	n := &emptyStore{t: t, disk: engine.NewSimDisk(), change: func(c *Config) { c.ClusterID = 0 }}
 	t.Cleanup(func() { require.NoError(t, n.disk.Close()) })
 	n.boot()
 	_, durable := n.step()

@@ -23,7 +23,7 @@ func (s *pdClient) findLeader() {
 // onNotLeader handles a NotLeader response. If it names another member, the store uses that member
 // from the next tick.
 func (s *pdClient) onNotLeader(id uint64, no *ordealpb.NotPDLeader) {
-	s.giveUp(id)
+	s.failCall(id)
 	if was := s.finder.Leader(); s.finder.Follow(no.GetLeader()) && s.finder.Leader() != was {
 		s.lastResponse, s.moved = s.ticks, true
 	}

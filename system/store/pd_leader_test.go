@@ -24,7 +24,7 @@ type manualStore struct {
 	now world.Time
 }
 
-func newLonely(t *testing.T) *manualStore {
+func newManualStore(t *testing.T) *manualStore {
 	disk := engine.NewSimDisk()
 	t.Cleanup(func() { require.NoError(t, disk.Close()) })
 	cfg := DefaultConfig()
@@ -66,8 +66,8 @@ func (l *manualStore) ticks(n int) []world.NodeID {
 	return l.to
 }
 
-// say delivers a PD message to the store.
-func (l *manualStore) say(resp *ordealpb.PDResponse) {
+// deliver delivers a PD message to the store.
+func (l *manualStore) deliver(resp *ordealpb.PDResponse) {
 	payload, err := proto.Marshal(&ordealpb.StorePacket{Pd: resp})
 	require.NoError(l.t, err)
 	l.step(world.Event{Kind: world.EventMessage, Payload: payload})
@@ -77,40 +77,40 @@ func notLeader(id uint64, leader string) *ordealpb.PDResponse {
 	return &ordealpb.PDResponse{Id: id, NotLeader: &ordealpb.NotPDLeader{Leader: leader}}
 }
 
-func heard() *ordealpb.PDResponse {
+func heartbeatResponse() *ordealpb.PDResponse {
 	return &ordealpb.PDResponse{Body: &ordealpb.PDResponse_StoreHeartbeat{StoreHeartbeat: &pdpb.StoreHeartbeatResponse{}}}
 }
 
-func TestStoresFindTheLeaderOfPD(t *testing.T) {
+func TestPDLeaderDiscovery(t *testing.T) {
 	t.Parallel()
-	l := newLonely(t)
+	l := newManualStore(t)
 	every := l.s.cfg.StoreHeartbeatTicks
 	require.Equal(t, []world.NodeID{100}, l.to, "the store must register")
 
 	// The member names another leader. The store retries there on the next tick.
-	l.say(notLeader(l.ids[0], "102/0"))
+	l.deliver(notLeader(l.ids[0], "102/0"))
 	require.Equal(t, []world.NodeID{102}, l.ticks(1), "an unregistered store sends only its registration")
 	require.Len(t, l.ids, 2)
-	l.say(&ordealpb.PDResponse{Id: l.ids[1], Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}})
+	l.deliver(&ordealpb.PDResponse{Id: l.ids[1], Body: &ordealpb.PDResponse_PutStore{PutStore: &pdpb.PutStoreResponse{}}})
 	require.True(t, l.s.pd.registered)
 	l.ticks(1)
 
 	// A response has no effect if it names no leader, an unknown member or the current member.
 	for _, leader := range []string{"", "77/0", "102/0"} {
-		l.say(notLeader(0, leader))
+		l.deliver(notLeader(0, leader))
 		require.Equal(t, world.NodeID(102), l.s.pd.finder.Leader().Node)
 	}
 	// The store stays with a member that responds to its heartbeats, and otherwise moves to the
 	// next.
 	for range 3 {
-		l.say(heard())
+		l.deliver(heartbeatResponse())
 		for _, to := range l.ticks(every) {
 			require.Equal(t, world.NodeID(102), to)
 		}
 	}
 	// A command from another member does not count as a heartbeat response.
 	for range every + 1 {
-		l.say(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}}})
+		l.deliver(&ordealpb.PDResponse{Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: &pdpb.RegionHeartbeatResponse{RegionId: 1}}})
 		l.ticks(1)
 	}
 	require.Equal(t, world.NodeID(100), l.s.pd.finder.Leader().Node)
@@ -118,24 +118,24 @@ func TestStoresFindTheLeaderOfPD(t *testing.T) {
 	require.Equal(t, world.NodeID(101), l.s.pd.finder.Leader().Node, "the store must keep trying members")
 }
 
-func TestStoresLearnNewMembersOfPD(t *testing.T) {
+func TestPDMemberUpdate(t *testing.T) {
 	t.Parallel()
-	l := newLonely(t)
+	l := newManualStore(t)
 	every := l.s.cfg.StoreHeartbeatTicks
 	list := &ordealpb.PDMembers{Version: 2, LastId: 104, Members: []*ordealpb.PDMember{
 		{Id: 101}, {Id: 103}, {Id: 104, Learner: true},
 	}}
 	no := notLeader(l.ids[0], "103/0")
 	no.PdMembers = list
-	l.say(no)
+	l.deliver(no)
 	require.Equal(t, []world.NodeID{103}, l.ticks(1))
 	l.ticks(1)
 
 	// An older member list is ignored, and a newer one does not change the current member.
 	older := &ordealpb.PDMembers{Version: 1, Members: []*ordealpb.PDMember{{Id: 100}}}
-	l.say(&ordealpb.PDResponse{PdMembers: older})
+	l.deliver(&ordealpb.PDResponse{PdMembers: older})
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)
-	l.say(&ordealpb.PDResponse{PdMembers: &ordealpb.PDMembers{Version: 3, Members: []*ordealpb.PDMember{
+	l.deliver(&ordealpb.PDResponse{PdMembers: &ordealpb.PDMembers{Version: 3, Members: []*ordealpb.PDMember{
 		{Id: 103}, {Id: 104},
 	}}})
 	require.Equal(t, world.NodeID(103), l.s.pd.finder.Leader().Node)
@@ -147,9 +147,9 @@ func TestStoresLearnNewMembersOfPD(t *testing.T) {
 	require.True(t, tried, "the next member must be tried after a timeout")
 }
 
-func TestSilentStoresHearOfNewMembersOfPD(t *testing.T) {
+func TestPDMemberUpdateInCommand(t *testing.T) {
 	t.Parallel()
-	l := newLonely(t)
+	l := newManualStore(t)
 	var learned uint64
 	l.s.cfg.Events.PDMembersLearned.On(func(e event.PDMembersLearned) {
 		learned = e.Members.GetVersion()

@@ -26,20 +26,20 @@ var (
 // can reach states that need four concurrent conditions.
 type randomScript struct {
 	*script
-	rng  *rand.Rand
-	told []string
-	puts int
+	rng        *rand.Rand
+	transcript []string
+	puts       int
 	// last holds the approximate last value written to each key.
 	last map[string]string
 	// stores is the number of stores ever created. minVoters is the minimum number of voters per
 	// region.
-	stores, least int
-	// rots is set if this script corrupts replicas. Corruption is confined to one store,
+	stores, minVoters int
+	// corrupts is set if this script corrupts replicas. Corruption is confined to one store,
 	// corruptStore, until that store has found and removed it. A corrupt block may go undetected
 	// until the end.
-	rots          bool
-	ill           *machine
-	found, rotten bool
+	corrupts              bool
+	corruptStore          *machine
+	found, blockCorrupted bool
 }
 
 // TestRandomScripts checks that no store panics, no invariant is violated, no read is stale and no
@@ -56,7 +56,7 @@ func TestRandomScripts(t *testing.T) {
 					t.Errorf("panic: %v", x)
 				}
 				if t.Failed() {
-					t.Log("script:\n" + strings.Join(z.told, "\n"))
+					t.Log("script:\n" + strings.Join(z.transcript, "\n"))
 				}
 			}()
 			defer z.close()
@@ -67,7 +67,7 @@ func TestRandomScripts(t *testing.T) {
 				}
 			}
 			if z.end(); !t.Failed() {
-				z.look()
+				z.verify()
 			}
 		})
 	}
@@ -82,9 +82,9 @@ func (z *randomScript) close() {
 	}
 }
 
-// tell runs a command and returns its output. It skips commands for a region that has no leader,
+// exec runs a command and returns its output. It skips commands for a region that has no leader,
 // which can happen during splits and merges.
-func (z *randomScript) tell(format string, args ...any) string {
+func (z *randomScript) exec(format string, args ...any) string {
 	cmd := fmt.Sprintf(format, args...)
 	words := strings.Fields(cmd)
 	for _, w := range words[1:] {
@@ -96,78 +96,78 @@ func (z *randomScript) tell(format string, args ...any) string {
 			return ""
 		}
 	}
-	z.told = append(z.told, cmd+"\n----")
-	z.told = append(z.told, z.do(cmd))
-	return z.told[len(z.told)-1]
+	z.transcript = append(z.transcript, cmd+"\n----")
+	z.transcript = append(z.transcript, z.do(cmd))
+	return z.transcript[len(z.transcript)-1]
 }
 
-// one returns true with probability 1/n.
-func (z *randomScript) one(n int) bool { return z.rng.IntN(n) == 0 }
+// oneIn returns true with probability 1/n.
+func (z *randomScript) oneIn(n int) bool { return z.rng.IntN(n) == 0 }
 
 func (z *randomScript) begin() {
-	z.least = 1 + z.rng.IntN(2)
-	if z.rots = z.one(3); z.rots {
-		z.least = 3 // a majority must remain without the quarantined peer
+	z.minVoters = 1 + z.rng.IntN(2)
+	if z.corrupts = z.oneIn(3); z.corrupts {
+		z.minVoters = 3 // a majority must remain without the quarantined peer
 	}
 	options := ""
 	for _, o := range []string{"hibernate=20 report=40", "leases", "receiving=1", "sending=1", "chunk=5 window=2", "in-flight=3"} {
-		if z.one(3) {
+		if z.oneIn(3) {
 			options += " " + o
 		}
 	}
-	if !z.rots && z.one(3) {
+	if !z.corrupts && z.oneIn(3) {
 		options += " split-keys=6 merge-keys=2 rest=10" // a corrupted key could become a split key
 	}
 	z.stores = 3 + z.rng.IntN(3)
-	z.tell("cluster stores=%d log=%d%s", z.stores, 6+z.rng.IntN(20), options)
-	z.tell("split region=1 key=(g,p)")
-	z.tell("tick n=40")
+	z.exec("cluster stores=%d log=%d%s", z.stores, 6+z.rng.IntN(20), options)
+	z.exec("split region=1 key=(g,p)")
+	z.exec("tick n=40")
 	for _, r := range z.led() {
-		z.tell("transfer region=%d to=s%d", r.GetId(), 1+z.rng.IntN(3))
+		z.exec("transfer region=%d to=s%d", r.GetId(), 1+z.rng.IntN(3))
 	}
 	for _, m := range z.machines {
-		if z.cfg.LeaseReads && z.one(2) {
-			z.tell("slow s%d", m.id)
+		if z.cfg.LeaseReads && z.oneIn(2) {
+			z.exec("slow s%d", m.id)
 		}
 	}
-	z.tell("tick n=3")
+	z.exec("tick n=3")
 }
 
 // turn performs one random step.
 func (z *randomScript) turn() {
 	led := z.led()
 	if len(led) == 0 {
-		z.tell("tick n=10")
+		z.exec("tick n=10")
 		return
 	}
 	r := led[z.rng.IntN(len(led))]
 	switch k := z.rng.IntN(100); {
 	case k < 16:
-		z.ask(z.store(), r)
+		z.sendOperation(z.store(), r)
 	case k < 20:
 		z.depose(r)
 	case k < 27:
-		z.meanwhile(r, func() { z.split(r) })
+		z.changeDuringStall(r, func() { z.split(r) })
 	case k < 43:
 		z.merge(r, led)
 	case k < 55:
-		z.meanwhile(r, func() { z.move(r) })
+		z.changeDuringStall(r, func() { z.move(r) })
 	case k < 66:
-		z.trouble()
+		z.randomFault()
 	case k < 75:
 		z.message()
 	case k < 78:
-		z.power(z.store())
-	case k < 81 && z.rots && z.one(4):
-		z.rot(z.store())
-	case k < 81 && z.rots:
-		z.spoil(r)
-	case k < 81 && z.one(3):
+		z.togglePower(z.store())
+	case k < 81 && z.corrupts && z.oneIn(4):
+		z.corruptBlock(z.store())
+	case k < 81 && z.corrupts:
+		z.corruptValue(r)
+	case k < 81 && z.oneIn(3):
 		z.wipe(z.store())
 	case k < 91:
-		z.tell("tick n=%d", 1+z.rng.IntN(12))
+		z.exec("tick n=%d", 1+z.rng.IntN(12))
 	default:
-		z.tell("tick s%d n=%d", z.store().id, 1+z.rng.IntN(25))
+		z.exec("tick s%d n=%d", z.store().id, 1+z.rng.IntN(25))
 	}
 }
 
@@ -207,21 +207,21 @@ func (z *randomScript) split(r *metapb.Region) {
 	z.rng.Shuffle(len(keys), func(i, j int) { keys[i], keys[j] = keys[j], keys[i] })
 	if keys = keys[:min(len(keys), 1+z.rng.IntN(4)/2)]; len(keys) > 0 {
 		slices.Sort(keys)
-		z.tell("split region=%d key=(%s)%s", r.GetId(), strings.Join(keys, ","), []string{"", " right"}[z.rng.IntN(2)])
+		z.exec("split region=%d key=(%s)%s", r.GetId(), strings.Join(keys, ","), []string{"", " right"}[z.rng.IntN(2)])
 	}
 }
 
-// ask sends one random operation to r, or two in the same turn.
-func (z *randomScript) ask(m *machine, r *metapb.Region) {
+// sendOperation sends one random operation to r, or two in the same turn.
+func (z *randomScript) sendOperation(m *machine, r *metapb.Region) {
 	if m.down {
 		return
 	}
-	if z.one(4) {
-		z.tell("turn s%d\n%s\n%s", m.id, z.operation(r), z.operation(r))
+	if z.oneIn(4) {
+		z.exec("turn s%d\n%s\n%s", m.id, z.operation(r), z.operation(r))
 		return
 	}
 	verb, rest, _ := strings.Cut(z.operation(r), " ")
-	z.tell("%s s%d %s", verb, m.id, rest)
+	z.exec("%s s%d %s", verb, m.id, rest)
 }
 
 // operation returns a random operation on r. Written values are unique.
@@ -265,7 +265,7 @@ func dash(key []byte) string { return cmp.Or(string(key), "-") }
 func (z *randomScript) put(m *machine, r *metapb.Region) {
 	if keys := z.keys(r); !m.down {
 		z.puts++
-		z.tell("put s%d %s %d", m.id, keys[z.rng.IntN(len(keys))], z.puts)
+		z.exec("put s%d %s %d", m.id, keys[z.rng.IntN(len(keys))], z.puts)
 	}
 }
 
@@ -275,62 +275,62 @@ func (z *randomScript) depose(r *metapb.Region) {
 	old, _ := z.leads(r.GetId(), "")
 	next, keys := z.store(), z.keys(r)
 	key := keys[z.rng.IntN(len(keys))]
-	if z.one(3) {
+	if z.oneIn(3) {
 		// one peer campaigns early, while the others hold promises that a restart may erase
-		z.tell("cut s%d s%d", old.id, next.id)
-		z.tell("tick n=%d", 7+z.rng.IntN(6))
+		z.exec("cut s%d s%d", old.id, next.id)
+		z.exec("tick n=%d", 7+z.rng.IntN(6))
 	}
-	if z.one(2) {
-		z.tell("linger")
+	if z.oneIn(2) {
+		z.exec("linger")
 	}
-	z.tell("get s%d %s", old.id, key)
-	transfers := z.one(3) && region.FindPeer(r, uint64(next.id)) != nil
+	z.exec("get s%d %s", old.id, key)
+	transfers := z.oneIn(3) && region.FindPeer(r, uint64(next.id)) != nil
 	if transfers {
-		z.tell("hold MsgTimeoutNow")
-		z.tell("transfer region=%d to=s%d", r.GetId(), next.id)
+		z.exec("hold MsgTimeoutNow")
+		z.exec("transfer region=%d to=s%d", r.GetId(), next.id)
 	}
-	if z.one(3) {
+	if z.oneIn(3) {
 		m := z.store()
-		z.power(m)
-		z.power(m)
+		z.togglePower(m)
+		z.togglePower(m)
 	}
-	z.tell("cut s%d", old.id)
+	z.exec("cut s%d", old.id)
 	if transfers {
-		z.tell("deliver-late")
+		z.exec("deliver-late")
 	} else {
-		z.tell("tick n=%d", []int{1, 4, 9, 10, 11, 14}[z.rng.IntN(6)])
+		z.exec("tick n=%d", []int{1, 4, 9, 10, 11, 14}[z.rng.IntN(6)])
 	}
 	if now, _ := z.leads(r.GetId(), ""); now != nil && now != old {
 		z.puts++
-		z.tell("put s%d %s %d", now.id, key, z.puts)
+		z.exec("put s%d %s %d", now.id, key, z.puts)
 	}
 	if !old.down {
-		z.tell("get s%d %s%s", old.id, key, []string{"", " from=any"}[z.rng.IntN(2)])
+		z.exec("get s%d %s%s", old.id, key, []string{"", " from=any"}[z.rng.IntN(2)])
 	}
 }
 
-// meanwhile runs change on r, often while the leader's disk is stalled. Clients keep sending
+// changeDuringStall runs change on r, often while the leader's disk is stalled. Clients keep sending
 // requests for the old epoch, which the leader accepts until it applies the change. The leader may
 // lose power with the change only partly synced.
-func (z *randomScript) meanwhile(r *metapb.Region, change func()) {
+func (z *randomScript) changeDuringStall(r *metapb.Region, change func()) {
 	m, _ := z.leads(r.GetId(), "")
-	if z.one(2) {
+	if z.oneIn(2) {
 		change()
 		return
 	}
-	z.tell("stall s%d", m.id)
-	z.ask(m, r)
+	z.exec("stall s%d", m.id)
+	z.sendOperation(m, r)
 	change()
-	z.ask(m, r)
-	z.ask(m, r)
+	z.sendOperation(m, r)
+	z.sendOperation(m, r)
 	for range z.rng.IntN(4) {
-		z.tell("sync-once s%d", m.id)
+		z.exec("sync-once s%d", m.id)
 	}
-	if z.one(4) {
-		z.power(m)
-		z.power(m)
+	if z.oneIn(4) {
+		z.togglePower(m)
+		z.togglePower(m)
 	}
-	z.tell("sync s%d", m.id)
+	z.exec("sync s%d", m.id)
 }
 
 // merge merges r into a neighbor, often while a store's disk is stalled. That store may then lose
@@ -338,28 +338,28 @@ func (z *randomScript) meanwhile(r *metapb.Region, change func()) {
 func (z *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
 	m := z.store()
 	for _, into := range led {
-		if !neighbours(r, into) || z.one(2) {
+		if !adjacent(r, into) || z.oneIn(2) {
 			continue
 		}
-		if lead, _ := z.leads(r.GetId(), ""); lead != nil && z.one(2) {
+		if lead, _ := z.leads(r.GetId(), ""); lead != nil && z.oneIn(2) {
 			m = lead
 		}
-		if z.one(2) {
-			z.tell("stall s%d", m.id)
+		if z.oneIn(2) {
+			z.exec("stall s%d", m.id)
 		}
-		if z.one(2) {
-			z.tell("hold MergeQuery")
+		if z.oneIn(2) {
+			z.exec("hold MergeQuery")
 		}
 		z.put(m, r)
-		z.tell("merge region=%d into=%d", r.GetId(), into.GetId())
-		if z.one(2) {
-			z.ask(m, into)
+		z.exec("merge region=%d into=%d", r.GetId(), into.GetId())
+		if z.oneIn(2) {
+			z.sendOperation(m, into)
 		}
-		if z.one(2) && !m.down {
-			z.power(m)
-			z.tell("tick n=%d", 1+z.rng.IntN(40))
-			z.tell("deliver-late")
-			z.power(m)
+		if z.oneIn(2) && !m.down {
+			z.togglePower(m)
+			z.exec("tick n=%d", 1+z.rng.IntN(40))
+			z.exec("deliver-late")
+			z.togglePower(m)
 		}
 		return
 	}
@@ -368,33 +368,33 @@ func (z *randomScript) merge(r *metapb.Region, led []*metapb.Region) {
 // move adds or removes a peer of r, transfers leadership, or changes voters.
 func (z *randomScript) move(r *metapb.Region) {
 	m := z.store()
-	if z.one(2) && z.forget(r) {
+	if z.oneIn(2) && z.removeLostPeer(r) {
 		return
 	}
 	on := region.FindPeer(r, uint64(m.id))
 	switch {
-	case region.Joint(r) && z.one(2):
-		z.tell("change region=%d", r.GetId())
-	case on == nil && z.one(3):
-		z.tell("change region=%d add-learner=s%d", r.GetId(), m.id)
-	case on == nil || !region.Votes(on):
-		z.tell("change region=%d add=s%d", r.GetId(), m.id)
-	case z.one(3):
-		z.tell("transfer region=%d to=s%d", r.GetId(), m.id)
-	case z.one(3) && region.Voters(r) >= z.least:
+	case region.Joint(r) && z.oneIn(2):
+		z.exec("change region=%d", r.GetId())
+	case on == nil && z.oneIn(3):
+		z.exec("change region=%d add-learner=s%d", r.GetId(), m.id)
+	case on == nil || !region.IsVoter(on):
+		z.exec("change region=%d add=s%d", r.GetId(), m.id)
+	case z.oneIn(3):
+		z.exec("transfer region=%d to=s%d", r.GetId(), m.id)
+	case z.oneIn(3) && region.Voters(r) >= z.minVoters:
 		z.swap(r, m)
-	case z.one(3) && region.Voters(r) >= z.least:
+	case z.oneIn(3) && region.Voters(r) >= z.minVoters:
 		z.replace(r, m)
-	case region.Voters(r) > z.least:
-		z.tell("change region=%d remove=s%d", r.GetId(), m.id)
+	case region.Voters(r) > z.minVoters:
+		z.exec("change region=%d remove=s%d", r.GetId(), m.id)
 	}
 }
 
 // swap demotes a voter of r and promotes a learner in one joint change.
 func (z *randomScript) swap(r *metapb.Region, from *machine) {
 	for _, p := range r.GetPeers() {
-		if !region.Votes(p) {
-			z.tell("change region=%d add=s%d add-learner=s%d%s", r.GetId(), p.GetStoreId(), from.id, []string{"", " explicit"}[z.rng.IntN(2)])
+		if !region.IsVoter(p) {
+			z.exec("change region=%d add=s%d add-learner=s%d%s", r.GetId(), p.GetStoreId(), from.id, []string{"", " explicit"}[z.rng.IntN(2)])
 			return
 		}
 	}
@@ -403,30 +403,30 @@ func (z *randomScript) swap(r *metapb.Region, from *machine) {
 // replace replaces a voter of r with a new, empty peer in one change.
 func (z *randomScript) replace(r *metapb.Region, from *machine) {
 	if to := z.store(); region.FindPeer(r, uint64(to.id)) == nil {
-		z.tell("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id, []string{"", " explicit"}[z.rng.IntN(2)])
+		z.exec("change region=%d add=s%d remove=s%d%s", r.GetId(), to.id, from.id, []string{"", " explicit"}[z.rng.IntN(2)])
 	}
 }
 
-// spoil corrupts a value in one replica of r and runs a consistency check before any client can
+// corruptValue corrupts a value in one replica of r and runs a consistency check before any client can
 // read it.
-func (z *randomScript) spoil(r *metapb.Region) {
-	z.tell("discard")
-	z.tell("heal")
-	z.tell("sync")
-	z.tell("tick n=20") // a majority must be up to date to identify the bad replica
+func (z *randomScript) corruptValue(r *metapb.Region) {
+	z.exec("discard")
+	z.exec("heal")
+	z.exec("sync")
+	z.exec("tick n=20") // a majority must be up to date to identify the bad replica
 	_, v := z.leads(r.GetId(), "")
 	down := z.anyDown()
-	if z.ill != nil && z.found && !z.rotten && !down && len(z.ill.node.Quarantined()) == 0 {
-		z.ill.spoiled, z.ill, z.found = false, nil, false
+	if z.corruptStore != nil && z.found && !z.blockCorrupted && !down && len(z.corruptStore.node.Quarantined()) == 0 {
+		z.corruptStore.spoiled, z.corruptStore, z.found = false, nil, false
 	}
-	m := cmp.Or(z.ill, z.store())
+	m := cmp.Or(z.corruptStore, z.store())
 	if down || v == nil || v.Merging || region.FindPeer(v.Region, uint64(m.id)) == nil || region.Voters(v.Region) < 3 {
 		return // a frozen region cannot be checked
 	}
-	r, z.ill = v.Region, m
-	z.tell("spoil s%d %s0 %s", m.id, r.GetStartKey(), spoiled) // all region boundaries are letters
-	z.tell("check region=%d", r.GetId())
-	z.tell("tick n=3")
+	r, z.corruptStore = v.Region, m
+	z.exec("spoil s%d %s0 %s", m.id, r.GetStartKey(), spoiled) // all region boundaries are letters
+	z.exec("check region=%d", r.GetId())
+	z.exec("tick n=3")
 	z.found = len(m.node.Quarantined()) > 0
 }
 
@@ -435,15 +435,15 @@ func (z *randomScript) anyDown() bool {
 	return slices.ContainsFunc(z.machines, func(m *machine) bool { return m.down })
 }
 
-// spare reports whether every region can tolerate the permanent loss of m.
-func (z *randomScript) spare(m *machine) bool {
+// canLose reports whether every region can tolerate the permanent loss of m.
+func (z *randomScript) canLose(m *machine) bool {
 	if z.anyDown() {
 		return false
 	}
-	z.tell("discard")
-	z.tell("heal")
-	z.tell("sync")
-	if z.tell("tick n=30"); z.unrest() != "" {
+	z.exec("discard")
+	z.exec("heal")
+	z.exec("sync")
+	if z.exec("tick n=30"); z.notQuiescent() != "" {
 		return false
 	}
 	for _, r := range z.led() {
@@ -460,66 +460,66 @@ func (z *randomScript) spare(m *machine) bool {
 	return true
 }
 
-// rot corrupts a block of user data on a store's disk.
-func (z *randomScript) rot(m *machine) {
-	if z.rotten || z.ill != nil && z.ill != m || !z.spare(m) {
+// corruptBlock corrupts a block of user data on a store's disk.
+func (z *randomScript) corruptBlock(m *machine) {
+	if z.blockCorrupted || z.corruptStore != nil && z.corruptStore != m || !z.canLose(m) {
 		return
 	}
-	z.ill, z.rotten = m, true
-	z.tell("crash s%d keep=all", m.id)
-	z.tell("rot s%d from=a", m.id)
-	z.tell("restart s%d", m.id)
+	z.corruptStore, z.blockCorrupted = m, true
+	z.exec("crash s%d keep=all", m.id)
+	z.exec("rot s%d from=a", m.id)
+	z.exec("restart s%d", m.id)
 }
 
 // wipe permanently removes a store and its disk, and adds a new store.
 func (z *randomScript) wipe(m *machine) {
-	if len(z.machines) == 3 && z.one(2) || !z.spare(m) {
+	if len(z.machines) == 3 && z.oneIn(2) || !z.canLose(m) {
 		return
 	}
-	z.tell("wipe s%d", m.id)
+	z.exec("wipe s%d", m.id)
 	z.stores++
-	z.tell("add-store s%d", z.stores)
-	z.tell("tick n=15") // let the other stores detect the failure
+	z.exec("add-store s%d", z.stores)
+	z.exec("tick n=15") // let the other stores detect the failure
 }
 
-// forget removes a peer of r that was on a removed store, if there is one, as PD would.
-func (z *randomScript) forget(r *metapb.Region) bool {
+// removeLostPeer removes a peer of r that was on a removed store, if there is one, as PD would.
+func (z *randomScript) removeLostPeer(r *metapb.Region) bool {
 	for _, p := range r.GetPeers() {
 		if z.machine(world.NodeID(p.GetStoreId())) == nil {
-			z.tell("change region=%d remove=s%d", r.GetId(), p.GetStoreId())
+			z.exec("change region=%d remove=s%d", r.GetId(), p.GetStoreId())
 			return true
 		}
 	}
 	return false
 }
 
-// trouble injects or heals a network, disk or clock fault.
-func (z *randomScript) trouble() {
+// randomFault injects or heals a network, disk or clock fault.
+func (z *randomScript) randomFault() {
 	m := z.store()
 	switch z.rng.IntN(7) {
 	case 0:
-		z.tell("cut s%d s%d", m.id, z.store().id)
+		z.exec("cut s%d s%d", m.id, z.store().id)
 	case 1:
-		z.tell("heal")
+		z.exec("heal")
 	case 2:
-		z.tell("stall s%d", m.id)
+		z.exec("stall s%d", m.id)
 	case 3:
 		if !m.down {
-			z.tell("sync-once s%d", m.id)
+			z.exec("sync-once s%d", m.id)
 		}
 	case 4:
-		z.tell("linger")
+		z.exec("linger")
 	case 5:
-		z.tell("jump s%d", m.id)
+		z.exec("jump s%d", m.id)
 	default:
-		z.tell("sync")
+		z.exec("sync")
 	}
 }
 
 // message delays, duplicates or drops messages of a random type.
 func (z *randomScript) message() {
-	if z.one(2) {
-		z.tell("deliver-late%s", []string{"", " keep", " reverse"}[z.rng.IntN(3)])
+	if z.oneIn(2) {
+		z.exec("deliver-late%s", []string{"", " keep", " reverse"}[z.rng.IntN(3)])
 		return
 	}
 	kinds := []string{
@@ -530,11 +530,11 @@ func (z *randomScript) message() {
 	if how != "copy" && strings.HasPrefix(kind, "MsgVote") {
 		how = "drop-next" // a peer whose votes are always lost would keep starting elections
 	}
-	z.tell("%s %s to=s%d", how, kind, z.store().id)
+	z.exec("%s %s to=s%d", how, kind, z.store().id)
 }
 
-// power restarts m if it is down, or crashes it if all stores are up.
-func (z *randomScript) power(m *machine) {
+// togglePower restarts m if it is down, or crashes it if all stores are up.
+func (z *randomScript) togglePower(m *machine) {
 	down := 0
 	for _, o := range z.machines {
 		if o.down {
@@ -543,64 +543,64 @@ func (z *randomScript) power(m *machine) {
 	}
 	switch {
 	case m.down:
-		z.tell("restart s%d", m.id)
+		z.exec("restart s%d", m.id)
 	case down == 0:
-		z.tell("crash s%d keep=%d", m.id, z.rng.IntN(6))
+		z.exec("crash s%d keep=%d", m.id, z.rng.IntN(6))
 	}
 }
 
 // end heals all faults and waits until the cluster is quiescent.
 func (z *randomScript) end() {
-	z.tell("discard")
-	z.tell("heal")
-	z.tell("sync")
+	z.exec("discard")
+	z.exec("heal")
+	z.exec("sync")
 	for _, m := range z.machines {
 		if m.down {
-			z.tell("restart s%d", m.id)
+			z.exec("restart s%d", m.id)
 		}
 	}
 	why := "not checked yet"
 	for round := range 25 {
-		if z.tell("tick n=100"); z.t.Failed() {
+		if z.exec("tick n=100"); z.t.Failed() {
 			return
 		}
-		if why = z.unrest(); why == "" && (round > 0 || !z.rots) {
+		if why = z.notQuiescent(); why == "" && (round > 0 || !z.corrupts) {
 			// check for corrupt blocks at least once
 			return
 		}
 		for _, r := range z.led() {
 			switch { // act as PD would
 			case region.Joint(r):
-				z.tell("change region=%d", r.GetId())
-			case !z.forget(r) && z.rots:
-				z.tell("check region=%d", r.GetId())
+				z.exec("change region=%d", r.GetId())
+			case !z.removeLostPeer(r) && z.corrupts:
+				z.exec("check region=%d", r.GetId())
 			}
 		}
 	}
 	z.t.Error("cluster did not quiesce: " + why + "\n" + z.do("regions"))
 }
 
-// look writes to every region, scans every replica, and checks the client history.
-func (z *randomScript) look() {
+// verify writes to every region, scans every replica, and checks the client history.
+func (z *randomScript) verify() {
 	for _, r := range z.led() {
 		m, _ := z.leads(r.GetId(), "")
 		z.put(m, r)
 		for _, p := range r.GetPeers() {
-			z.tell("scan s%d %s %s from=any", p.GetStoreId(), dash(r.GetStartKey()), dash(r.GetEndKey()))
+			z.exec("scan s%d %s %s from=any", p.GetStoreId(), dash(r.GetStartKey()), dash(r.GetEndKey()))
 		}
 	}
-	z.tell("tick n=100")
+	z.exec("tick n=100")
 	for _, c := range z.calls {
 		z.t.Errorf("%s: no response", c.label)
 	}
-	z.clients.judge(z.t, z.inv)
+	z.clients.check(z.t, z.inv)
 }
 
-// unrest returns the reason that the cluster is not quiescent, or "".
-func (z *randomScript) unrest() string {
+// notQuiescent returns the reason that the cluster is not quiescent, or "".
+func (z *randomScript) notQuiescent() string {
 	want := map[string]uint64{}
 	for key, first := "", true; first || key != ""; first = false {
-		r := z.pd.holder([]byte(key))
+		r := z.pd.regionOf([]byte(key))
 		if r == nil {
 			return "PD has no region for key " + key
 		}
@@ -612,7 +612,7 @@ func (z *randomScript) unrest() string {
 	for _, m := range z.machines {
 		for _, v := range m.node.Peers() {
 			on := fmt.Sprintf("s%d r%d", m.id, v.Region.GetId())
-			if want[on] != v.Peer || !v.Initialised || v.Merging {
+			if want[on] != v.Peer || !v.Initialized || v.Merging {
 				return fmt.Sprintf("s%d has peer %d of %s, frozen: %t", m.id, v.Peer, region.Format(v.Region), v.Merging)
 			}
 			delete(want, on)

@@ -66,7 +66,7 @@ func (t *ranges) len() int {
 }
 
 // neighbors returns the local regions adjacent to r on each side. Either may be nil.
-func (t *ranges) neighbours(r *metapb.Region) (before, behind *metapb.Region) {
+func (t *ranges) neighbors(r *metapb.Region) (before, behind *metapb.Region) {
 	t.byStart.Descend(r, func(o *metapb.Region) bool {
 		if o.GetId() == r.GetId() {
 			return true

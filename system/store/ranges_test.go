@@ -23,19 +23,19 @@ func TestRanges(t *testing.T) {
 	require.Equal(t, uint64(1), table.overlapping(2, []byte("b"), []byte("m")).GetId())
 	require.Equal(t, uint64(3), table.overlapping(2, []byte("c"), nil).GetId())
 
-	before, behind := table.neighbours(r(2, "c", "m"))
+	before, behind := table.neighbors(r(2, "c", "m"))
 	require.Equal(t, []uint64{1, 3}, []uint64{before.GetId(), behind.GetId()})
-	before, behind = table.neighbours(r(1, "", "c"))
+	before, behind = table.neighbors(r(1, "", "c"))
 	require.Nil(t, before)
 	require.Equal(t, uint64(2), behind.GetId())
-	_, behind = table.neighbours(r(3, "m", ""))
+	_, behind = table.neighbors(r(3, "m", ""))
 	require.Nil(t, behind)
 
 	table.drop(2)
 	table.set(r(3, "c", "")) // a region can extend into an unowned range
-	before, _ = table.neighbours(r(3, "c", ""))
+	before, _ = table.neighbors(r(3, "c", ""))
 	require.Equal(t, uint64(1), before.GetId())
 	table.drop(1)
-	before, _ = table.neighbours(r(3, "c", ""))
+	before, _ = table.neighbors(r(3, "c", ""))
 	require.Nil(t, before)
 }

@@ -73,12 +73,12 @@ type trap struct {
 	once bool
 }
 
-func (t trap) fits(l inflightMessage) bool {
+func (t trap) matches(l inflightMessage) bool {
 	return t.kind == l.kind && (t.region == 0 || t.region == l.region) && (t.from == 0 || t.from == l.from) &&
 		(t.to == 0 || t.to == l.to) && (t.seq < 0 || t.seq == int(l.seq))
 }
 
-// letters implements the message filter commands:
+// filterCommand implements the message filter commands:
 //
 //   - "hold KIND [region=] [from=] [to=] [seq=]" holds matching messages. With the same arguments,
 //     "copy" holds a copy of the next match, "drop-next" drops the next match, and "drop" drops
@@ -86,7 +86,7 @@ func (t trap) fits(l inflightMessage) bool {
 //   - "deliver-late" removes all filters and delivers the held messages. "keep" retains them for
 //     another delivery, "reverse" reverses their order, and "only=KIND" selects one type.
 //   - "discard" removes all filters and drops the held messages.
-func (s *script) letters(d *datadriven.TestData) {
+func (s *script) filterCommand(d *datadriven.TestData) {
 	switch d.Cmd {
 	case "deliver-late", "discard":
 		held, only := s.held, ""
@@ -103,7 +103,7 @@ func (s *script) letters(d *datadriven.TestData) {
 				continue
 			}
 			if d.Cmd == "deliver-late" {
-				s.say("(late: %v)", l)
+				s.printf("(late: %v)", l)
 				s.deliver(l.from, l.to, l.pkt)
 			}
 		}
@@ -126,10 +126,10 @@ func (s *script) letters(d *datadriven.TestData) {
 	s.traps = append(s.traps, t)
 }
 
-// spring applies the first matching trap and reports whether the message is delivered.
-func (s *script) spring(l inflightMessage) bool {
+// applyTraps applies the first matching trap and reports whether the message is delivered.
+func (s *script) applyTraps(l inflightMessage) bool {
 	for i, t := range s.traps {
-		if !t.fits(l) {
+		if !t.matches(l) {
 			continue
 		}
 		if t.once {
@@ -141,7 +141,7 @@ func (s *script) spring(l inflightMessage) bool {
 		if t.what != "drop" {
 			s.held = append(s.held, l)
 		}
-		s.say("(%s %v)", t.what, l)
+		s.printf("(%s %v)", t.what, l)
 		return t.what == "copy"
 	}
 	return true

@@ -7,9 +7,9 @@ import (
 	"ordeal/internal/proto/metapb"
 )
 
-// look prints one aspect of a store's state: regions, data, logs, sizes, spooled chunks or outgoing
+// printState prints one aspect of a store's state: regions, data, logs, sizes, spooled chunks or outgoing
 // snapshots.
-func (s *script) look(m *machine, what string) {
+func (s *script) printState(m *machine, what string) {
 	switch what {
 	case "data":
 		s.data(m)
@@ -21,9 +21,9 @@ func (s *script) look(m *machine, what string) {
 		pieces := 0
 		lo, hi := engine.AllSpools()
 		m.eng.Scan(lo, hi, func(_, _ []byte) bool { pieces++; return true })
-		s.say("s%d: %d snapshot chunks", m.id, pieces)
+		s.printf("s%d: %d snapshot chunks", m.id, pieces)
 	case "streams":
-		s.say("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))
+		s.printf("s%d is sending %d snapshots", m.id, len(m.node.snapshots.sending))
 	default:
 		s.regions(m)
 	}
@@ -37,7 +37,7 @@ func (s *script) data(m *machine) {
 		pairs = append(pairs, string(engine.UserKey(k))+"="+string(v))
 		return true
 	})
-	s.say("s%d: %s", m.id, strings.Join(pairs, " "))
+	s.printf("s%d: %s", m.id, strings.Join(pairs, " "))
 }
 
 // region returns the store's descriptor of a region, or nil.
@@ -61,7 +61,7 @@ func (s *script) log(m *machine) {
 		case 0:
 			memory = "none in memory"
 		}
-		s.say("s%d r%d log (%d, %d], %s", m.id, p.region.GetId(), g.Truncated().Index, g.LastIndex(), memory)
+		s.printf("s%d r%d log (%d, %d], %s", m.id, p.region.GetId(), g.Truncated().Index, g.LastIndex(), memory)
 	}
 }
 
@@ -75,6 +75,6 @@ func (s *script) sizes(m *machine) {
 		case p.size.known && p.size.bytes == p.size.scannedBytes:
 			what = "exactly"
 		}
-		s.say("s%d r%d %s %d B in %d keys", m.id, p.region.GetId(), what, p.size.bytes, p.size.keys)
+		s.printf("s%d r%d %s %d B in %d keys", m.id, p.region.GetId(), what, p.size.bytes, p.size.keys)
 	}
 }

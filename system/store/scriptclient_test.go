@@ -33,7 +33,7 @@ type call struct {
 func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	c := call{id: s.nextCall, to: m.id, label: fmt.Sprintf("s%d %s", m.id, label)}
 	if s.clients != nil {
-		c.ops = s.clients.asked(req, m.region(req.GetScan().GetContext().GetRegionId()))
+		c.ops = s.clients.recordRequest(req, m.region(req.GetScan().GetContext().GetRegionId()))
 	}
 	s.calls = append(s.calls, c)
 	payload, err := proto.Marshal(req)
@@ -44,8 +44,8 @@ func (s *script) send(m *machine, label string, req *ordealpb.Request) {
 	s.nextCall++
 }
 
-// answered prints a store's response to a client.
-func (s *script) answered(r world.Reply) {
+// onReply prints a store's response to a client.
+func (s *script) onReply(r world.Reply) {
 	for i, c := range s.calls {
 		if c.id != r.Call {
 			continue
@@ -54,9 +54,9 @@ func (s *script) answered(r world.Reply) {
 		resp := &ordealpb.Response{}
 		s.must(proto.Unmarshal(r.Payload, resp))
 		if s.clients != nil {
-			s.clients.answered(c.ops, resp)
+			s.clients.recordResponse(c.ops, resp)
 		}
-		s.say("%s: %s", c.label, describe(resp))
+		s.printf("%s: %s", c.label, describe(resp))
 		return
 	}
 	s.t.Errorf("duplicate or unexpected response to call %d", r.Call)
@@ -66,17 +66,17 @@ func (s *script) answered(r world.Reply) {
 func (s *script) waiting(since world.CallID) {
 	for _, c := range s.calls {
 		if c.id >= since {
-			s.say("%s: no response yet", c.label)
+			s.printf("%s: no response yet", c.label)
 		}
 	}
 }
 
-// hangUp fails the outstanding requests to a store that crashed.
-func (s *script) hangUp(m *machine) {
+// failCalls fails the outstanding requests to a store that crashed.
+func (s *script) failCalls(m *machine) {
 	kept := s.calls[:0:0]
 	for _, c := range s.calls {
 		if c.to == m.id {
-			s.say("%s: connection lost", c.label)
+			s.printf("%s: connection lost", c.label)
 		} else {
 			kept = append(kept, c)
 		}
@@ -105,7 +105,7 @@ func describe(resp *ordealpb.Response) string {
 		}
 		return "[" + strings.Join(pairs, " ") + "]"
 	}
-	if why := wrong(resp); why != "" {
+	if why := requestError(resp); why != "" {
 		return "refused: " + why
 	}
 	switch b := resp.GetBody().(type) {
@@ -151,8 +151,8 @@ func describe(resp *ordealpb.Response) string {
 	return "response has no body"
 }
 
-// wrong returns the error message for an invalid request, or "".
-func wrong(resp *ordealpb.Response) string {
+// requestError returns the error message for an invalid request, or "".
+func requestError(resp *ordealpb.Response) string {
 	why := resp.GetError()
 	for _, r := range []interface{ GetError() string }{
 		resp.GetGet(), resp.GetPut(), resp.GetBatchPut(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetCas(), resp.GetAdmin(),
@@ -239,7 +239,7 @@ func (s *script) operate(m *machine, args []datadriven.CmdArg) {
 // context returns a request context based on store m's view of the region.
 func (s *script) context(m *machine, id uint64, key []byte) *kvrpcpb.Context {
 	for _, v := range m.node.Peers() {
-		if v.Region.GetId() == id || (id == 0 && v.Initialised && region.Contains(v.Region, key)) {
+		if v.Region.GetId() == id || (id == 0 && v.Initialized && region.Contains(v.Region, key)) {
 			return &kvrpcpb.Context{
 				RegionId: v.Region.GetId(), RegionEpoch: v.Region.GetRegionEpoch(),
 				Peer: &metapb.Peer{Id: v.Peer, StoreId: uint64(m.id)},
@@ -270,7 +270,7 @@ func (s *script) admin(d *datadriven.TestData) {
 		}
 		a.Body = &ordealpb.AdminRequest_Split{Split: c}
 		if d.HasArg("by-pd") {
-			s.tell(m.id, &pdpb.RegionHeartbeatResponse{
+			s.sendPDCommand(m.id, &pdpb.RegionHeartbeatResponse{
 				RegionId: view.Region.GetId(), RegionEpoch: view.Region.GetRegionEpoch(), SplitRegion: &pdpb.SplitRegion{Keys: c.SplitKeys},
 			})
 			return
@@ -298,7 +298,7 @@ func (s *script) admin(d *datadriven.TestData) {
 		c, what := s.change(d, view.Region)
 		label = what
 		if d.HasArg("by-pd") {
-			s.order(m.id, view.Region, c)
+			s.sendConfChange(m.id, view.Region, c)
 			return
 		}
 		if a.Body = (&ordealpb.AdminRequest_ChangePeerV2{ChangePeerV2: c}); len(c.GetChanges()) == 1 && !c.GetExplicitLeave() {

@@ -30,8 +30,8 @@ const historyStep = world.Time(time.Millisecond)
 // time returns the current logical time.
 func (h *history) time() world.Time { return h.now }
 
-// asked records a request. r is the client's view of the region.
-func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
+// recordRequest records a request. r is the client's view of the region.
+func (h *history) recordRequest(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
 	h.now += historyStep
 	var ops []*checker.Op
 	add := func(op checker.Op) {
@@ -77,14 +77,14 @@ func (h *history) asked(req *ordealpb.Request, r *metapb.Region) []*checker.Op {
 	return ops
 }
 
-// answered records the response to ops.
-func (h *history) answered(ops []*checker.Op, resp *ordealpb.Response) {
+// recordResponse records the response to ops.
+func (h *history) recordResponse(ops []*checker.Op, resp *ordealpb.Response) {
 	h.now += historyStep
 	outcome := checker.Ok
-	switch err := refusal(resp); {
+	switch err := regionErrorOf(resp); {
 	case err != nil && !region.Definite(err):
 		return // it may still take effect
-	case err != nil || wrong(resp) != "":
+	case err != nil || requestError(resp) != "":
 		outcome = checker.Failed
 	}
 	for _, op := range ops {
@@ -129,8 +129,8 @@ func pairs(kvs []*kvrpcpb.KvPair) (ps []checker.KV) {
 	return ps
 }
 
-// refusal returns the region error of a response, or nil.
-func refusal(resp *ordealpb.Response) *errorpb.Error {
+// regionErrorOf returns the region error of a response, or nil.
+func regionErrorOf(resp *ordealpb.Response) *errorpb.Error {
 	for _, r := range []interface{ GetRegionError() *errorpb.Error }{
 		resp.GetGet(), resp.GetBatchGet(), resp.GetScan(), resp.GetPut(), resp.GetBatchPut(), resp.GetCas(), resp.GetDelete(), resp.GetDeleteRange(), resp.GetAdmin(),
 	} {
@@ -141,8 +141,8 @@ func refusal(resp *ordealpb.Response) *errorpb.Error {
 	return nil
 }
 
-// judge fails the test if a read was stale or an acknowledged write was lost.
-func (h *history) judge(t *testing.T, inv *invariants.Observer) {
+// check fails the test if a read was stale or an acknowledged write was lost.
+func (h *history) check(t *testing.T, inv *invariants.Observer) {
 	all := &checker.History{}
 	for i, op := range h.ops {
 		op.ID = i + 1

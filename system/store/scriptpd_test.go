@@ -24,7 +24,7 @@ type fakePD struct {
 	// refused holds the stores whose bootstrap was rejected, which will look up the first region.
 	// verbose enables printing of those rejections.
 	refused map[world.NodeID]bool
-	loud    bool
+	verbose bool
 	// forced holds the IDs to allocate next.
 	forced []uint64
 	// mute is the type of response to drop: once, or always if all is set.
@@ -42,8 +42,8 @@ func (f *fakePD) id() uint64 {
 	return f.next - 1
 }
 
-// believe stores a region descriptor unless a newer one is already known.
-func (f *fakePD) believe(r *metapb.Region) {
+// update stores a region descriptor unless a newer one is already known.
+func (f *fakePD) update(r *metapb.Region) {
 	if old := f.regions[r.GetId()]; old != nil && !region.StaleEpoch(old.GetRegionEpoch(), r.GetRegionEpoch()) {
 		return
 	}
@@ -60,8 +60,8 @@ func (f *fakePD) believe(r *metapb.Region) {
 	f.regions[r.GetId()] = region.Clone(r)
 }
 
-// holder returns the region that contains key, or nil.
-func (f *fakePD) holder(key []byte) *metapb.Region {
+// regionOf returns the region that contains key, or nil.
+func (f *fakePD) regionOf(key []byte) *metapb.Region {
 	for id := range f.next {
 		if r := f.regions[id]; r != nil && region.Contains(r, key) {
 			return r
@@ -70,8 +70,8 @@ func (f *fakePD) holder(key []byte) *metapb.Region {
 	return nil
 }
 
-// askedPD handles a store's request to PD.
-func (s *script) askedPD(from world.NodeID, payload []byte) {
+// handlePDRequest handles a store's request to PD.
+func (s *script) handlePDRequest(from world.NodeID, payload []byte) {
 	req := &ordealpb.PDRequest{}
 	s.must(proto.Unmarshal(payload, req))
 	f := &s.pd
@@ -87,28 +87,28 @@ func (s *script) askedPD(from world.NodeID, payload []byte) {
 		if f.bootstrapped {
 			h.Error = &pdpb.Error{Type: pdpb.ErrorType_ALREADY_BOOTSTRAPPED, Message: "cluster is already bootstrapped"}
 			f.refused[from] = true
-			if f.loud {
-				s.say("PD rejects the first region of s%d", from)
+			if f.verbose {
+				s.printf("PD rejects the first region of s%d", from)
 			}
 		} else {
 			f.bootstrapped = true
-			f.believe(b.Bootstrap.GetRegion())
-			s.say("PD accepts the first region of s%d", from)
+			f.update(b.Bootstrap.GetRegion())
+			s.printf("PD accepts the first region of s%d", from)
 		}
 		resp.Body = &ordealpb.PDResponse_Bootstrap{Bootstrap: &pdpb.BootstrapResponse{Header: h}}
 	case *ordealpb.PDRequest_GetRegionById:
 		kind = "region"
 		id := b.GetRegionById.GetRegionId()
 		if !f.refused[from] {
-			s.say("s%d queries PD for region %d", from, id)
+			s.printf("s%d queries PD for region %d", from, id)
 		}
 		delete(f.refused, from)
 		resp.Body = &ordealpb.PDResponse_GetRegionById{GetRegionById: &pdpb.GetRegionResponse{Region: f.regions[id]}}
 	case *ordealpb.PDRequest_GetRegion:
 		kind = "region"
 		key := b.GetRegion.GetRegionKey()
-		s.say("s%d queries PD for the region of key %q", from, key)
-		resp.Body = &ordealpb.PDResponse_GetRegion{GetRegion: &pdpb.GetRegionResponse{Region: f.holder(key)}}
+		s.printf("s%d queries PD for the region of key %q", from, key)
+		resp.Body = &ordealpb.PDResponse_GetRegion{GetRegion: &pdpb.GetRegionResponse{Region: f.regionOf(key)}}
 	case *ordealpb.PDRequest_AskBatchSplit:
 		kind = "split"
 		split := &pdpb.AskBatchSplitResponse{}
@@ -121,15 +121,15 @@ func (s *script) askedPD(from world.NodeID, payload []byte) {
 		}
 		resp.Body = &ordealpb.PDResponse_AskBatchSplit{AskBatchSplit: split}
 	case *ordealpb.PDRequest_RegionHeartbeat:
-		s.mail["report to PD"]++
-		f.believe(b.RegionHeartbeat.GetRegion())
+		s.messageCounts["report to PD"]++
+		f.update(b.RegionHeartbeat.GetRegion())
 		f.sizes[b.RegionHeartbeat.GetRegion().GetId()] = b.RegionHeartbeat.GetApproximateSize()
 		return
 	default:
 		return
 	}
 	if f.mute == kind {
-		s.say("(PD's response to s%d is lost)", from)
+		s.printf("(PD's response to s%d is lost)", from)
 		if !f.all {
 			f.mute = ""
 		}
@@ -155,13 +155,13 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 		case "sizes":
 			for id := range s.pd.next {
 				if size, ok := s.pd.sizes[id]; ok {
-					s.say("PD has size of r%d: %d B", id, size)
+					s.printf("PD has size of r%d: %d B", id, size)
 				}
 			}
 		case "knows":
 			for id := range s.pd.next {
 				if r := s.pd.regions[id]; r != nil {
-					s.say("%s", region.Format(r))
+					s.printf("%s", region.Format(r))
 				}
 			}
 		default:
@@ -170,8 +170,8 @@ func (s *script) pdCommand(d *datadriven.TestData) {
 	}
 }
 
-// order sends a membership change from PD to a leader, as a heartbeat response.
-func (s *script) order(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeerV2Request) {
+// sendConfChange sends a membership change from PD to a leader, as a heartbeat response.
+func (s *script) sendConfChange(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeerV2Request) {
 	resp := &pdpb.RegionHeartbeatResponse{RegionId: r.GetId(), RegionEpoch: r.GetRegionEpoch()}
 	var all []*pdpb.ChangePeer
 	for _, one := range c.GetChanges() {
@@ -182,11 +182,11 @@ func (s *script) order(to world.NodeID, r *metapb.Region, c *ordealpb.ChangePeer
 	} else {
 		resp.ChangePeerV2 = &pdpb.ChangePeerV2{Changes: all}
 	}
-	s.tell(to, resp)
+	s.sendPDCommand(to, resp)
 }
 
-// tell sends a region heartbeat response from PD to a store.
-func (s *script) tell(to world.NodeID, resp *pdpb.RegionHeartbeatResponse) {
+// sendPDCommand sends a region heartbeat response from PD to a store.
+func (s *script) sendPDCommand(to world.NodeID, resp *pdpb.RegionHeartbeatResponse) {
 	s.deliver(pdNode, to, &ordealpb.StorePacket{Pd: &ordealpb.PDResponse{
 		Body: &ordealpb.PDResponse_RegionHeartbeat{RegionHeartbeat: resp},
 	}})

@@ -10,8 +10,8 @@ import (
 type peerSnapshots struct {
 	// source is the source of the snapshots built in this turn, or nil.
 	source *source
-	// taken is the ID of the last snapshot applied.
-	taken uint64
+	// lastApplied is the ID of the last snapshot applied.
+	lastApplied uint64
 }
 
 // source is the state from which a snapshot is read. Streams to several followers can share a
@@ -50,8 +50,8 @@ type incoming struct {
 	next  uint32
 	sum   streamSum
 	bytes int
-	// heard is the tick at which the last chunk arrived.
-	heard uint64
+	// lastChunk is the tick at which the last chunk arrived.
+	lastChunk uint64
 }
 
 // advance moves the snapshot to the next phase.

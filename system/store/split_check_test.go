@@ -8,10 +8,10 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestLooksTakeTurns checks that size scans are fair. Regions just below the split limit that are
+// TestSizeScansAreFair checks that size scans are fair. Regions just below the split limit that are
 // constantly overwritten are constantly rescanned, and must not starve a region that exceeds the
 // limit.
-func TestLooksTakeTurns(t *testing.T) {
+func TestSizeScansAreFair(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	do := func(line string, args ...any) string {

@@ -26,12 +26,12 @@ type sizeState struct {
 	deleted     uint64
 	// scan is a scan in progress.
 	scan *sizeScan
-	// cuts holds the split keys if the last scan found the region too large.
-	cuts [][]byte
+	// splitKeys holds the split keys if the last scan found the region too large.
+	splitKeys [][]byte
 	// splitRequested is set if PD has requested a split in half, regardless of size.
 	splitRequested bool
-	// asked is the tick of the last request for split IDs. Only one split runs at a time.
-	asked uint64
+	// idsRequestedAt is the tick of the last request for split IDs. Only one split runs at a time.
+	idsRequestedAt uint64
 	// small counts the consecutive checks at which the region was small, and smallBytes is its size
 	// at the first. The region is not merged before tick mergeAfter. See merge_check.go.
 	small      int
@@ -110,7 +110,7 @@ func (z *sizeState) due(c *Config) bool {
 
 // unsettled reports whether size-related work is pending even without further writes.
 func (z *sizeState) unsettled(c *Config) bool {
-	return z.scan != nil || len(z.cuts) > 0 || z.due(c) || (c.merges() && z.isSmall(c) && !z.mergeChecked)
+	return z.scan != nil || len(z.splitKeys) > 0 || z.due(c) || (c.merges() && z.isSmall(c) && !z.mergeChecked)
 }
 
 // over reports whether n has reached bound. A bound of 0 means no limit.
@@ -177,7 +177,7 @@ func (s *splits) scanSize(p *peer) bool {
 			return false
 		}
 		s.budget -= len(k) + len(v) + scanOverhead
-		l.see(s.cfg.sizeKey(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
+		l.add(s.cfg.sizeKey(engine.UserKey(k)), len(engine.UserKey(k))+len(v))
 		return true
 	})
 	if err != nil {
@@ -193,9 +193,9 @@ func (s *splits) scanSize(p *peer) bool {
 	z.scannedBytes, z.scannedKeys = l.bytes, l.keys
 	z.bytes, z.keys = z.scannedBytes+z.bytes-l.before.bytes, z.scannedKeys+z.keys-l.before.keys
 	z.deleted -= l.before.deleted
-	z.cuts = l.cuts(s.cfg.RegionSplitBytes, s.cfg.RegionSplitKeys)
-	if z.splitRequested && len(z.cuts) == 0 {
-		z.cuts = l.cuts(l.bytes, 0)
+	z.splitKeys = l.splitKeys(s.cfg.RegionSplitBytes, s.cfg.RegionSplitKeys)
+	if z.splitRequested && len(z.splitKeys) == 0 {
+		z.splitKeys = l.splitKeys(l.bytes, 0)
 	}
 	z.splitRequested = false
 	return true
@@ -208,8 +208,8 @@ func grain(bound uint64) uint64 {
 	return bound/marksPerPart + 1
 }
 
-// see adds a pair to the scan. Records of the same key are never separated by a mark.
-func (l *sizeScan) see(key []byte, size int) {
+// add adds a pair to the scan. Records of the same key are never separated by a mark.
+func (l *sizeScan) add(key []byte, size int) {
 	if l.keys > 0 && bytes.Equal(key, l.last.key) {
 		l.bytes += uint64(size)
 		return
@@ -234,9 +234,9 @@ func (l *sizeScan) see(key []byte, size int) {
 	l.keys++
 }
 
-// cuts returns the split keys for a region, or nil if it is within both limits. Each part is about
+// splitKeys returns the split keys for a region, or nil if it is within both limits. Each part is about
 // half of the limit that is exceeded most.
-func (l *sizeScan) cuts(boundBytes, boundKeys uint64) [][]byte {
+func (l *sizeScan) splitKeys(boundBytes, boundKeys uint64) [][]byte {
 	if l.keys < 2 {
 		return nil
 	}
@@ -252,7 +252,7 @@ func (l *sizeScan) cuts(boundBytes, boundKeys uint64) [][]byte {
 	at := 0
 	for i := uint64(1); i < parts; i++ {
 		want := total * i / parts
-		for at+1 < len(marks) && apart(by(marks[at+1]), want) <= apart(by(marks[at]), want) {
+		for at+1 < len(marks) && absDiff(by(marks[at+1]), want) <= absDiff(by(marks[at]), want) {
 			at++
 		}
 		if n := len(keys); n == 0 || string(keys[n-1]) < string(marks[at].key) {
@@ -271,7 +271,7 @@ func partsOf(n, bound uint64) uint64 {
 	return min(max(2, (2*n+bound/2)/bound), region.SplitKeysMax+1)
 }
 
-func apart(a, b uint64) uint64 { return max(a, b) - min(a, b) }
+func absDiff(a, b uint64) uint64 { return max(a, b) - min(a, b) }
 
 // checkSize updates a leader's size estimate and starts a split or merge if needed. A scan in
 // progress continues on every tick.
@@ -283,33 +283,33 @@ func (s *splits) checkSize(p *peer, due bool) {
 	if !due || z.scan != nil {
 		return
 	}
-	if len(z.cuts) > 0 {
+	if len(z.splitKeys) > 0 {
 		s.splitBySize(p)
 		return
 	}
 	s.merges.check(p)
 }
 
-// splitByOrder handles PD's command to split a region at keys or, if there are none, in half after
+// splitByPDCommand handles PD's command to split a region at keys or, if there are none, in half after
 // a scan.
-func (s *splits) splitByOrder(p *peer, keys [][]byte) {
+func (s *splits) splitByPDCommand(p *peer, keys [][]byte) {
 	if len(keys) == 0 {
 		// PD repeats the command until it sees the split, so the keys may already be known.
-		p.size.splitRequested = len(p.size.cuts) == 0
+		p.size.splitRequested = len(p.size.splitKeys) == 0
 		return
 	}
 	if s.cfg.checkSplitKeys(keys) == nil {
 		// Errors need no response: the next heartbeat shows PD that the region has not changed.
-		_ = s.askSplit(p, keys, s.cfg.RightDerive, nil)
+		_ = s.requestSplit(p, keys, s.cfg.RightDerive, nil)
 	}
 }
 
 // splitBySize starts or retries the split at the keys found by the last scan.
 func (s *splits) splitBySize(p *peer) {
-	if p.size.asked != 0 && s.ticks < p.size.asked+pdCallTicks {
+	if p.size.idsRequestedAt != 0 && s.ticks < p.size.idsRequestedAt+pdCallTicks {
 		return
 	}
-	if err := s.askSplit(p, p.size.cuts, s.cfg.RightDerive, nil); err.GetKeyNotInRegion() != nil {
+	if err := s.requestSplit(p, p.size.splitKeys, s.cfg.RightDerive, nil); err.GetKeyNotInRegion() != nil {
 		p.size = sizeState{mergeAfter: p.size.mergeAfter}
 	}
 	// After any other error, the next check retries.

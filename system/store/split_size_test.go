@@ -11,11 +11,11 @@ import (
 	"ordeal/internal/proto/region"
 )
 
-// lookAt scans pairs of the given sizes, with sequential keys.
-func lookAt(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
+// scanSizes scans pairs of the given sizes, with sequential keys.
+func scanSizes(boundBytes, boundKeys uint64, sizes ...int) *sizeScan {
 	l := &sizeScan{grainBytes: grain(boundBytes), grainKeys: grain(boundKeys)}
 	for i, n := range sizes {
-		l.see([]byte(fmt.Sprintf("k%05d", i)), n)
+		l.add([]byte(fmt.Sprintf("k%05d", i)), n)
 	}
 	return l
 }
@@ -28,7 +28,7 @@ func repeat(n, size int) []int {
 	return sizes
 }
 
-func TestWhereALookCuts(t *testing.T) {
+func TestSplitKeySelection(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		name         string
@@ -49,9 +49,9 @@ func TestWhereALookCuts(t *testing.T) {
 		{name: "a large value in the middle", bytes: 100, sizes: []int{1, 1, 500, 1, 1}, want: "k00002 k00003"},
 		{name: "at most SplitKeysMax keys", bytes: 100, sizes: repeat(10_000, 10), wantedNumber: region.SplitKeysMax},
 	} {
-		l := lookAt(c.bytes, c.keys, c.sizes...)
+		l := scanSizes(c.bytes, c.keys, c.sizes...)
 		var got []string
-		for _, k := range l.cuts(c.bytes, c.keys) {
+		for _, k := range l.splitKeys(c.bytes, c.keys) {
 			got = append(got, string(k))
 		}
 		if c.wantedNumber > 0 {
@@ -62,16 +62,16 @@ func TestWhereALookCuts(t *testing.T) {
 	}
 }
 
-// TestCutsLeaveNoPartEmpty checks that, for any sizes, split keys are ascending and exclude the
+// TestSplitKeysLeaveNoPartEmpty checks that, for any sizes, split keys are ascending and exclude the
 // first key, and that an oversized region with at least two keys is split.
-func TestCutsLeaveNoPartEmpty(t *testing.T) {
+func TestSplitKeysLeaveNoPartEmpty(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		bytes := rapid.Uint64Range(0, 200).Draw(t, "bytes")
 		keys := rapid.Uint64Range(0, 50).Draw(t, "keys")
 		sizes := rapid.SliceOfN(rapid.IntRange(1, 300), 0, 100).Draw(t, "sizes")
-		l := lookAt(bytes, keys, sizes...)
-		cuts := l.cuts(bytes, keys)
+		l := scanSizes(bytes, keys, sizes...)
+		cuts := l.splitKeys(bytes, keys)
 		last := "k00000"
 		for _, k := range cuts {
 			require.Greater(t, string(k), last)
@@ -89,9 +89,9 @@ func TestCutsLeaveNoPartEmpty(t *testing.T) {
 
 func TestMarksAreBounded(t *testing.T) {
 	t.Parallel()
-	l := lookAt(32, 0, repeat(100_000, 10)...)
+	l := scanSizes(32, 0, repeat(100_000, 10)...)
 	require.LessOrEqual(t, len(l.splitCandidates), marksMax)
-	cuts := l.cuts(32, 0)
+	cuts := l.splitKeys(32, 0)
 	require.Len(t, cuts, region.SplitKeysMax)
 	require.InDelta(t, 100_000/65, number5(t, string(cuts[0])), 500)
 	require.InDelta(t, 100_000*64/65, number5(t, string(cuts[63])), 500)
@@ -104,14 +104,14 @@ func number5(t *testing.T, key string) int {
 	return n
 }
 
-// TestOrderToSplitIsRepeated checks that PD's repeated command to split a region in half does not
+// TestRepeatedPDSplitCommand checks that PD's repeated command to split a region in half does not
 // discard the result of the first scan.
-func TestOrderToSplitIsRepeated(t *testing.T) {
+func TestRepeatedPDSplitCommand(t *testing.T) {
 	t.Parallel()
 	s, p := &Store{}, &peer{}
-	s.splits.splitByOrder(p, nil)
+	s.splits.splitByPDCommand(p, nil)
 	require.True(t, p.size.splitRequested)
-	p.size.splitRequested, p.size.cuts = false, [][]byte{[]byte("m")}
-	s.splits.splitByOrder(p, nil)
+	p.size.splitRequested, p.size.splitKeys = false, [][]byte{[]byte("m")}
+	s.splits.splitByPDCommand(p, nil)
 	require.False(t, p.size.splitRequested)
 }

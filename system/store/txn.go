@@ -52,8 +52,8 @@ func txnOutside(r *metapb.Region, call proto.Message) (key []byte, out bool) {
 	return nil, false
 }
 
-// loggedTxn returns the log operation for a transactional request, or nil for a read.
-func loggedTxn(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
+// txnLogOp returns the log operation for a transactional request, or nil for a read.
+func txnLogOp(call *tikvpb.BatchCommandsRequest_Request) *ordealpb.Op {
 	inner := wire.Inner(call)
 	if mvcc.IsRead(inner) {
 		return nil
@@ -74,17 +74,17 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 		panic("store: decode transactional command: " + err.Error())
 	}
 	inner := wire.Inner(call)
-	if old := mvcc.Refuse(inner, p.garbage.safePoint); old != nil {
+	if old := mvcc.CheckSafePoint(inner, p.garbage.safePoint); old != nil {
 		return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, old)}, nil
 	}
 	answer, writes, err := mvcc.Execute(committed{s}, inner)
 	if err != nil {
 		return outcome{}, err
 	}
-	s.cfg.Events.TxnApplied.Tell(event.TxnApplied{
+	s.cfg.Events.TxnApplied.Publish(event.TxnApplied{
 		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Call: inner, Answer: answer, SafePoint: p.garbage.safePoint,
 	})
-	if endMayBeGone(inner, answer, p.garbage.safePoint) {
+	if outcomeMayBeCollected(inner, answer, p.garbage.safePoint) {
 		answer = &kvrpcpb.CommitResponse{
 			RegionError: region.UndeterminedResult("transaction has finished, and its outcome may have been garbage collected"),
 		}
@@ -96,14 +96,14 @@ func (s *applier) applyTxn(p *peer, op *ordealpb.Op) (outcome, error) {
 		if _, err := s.applyOp(p, w); err != nil {
 			panic("store: apply transactional write: " + err.Error())
 		}
-		s.wrote(p, w)
+		s.recordWrite(p, w)
 	}
 	return outcome{txn: wire.Wrap(&tikvpb.BatchCommandsResponse_Response{}, answer)}, nil
 }
 
-// endMayBeGone reports whether a commit may have failed only because it is a duplicate whose
+// outcomeMayBeCollected reports whether a commit may have failed only because it is a duplicate whose
 // outcome record has been garbage collected.
-func endMayBeGone(call, answer proto.Message, safePoint uint64) bool {
+func outcomeMayBeCollected(call, answer proto.Message, safePoint uint64) bool {
 	c, ok := call.(*kvrpcpb.CommitRequest)
 	return ok && c.GetStartVersion() < safePoint && answer.(*kvrpcpb.CommitResponse).GetError().GetTxnLockNotFound() != nil
 }
@@ -144,7 +144,7 @@ func (e snapshot) Scan(start, end []byte, reverse bool, fn func(key, value []byt
 // sizeKey returns the split key for a record, so that the records of one key stay in one region.
 func (c *Config) sizeKey(record []byte) []byte {
 	if c.Txn {
-		return mvcc.Border(record)
+		return mvcc.EncodedPrefix(record)
 	}
 	return record
 }

@@ -18,8 +18,8 @@ func txnRequest(call proto.Message) *ordealpb.Request {
 	return &ordealpb.Request{Body: &ordealpb.Request_Txn{Txn: wire.Wrap(&tikvpb.BatchCommandsRequest_Request{}, call)}}
 }
 
-// TestSplitOfATransactionalRegionBySize checks that a split never separates the records of one key.
-func TestSplitOfATransactionalRegionBySize(t *testing.T) {
+// TestTxnRegionSplitBySize checks that a split never separates the records of one key.
+func TestTxnRegionSplitBySize(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	s.do("cluster stores=1 txn split-bytes=2000")
@@ -59,9 +59,9 @@ func (s *script) collect(safePoint uint64) string {
 	return s.out.String()
 }
 
-// TestLocksAreSearchedByTheLeaderOnly checks that a partitioned leader, which may be missing newer
+// TestCollectGarbageRequiresQuorum checks that a partitioned leader, which may be missing newer
 // locks, does not respond to a garbage collection request.
-func TestLocksAreSearchedByTheLeaderOnly(t *testing.T) {
+func TestCollectGarbageRequiresQuorum(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	s.do("cluster stores=3 txn")
@@ -70,9 +70,9 @@ func TestLocksAreSearchedByTheLeaderOnly(t *testing.T) {
 	require.Empty(t, s.collect(10))
 }
 
-// TestRepeatedCommitAfterItsRecordIsGone checks that a duplicate commit whose outcome record was
+// TestDuplicateCommitAfterGC checks that a duplicate commit whose outcome record was
 // garbage collected returns an undetermined result rather than a rollback.
-func TestRepeatedCommitAfterItsRecordIsGone(t *testing.T) {
+func TestDuplicateCommitAfterGC(t *testing.T) {
 	t.Parallel()
 	s := &script{t: t}
 	s.do("cluster stores=1 txn")

@@ -18,9 +18,9 @@ func (s *turn) reportUnsyncedAcks(p *peer, answers []*raft.Message) {
 		switch {
 		case raft.IsVoteGranted(m):
 			s.recordPeerState(p, stateVoteWaits)
-		case raft.IsAppendAck(m) && s.answerTold != s.ticks:
-			s.answerTold = s.ticks
-			s.recordPeerState(p, stateAnswerWaits)
+		case raft.IsAppendAck(m) && s.lastAckRecorded != s.ticks:
+			s.lastAckRecorded = s.ticks
+			s.recordPeerState(p, stateAppendAckWaits)
 		}
 	}
 }
@@ -36,7 +36,7 @@ func (s *turn) nextBarrier() uint64 { return s.nextToken + 1 }
 // simulations call it.
 func (s *Store) BeforePowerLoss() {
 	for _, p := range s.sortedPeers {
-		if p.removalUntold > s.turn.synced {
+		if p.removalNoticeBarrier > s.turn.synced {
 			s.recordPeerState(p, stateRemovalForgotten)
 		}
 		if p.hasUnsyncedMerge() {

@@ -12,17 +12,17 @@ import (
 )
 
 const (
-	// batchAnswersMax is the maximum number of responses in one message, and batchBytesMax is the
+	// batchResponsesMax is the maximum number of responses in one message, and batchBytesMax is the
 	// size at which a message accepts no more.
-	batchAnswersMax = 256
-	batchBytesMax   = 4 << 20
+	batchResponsesMax = 256
+	batchBytesMax     = 4 << 20
 	// usualSizeMax limits the capacity that is preallocated for a message based on the previous
 	// one.
 	usualSizeMax = 64 << 10
 )
 
-// Answer is the response to the stream call with the given ID.
-type Answer struct {
+// BatchResponse is the response to the stream call with the given ID.
+type BatchResponse struct {
 	ID       uint64
 	Response proto.Message
 }
@@ -34,8 +34,8 @@ type Hold struct {
 	Keep    func() bool
 }
 
-// HeldAnswer is a response that counts as unread until its Hold is released.
-type HeldAnswer struct {
+// HeldResponse is a response that counts as unread until its Hold is released.
+type HeldResponse struct {
 	proto.Message
 	Hold *Hold
 }
@@ -81,9 +81,9 @@ type Encoder struct{ usualSize int }
 
 // Encode encodes as many responses as fit into one BatchCommandsResponse. It clears those elements
 // and returns their number.
-func (e *Encoder) Encode(answers []Answer) (m *Encoded, n int) {
+func (e *Encoder) Encode(answers []BatchResponse) (m *Encoded, n int) {
 	m = &Encoded{Bytes: make([]byte, 0, e.usualSize)}
-	for ; n < min(len(answers), batchAnswersMax) && len(m.Bytes) < batchBytesMax; n++ {
+	for ; n < min(len(answers), batchResponsesMax) && len(m.Bytes) < batchBytesMax; n++ {
 		m.add(answers[n])
 	}
 	clear(answers[:n])
@@ -91,8 +91,8 @@ func (e *Encoder) Encode(answers []Answer) (m *Encoded, n int) {
 	return m, n
 }
 
-func (m *Encoded) add(a Answer) {
-	if held, ok := a.Response.(*HeldAnswer); ok {
+func (m *Encoded) add(a BatchResponse) {
+	if held, ok := a.Response.(*HeldResponse); ok {
 		a.Response, m.Holds = held.Message, append(m.Holds, held.Hold)
 	}
 	// already wrapped if the call was unknown

@@ -14,7 +14,7 @@ import (
 // An Encoder packs the responses to two calls into one BatchCommands message.
 func Example() {
 	var encoder tikvrpc.Encoder
-	message, n := encoder.Encode([]tikvrpc.Answer{
+	message, n := encoder.Encode([]tikvrpc.BatchResponse{
 		{ID: 7, Response: &kvrpcpb.RawPutResponse{}},
 		{ID: 8, Response: &kvrpcpb.RawGetResponse{Value: []byte("blue")}},
 	})

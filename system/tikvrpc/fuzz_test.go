@@ -37,13 +37,13 @@ func FuzzBatch(f *testing.F) {
 			if !ok || one.GetGetHealthFeedback() != nil {
 				continue
 			}
-			if m, _ := new(Encoder).Encode([]Answer{{Response: wire.Reject(req, nil, "no")}}); len(m.Bytes) == 0 {
+			if m, _ := new(Encoder).Encode([]BatchResponse{{Response: wire.Reject(req, nil, "no")}}); len(m.Bytes) == 0 {
 				t.Fatalf("%T has no response type", req)
 			}
 			if _, parts := req.(*kvrpcpb.RawBatchDeleteRequest); parts {
 				continue
 			}
-			plain(req.GetContext())
+			stripContext(req.GetContext())
 			sent, read := wire.Wrap(&ordealpb.Request{}, req), &ordealpb.Request{}
 			if err := proto.Unmarshal(wire.Marshal(sent), read); err != nil {
 				t.Fatalf("decode %v: %v", req, err)

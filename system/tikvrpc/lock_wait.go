@@ -58,7 +58,7 @@ func (s *Store) pessimisticLock(ctx context.Context, req *kvrpcpb.PessimisticLoc
 // that has changed.
 func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.PessimisticLockRequest, lock *kvrpcpb.LockInfo,
 	w *kvrpcpb.WaitForEntry) *kvrpcpb.KeyError {
-	resp, err := s.Host.AskPD(ctx, waitFor(w, false), end.Sub(s.Host.Now()))
+	resp, err := s.Host.CallPD(ctx, waitFor(w, false), end.Sub(s.Host.Now()))
 	if cycle := resp.GetWaitFor().GetChain(); len(cycle) > 0 {
 		held := cycle[max(len(cycle)-2, 0)]
 		return &kvrpcpb.KeyError{Deadlock: &kvrpcpb.Deadlock{
@@ -66,7 +66,7 @@ func (s *Store) awaitLock(ctx context.Context, end time.Time, req *kvrpcpb.Pessi
 		}}
 	}
 	if err == nil {
-		defer s.Host.Go(func() { _, _ = s.Host.AskPD(context.WithoutCancel(ctx), waitFor(w, true), CallMax) })
+		defer s.Host.Go(func() { _, _ = s.Host.CallPD(context.WithoutCancel(ctx), waitFor(w, true), CallMax) })
 	}
 	if !s.lockEnds(ctx, end, req, lock) || forced(req) {
 		return nil

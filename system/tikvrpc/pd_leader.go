@@ -16,20 +16,20 @@ const (
 	// LeaderMax is the timeout for a call to PD, including the search for its leader. MemberMax is
 	// the timeout for one member's response.
 	LeaderMax, MemberMax = 3 * time.Second, time.Second
-	// AskAgain is the delay after all members have been tried without success.
-	AskAgain = 20 * time.Millisecond
+	// RetryDelay is the delay after all members have been tried without success.
+	RetryDelay = 20 * time.Millisecond
 )
 
-// AskLeader sends a request to the PD leader, and returns the response and the leader's node. It
+// CallLeader sends a request to the PD leader, and returns the response and the leader's node. It
 // starts with first, and searches for the leader for up to LeaderMax.
-func AskLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
+func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
 	*ordealpb.PDResponse, world.NodeID, error,
 ) {
 	end := p.Now().Add(LeaderMax)
 	finder, tries := pdleader.New([]world.Addr{{Node: first}}), 0
 	for {
 		at := finder.Leader().Node
-		resp, err := AskMember(p, at, req)
+		resp, err := CallMember(p, at, req)
 		no := resp.GetNotLeader()
 		if err == nil && no == nil {
 			return resp, at, nil
@@ -45,13 +45,13 @@ func AskLeader(ctx context.Context, p world.Proc, first world.NodeID, members fu
 			finder.Next(world.Addr{Node: at})
 		}
 		if tries++; tries%len(finder.Members()) == 0 {
-			p.Sleep(AskAgain)
+			p.Sleep(RetryDelay)
 		}
 	}
 }
 
-// AskMember sends a request to one PD member, with a timeout of MemberMax.
-func AskMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
+// CallMember sends a request to one PD member, with a timeout of MemberMax.
+func CallMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	payload, err := proto.Marshal(req)
 	if err != nil {
 		return nil, err

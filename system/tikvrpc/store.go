@@ -22,7 +22,7 @@ import (
 // CallMax is the timeout for one request to a store, unless the client sets a shorter one.
 const CallMax = 10 * time.Second
 
-// Host is the environment in which a Store runs. Sleep, Wait, AskPD and Scan block, and may be
+// Host is the environment in which a Store runs. Sleep, Wait, CallPD and Scan block, and may be
 // called only from functions started with Go.
 type Host interface {
 	Now() time.Time
@@ -35,10 +35,10 @@ type Host interface {
 	Sleep(time.Duration)
 	// Wait calls start, and returns once done has been called n times.
 	Wait(n int, start func(done func()))
-	// AskPD sends a request to the PD leader.
-	AskPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
+	// CallPD sends a request to the PD leader.
+	CallPD(ctx context.Context, req *ordealpb.PDRequest, timeout time.Duration) (*ordealpb.PDResponse, error)
 	// Scan runs a read whose response may be large, once enough memory is available. It may return
-	// a *HeldAnswer.
+	// a *HeldResponse.
 	Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message
 }
 
@@ -46,19 +46,19 @@ type Host interface {
 type Store struct {
 	Host Host
 	Node world.NodeID
-	// Answered, if not nil, is called for each response with the name of the call, its duration,
+	// OnResponse, if not nil, is called for each response with the name of the call, its duration,
 	// and the error reason or "".
-	Answered func(call string, took time.Duration, reason string)
+	OnResponse func(call string, took time.Duration, reason string)
 }
 
-// Start begins executing a call. then is called once with the response, which may be a *HeldAnswer,
+// Start begins executing a call. then is called once with the response, which may be a *HeldResponse,
 // and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Message)) {
-	if s.Answered != nil {
+	if s.OnResponse != nil {
 		began, answer := s.Host.Now(), then
 		then = func(resp proto.Message) {
 			call := strings.TrimSuffix(string(req.ProtoReflect().Descriptor().Name()), "Request")
-			s.Answered(call, s.Host.Now().Sub(began), errorReason(resp))
+			s.OnResponse(call, s.Host.Now().Sub(began), errorReason(resp))
 			answer(resp)
 		}
 	}
@@ -75,7 +75,7 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 		s.Host.Go(func() { then(s.checksum(ctx, r)) })
 	case *kvrpcpb.RawGetKeyTTLRequest:
 		get := &kvrpcpb.RawGetRequest{Context: r.GetContext(), Key: r.GetKey(), Cf: r.GetCf()}
-		s.ask(ctx, get, func(resp *ordealpb.Response) {
+		s.send(ctx, get, func(resp *ordealpb.Response) {
 			got := resp.GetGet() // keys never expire
 			then(&kvrpcpb.RawGetKeyTTLResponse{RegionError: got.GetRegionError(), Error: got.GetError(), NotFound: got.GetNotFound()})
 		})
@@ -83,19 +83,19 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 		if !slices.ContainsFunc(r.GetTtls(), func(ttl uint64) bool { return ttl != 0 }) {
 			r.Ttls = nil // TiKV's client sends a 0 for each pair that does not expire
 		}
-		s.ask(ctx, r, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
+		s.send(ctx, r, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
 	case *kvrpcpb.ResolveLockRequest, *kvrpcpb.SplitRegionRequest, *kvrpcpb.PessimisticLockRequest,
 		*kvrpcpb.PessimisticRollbackRequest:
 		s.Host.Go(func() { then(s.inParts(ctx, req)) })
 	default:
-		s.ask(ctx, req, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
+		s.send(ctx, req, func(resp *ordealpb.Response) { then(wire.Inner(resp)) })
 	}
 }
 
-// ask passes one call to the store's actor, by reference. The caller may modify call again only
+// send passes one call to the store's actor, by reference. The caller may modify call again only
 // after a response without a region error. then is called once, with a response of the call's kind,
 // and must not block. The response to a put is shared, and must not be modified.
-func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
+func (s *Store) send(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
 	req, reqCtx := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {
 		// The caller has a stale address for its store. StoreNotMatch makes it query PD again.
@@ -111,18 +111,18 @@ func (s *Store) ask(ctx context.Context, call wire.Call, then func(*ordealpb.Res
 	if end, ok := ctx.Deadline(); ok {
 		limit = min(limit, end.Sub(s.Host.Now()))
 	}
-	plain(reqCtx)
+	stripContext(reqCtx)
 	s.Host.Start(world.Addr{Node: s.Node}, req, limit, func(reply any, err error) {
 		if err != nil {
-			reply = wire.Failure(req, withoutAnswer(err), "")
+			reply = wire.Failure(req, noResponseError(err), "")
 		}
 		then(reply.(*ordealpb.Response))
 	})
 }
 
-// plain clears the fields of a request context that the store does not use. It does not write to a
+// stripContext clears the fields of a request context that the store does not use. It does not write to a
 // context that is already plain: the parts of a call share one, and the store may be reading it.
-func plain(c *kvrpcpb.Context) {
+func stripContext(c *kvrpcpb.Context) {
 	if c.GetMaxExecutionDurationMs()|c.GetTerm()|c.GetClusterId() != 0 || c.GetResourceGroupTag() != nil ||
 		len(c.ProtoReflect().GetUnknown()) > 0 {
 		c.MaxExecutionDurationMs, c.Term, c.ResourceGroupTag, c.ClusterId = 0, 0, nil, 0
@@ -143,7 +143,7 @@ func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Resp
 	answers := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {
 		for i, req := range reqs {
-			s.ask(ctx, req, func(resp *ordealpb.Response) {
+			s.send(ctx, req, func(resp *ordealpb.Response) {
 				answers[i] = resp
 				done()
 			})
@@ -152,8 +152,8 @@ func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Resp
 	return answers
 }
 
-// withoutAnswer returns the region error for a request to which the store did not respond.
-func withoutAnswer(err error) *errorpb.Error {
+// noResponseError returns the region error for a request to which the store did not respond.
+func noResponseError(err error) *errorpb.Error {
 	if errors.Is(err, world.ErrRefused) {
 		return region.ServerIsBusy(err.Error())
 	}

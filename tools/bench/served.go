@@ -51,16 +51,16 @@ func (s *served) Start(dir string, sc scenario) (err error) {
 	}
 	cfg := cluster.DefaultConfig()
 	cfg.Stores, cfg.PDs, cfg.Replicas = stores, stores, stores
-	s.remote = cluster.NewRemote(cfg, s.cluster.Places.Listen(), func(world.NodeID) bool { return true })
-	s.pdMembers = s.cluster.Places.PDs()
+	s.remote = cluster.NewRemote(cfg, s.cluster.Topology.Listen(), func(world.NodeID) bool { return true })
+	s.pdMembers = s.cluster.Topology.PDs()
 	if err := errors.Join(s.split(), s.balance()); err != nil {
 		return err
 	}
 	if sc.Calls == "" {
-		s.client, err = client.New([]string{s.cluster.Places.PD[0].Clients}, client.Options{})
+		s.client, err = client.New([]string{s.cluster.Topology.PD[0].Clients}, client.Options{})
 		return err
 	}
-	for _, at := range s.cluster.Places.Stores {
+	for _, at := range s.cluster.Topology.Stores {
 		conns, err := dial(at.Clients, connsMax/stores)
 		if err != nil {
 			return err

@@ -2,7 +2,7 @@
 
 package real
 
-// noticeSuspension is a no-op on systems without a clock that counts suspended time.
+// detectSuspension is a no-op on systems without a clock that counts suspended time.
 func (*World) noticeSuspension() {}
 
 func sinceBoot() int64 { return 0 }

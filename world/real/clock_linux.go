@@ -12,31 +12,31 @@ const (
 	// the machine was suspended. Both run at the same rate, including NTP adjustments, and diverge
 	// only on a suspension or when the time is set.
 	jumpMin = int64(time.Millisecond)
-	// lookAgain is the longest interval between two reads of the boot clock. It bounds how long a
+	// recheckInterval is the longest interval between two reads of the boot clock. It bounds how long a
 	// suspension stays undetected if the wall clock is set back at the same time.
-	lookAgain = int64(100 * time.Millisecond)
+	recheckInterval = int64(100 * time.Millisecond)
 )
 
-// noticeSuspension advances the world's time by the duration for which the machine was suspended.
+// detectSuspension advances the world's time by the duration for which the machine was suspended.
 // Go's monotonic clock stops during a suspension, so a resumed leader would otherwise trust an
 // expired lease. The check runs on every turn. A system call would be too expensive for that, so
 // the wall clock decides when to make one.
-func (w *World) noticeSuspension() {
+func (w *World) detectSuspension() {
 	now := time.Now()
 	since := int64(now.Sub(w.start))
 	apart := now.UnixNano() - since
-	if gained := apart - w.apart.Load(); -jumpMin < gained && gained < jumpMin && since < w.looked.Load()+lookAgain {
+	if gained := apart - w.wallOffset.Load(); -jumpMin < gained && gained < jumpMin && since < w.lastChecked.Load()+recheckInterval {
 		return
 	}
 	boot := sinceBoot()
 	// The monotonic clock is read second, so this never overestimates, and the world's time neither
 	// jumps ahead nor goes back.
-	found := boot - w.born - int64(time.Since(w.start))
+	found := boot - w.bootOffset - int64(time.Since(w.start))
 	for old := w.suspended.Load(); found > old && !w.suspended.CompareAndSwap(old, found); {
 		old = w.suspended.Load()
 	}
-	w.apart.Store(apart)
-	w.looked.Store(since)
+	w.wallOffset.Store(apart)
+	w.lastChecked.Store(since)
 }
 
 // sinceBoot returns the nanoseconds since the machine booted, including suspensions.

@@ -7,34 +7,34 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSuspensionIsNoticed simulates a suspension by moving the world's boot time back and the wall
+// TestSuspensionIsDetected simulates a suspension by moving the world's boot time back and the wall
 // clock forward by the same amount.
-func TestSuspensionIsNoticed(t *testing.T) {
+func TestSuspensionIsDetected(t *testing.T) {
 	t.Parallel()
 	w := New(Config{})
-	w.noticeSuspension()
+	w.detectSuspension()
 	require.Less(t, w.suspended.Load(), int64(time.Second))
 
-	const most = int64(59 * time.Minute) // slightly less than the simulated hour
-	w.looked.Store(int64(time.Hour))     // disable the periodic check
-	w.born -= int64(time.Hour)
-	w.noticeSuspension()
+	const most = int64(59 * time.Minute)  // slightly less than the simulated hour
+	w.lastChecked.Store(int64(time.Hour)) // disable the periodic check
+	w.bootOffset -= int64(time.Hour)
+	w.detectSuspension()
 	require.Less(t, w.suspended.Load(), int64(time.Second), "the wall clock has not jumped")
-	w.apart.Add(-int64(time.Hour))
-	w.noticeSuspension()
+	w.wallOffset.Add(-int64(time.Hour))
+	w.detectSuspension()
 	require.Greater(t, w.suspended.Load(), most)
 
-	w.born -= int64(time.Hour)
-	w.looked.Store(-lookAgain)
-	w.noticeSuspension()
+	w.bootOffset -= int64(time.Hour)
+	w.lastChecked.Store(-recheckInterval)
+	w.detectSuspension()
 	require.Greater(t, w.suspended.Load(), int64(time.Hour)+most, "the periodic check must detect a suspension that the wall clock hides")
 }
 
-func BenchmarkNoticeSuspension(b *testing.B) {
+func BenchmarkDetectSuspension(b *testing.B) {
 	w := New(Config{})
 	b.Run("turn", func(b *testing.B) {
 		for b.Loop() {
-			w.noticeSuspension()
+			w.detectSuspension()
 		}
 	})
 	b.Run("system", func(b *testing.B) {

@@ -12,11 +12,11 @@ import (
 // At the limit, a new connection evicts the oldest connection that has not sent anything yet, since
 // legitimate clients send a request immediately. No single host can use all slots.
 type ConnLimiter struct {
-	most, mostOfHost int
+	limit, hostLimit int
 
-	mu     sync.Mutex
-	open   int
-	ofHost map[string]int
+	mu      sync.Mutex
+	open    int
+	perHost map[string]int
 	// silent holds the connections that have not sent anything yet, oldest first.
 	silent list.List
 }
@@ -24,38 +24,38 @@ type ConnLimiter struct {
 // NewConnLimiter returns a limiter with the given number of slots. One host may use at most three
 // quarters of them.
 func NewConnLimiter(slots int) *ConnLimiter {
-	return &ConnLimiter{most: slots, mostOfHost: max(slots*3/4, 1), ofHost: map[string]int{}}
+	return &ConnLimiter{limit: slots, hostLimit: max(slots*3/4, 1), perHost: map[string]int{}}
 }
 
 // LimitedConn is a connection's slot in a ConnLimiter.
 type LimitedConn struct {
-	room *ConnLimiter
-	conn net.Conn
-	host string
+	limiter *ConnLimiter
+	conn    net.Conn
+	host    string
 	// silent is the connection's element in ConnLimiter.silent, or nil.
-	silent *list.Element
-	left   bool
+	silent   *list.Element
+	released bool
 }
 
-// Enter assigns a slot to c, or returns nil if none is available. It may close a silent connection
+// Acquire assigns a slot to c, or returns nil if none is available. It may close a silent connection
 // to free a slot.
-func (r *ConnLimiter) Enter(c net.Conn) *LimitedConn {
-	g := &LimitedConn{room: r, conn: c}
+func (r *ConnLimiter) Acquire(c net.Conn) *LimitedConn {
+	g := &LimitedConn{limiter: r, conn: c}
 	// addresses without a port all count as one host
 	g.host, _, _ = net.SplitHostPort(c.RemoteAddr().String())
 	r.mu.Lock()
 	defer r.mu.Unlock()
-	hostFull := r.ofHost[g.host] >= r.mostOfHost
-	if hostFull || r.open >= r.most {
+	hostFull := r.perHost[g.host] >= r.hostLimit
+	if hostFull || r.open >= r.limit {
 		victim := r.longestSilent(g.host, hostFull)
 		if victim == nil {
 			return nil
 		}
-		r.leave(victim)
+		r.release(victim)
 		victim.conn.Close()
 	}
 	r.open++
-	r.ofHost[g.host]++
+	r.perHost[g.host]++
 	g.silent = r.silent.PushBack(g)
 	return g
 }
@@ -73,33 +73,33 @@ func (r *ConnLimiter) longestSilent(host string, only bool) *LimitedConn {
 
 // MarkActive records that the connection has sent data, which protects it from eviction.
 func (g *LimitedConn) MarkActive() {
-	g.room.mu.Lock()
-	defer g.room.mu.Unlock()
-	g.room.hear(g)
+	g.limiter.mu.Lock()
+	defer g.limiter.mu.Unlock()
+	g.limiter.markActive(g)
 }
 
-func (r *ConnLimiter) hear(g *LimitedConn) {
+func (r *ConnLimiter) markActive(g *LimitedConn) {
 	if g.silent != nil {
 		r.silent.Remove(g.silent)
 		g.silent = nil
 	}
 }
 
-// Leave releases the slot. It is idempotent.
-func (g *LimitedConn) Leave() {
-	g.room.mu.Lock()
-	defer g.room.mu.Unlock()
-	g.room.leave(g)
+// Release releases the slot. It is idempotent.
+func (g *LimitedConn) Release() {
+	g.limiter.mu.Lock()
+	defer g.limiter.mu.Unlock()
+	g.limiter.release(g)
 }
 
-func (r *ConnLimiter) leave(g *LimitedConn) {
-	if g.left {
+func (r *ConnLimiter) release(g *LimitedConn) {
+	if g.released {
 		return
 	}
-	g.left = true
-	r.hear(g)
+	g.released = true
+	r.markActive(g)
 	r.open--
-	if r.ofHost[g.host]--; r.ofHost[g.host] == 0 {
-		delete(r.ofHost, g.host)
+	if r.perHost[g.host]--; r.perHost[g.host] == 0 {
+		delete(r.perHost, g.host)
 	}
 }

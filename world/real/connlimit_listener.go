@@ -10,7 +10,7 @@ func LimitListener(l net.Listener, slots int) net.Listener {
 
 type listener struct {
 	net.Listener
-	room *ConnLimiter
+	limiter *ConnLimiter
 }
 
 func (l *listener) Accept() (net.Conn, error) {
@@ -19,7 +19,7 @@ func (l *listener) Accept() (net.Conn, error) {
 		if err != nil {
 			return nil, err
 		}
-		if g := l.room.Enter(c); g != nil {
+		if g := l.limiter.Acquire(c); g != nil {
 			return &conn{c, g}, nil
 		}
 		c.Close()
@@ -29,18 +29,18 @@ func (l *listener) Accept() (net.Conn, error) {
 // conn releases its slot when it is closed.
 type conn struct {
 	net.Conn
-	guest *LimitedConn
+	slot *LimitedConn
 }
 
 func (c *conn) Read(b []byte) (int, error) {
 	n, err := c.Conn.Read(b)
 	if n > 0 {
-		c.guest.MarkActive()
+		c.slot.MarkActive()
 	}
 	return n, err
 }
 
 func (c *conn) Close() error {
-	c.guest.Leave()
+	c.slot.Release()
 	return c.Conn.Close()
 }

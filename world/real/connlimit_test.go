@@ -17,14 +17,14 @@ type fake struct {
 func (f *fake) RemoteAddr() net.Addr { return &net.TCPAddr{IP: net.ParseIP(f.host), Port: 1} }
 func (f *fake) Close() error         { f.closed = true; return nil }
 
-func TestSilentGuestsMakeRoom(t *testing.T) {
+func TestSilentConnsAreEvicted(t *testing.T) {
 	t.Parallel()
 	r := NewConnLimiter(8)
 	var all []*fake
 	enter := func(host string) *LimitedConn {
 		c := &fake{host: host}
 		all = append(all, c)
-		return r.Enter(c)
+		return r.Acquire(c)
 	}
 	for range 6 {
 		enter("10.0.0.1").MarkActive()
@@ -37,15 +37,15 @@ func TestSilentGuestsMakeRoom(t *testing.T) {
 	third := enter("10.0.0.4")
 	require.NotNil(t, third)
 	require.Equal(t, []bool{true, false}, []bool{first.conn.(*fake).closed, second.conn.(*fake).closed})
-	first.Leave()
+	first.Release()
 	second.MarkActive()
 	third.MarkActive()
 	require.Nil(t, enter("10.0.0.5"), "there is no silent connection to evict")
-	second.Leave()
-	second.Leave()
+	second.Release()
+	second.Release()
 	require.NotNil(t, enter("10.0.0.5"))
 	require.Equal(t, 8, r.open)
-	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, r.ofHost)
+	require.Equal(t, map[string]int{"10.0.0.1": 6, "10.0.0.4": 1, "10.0.0.5": 1}, r.perHost)
 }
 
 func TestListen(t *testing.T) {

@@ -13,9 +13,9 @@ import (
 	"ordeal/world"
 )
 
-// eachWay runs a test twice: with caller and callee in one world, where calls bypass the network,
+// localAndRemote runs a test twice: with caller and callee in one world, where calls bypass the network,
 // and in two worlds connected by TCP. The caller must observe the same results.
-func eachWay(t *testing.T, cfg Config, f func(t *testing.T, server, client *World)) {
+func localAndRemote(t *testing.T, cfg Config, f func(t *testing.T, server, client *World)) {
 	t.Parallel()
 	t.Run("one process", func(t *testing.T) {
 		t.Parallel()
@@ -47,8 +47,8 @@ func silent(got chan<- world.Event) stepper {
 	}
 }
 
-func TestRefusedOnlyWhatWasSurelyNotDelivered(t *testing.T) {
-	eachWay(t, Config{FrameBytesMax: 1 << 10}, func(t *testing.T, server, client *World) {
+func TestUndeliveredCallsAreRefused(t *testing.T) {
+	localAndRemote(t, Config{FrameBytesMax: 1 << 10}, func(t *testing.T, server, client *World) {
 		addNode(t, server, 1, nil, always(stepper(echo)))
 		addNode(t, server, 2, nil, always(stepper(echo)))
 		require.NoError(t, server.Crash(2))
@@ -74,7 +74,7 @@ func TestRefusedOnlyWhatWasSurelyNotDelivered(t *testing.T) {
 }
 
 func TestResetOnceTheRequestMayHaveArrived(t *testing.T) {
-	eachWay(t, Config{}, func(t *testing.T, server, client *World) {
+	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		got := make(chan world.Event, 1)
 		addNode(t, server, 1, nil, always(silent(got)))
 		failed := make(chan error, 1)
@@ -89,7 +89,7 @@ func TestResetOnceTheRequestMayHaveArrived(t *testing.T) {
 }
 
 func TestTimeout(t *testing.T) {
-	eachWay(t, Config{}, func(t *testing.T, server, client *World) {
+	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		got := make(chan world.Event, 1)
 		addNode(t, server, 1, nil, always(silent(got)))
 		inProc(t, client, func(p world.Proc) {
@@ -102,8 +102,8 @@ func TestTimeout(t *testing.T) {
 	})
 }
 
-func TestLateReplyIsNotTakenForAnother(t *testing.T) {
-	eachWay(t, Config{}, func(t *testing.T, server, client *World) {
+func TestLateReplyIsDropped(t *testing.T) {
+	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		// Hold the first request and reply to it together with the second.
 		var first *world.Event
 		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -139,7 +139,7 @@ func TestLateReplyIsNotTakenForAnother(t *testing.T) {
 }
 
 func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
-	eachWay(t, Config{InboxMax: 2, TurnEventsMax: 1}, func(t *testing.T, server, client *World) {
+	localAndRemote(t, Config{InboxMax: 2, TurnEventsMax: 1}, func(t *testing.T, server, client *World) {
 		busy, resume := make(chan struct{}), make(chan struct{})
 		first := true
 		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -181,7 +181,7 @@ func TestFullInboxRefusesRequestsAndDropsMessages(t *testing.T) {
 }
 
 func TestCutsAreDirected(t *testing.T) {
-	eachWay(t, Config{}, func(t *testing.T, server, client *World) {
+	localAndRemote(t, Config{}, func(t *testing.T, server, client *World) {
 		served := make(chan string, 10)
 		addNode(t, server, 1, nil, always(stepper(func(_ world.Time, in []world.Event, out *world.Effects) {
 			for _, e := range in {
@@ -211,7 +211,7 @@ func TestCutsAreDirected(t *testing.T) {
 	})
 }
 
-func TestListenerSurvivesStrangers(t *testing.T) {
+func TestListenerSurvivesInvalidInput(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	addNode(t, w, 1, nil, always(stepper(echo)))
@@ -255,8 +255,8 @@ func TestListenerSurvivesStrangers(t *testing.T) {
 	})
 }
 
-// TestSilentStrangersMakeRoom checks that many silent connections cannot lock out a node.
-func TestSilentStrangersMakeRoom(t *testing.T) {
+// TestSilentConnsDoNotBlockPeers checks that many silent connections cannot lock out a node.
+func TestSilentConnsDoNotBlockPeers(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{ConnsMax: 8})
 	addNode(t, w, 1, nil, always(stepper(echo)))
@@ -272,12 +272,12 @@ func TestSilentStrangersMakeRoom(t *testing.T) {
 	})
 }
 
-func TestLengthAloneTakesNoMemory(t *testing.T) {
+func TestPayloadAllocationIsBounded(t *testing.T) {
 	t.Parallel()
-	for _, there := range []int{0, 10, payloadAtOnce, 5 * payloadAtOnce} {
+	for _, there := range []int{0, 10, payloadPreallocMax, 5 * payloadPreallocMax} {
 		got, err := readPayload(bytes.NewReader(make([]byte, there)), FrameBytesMaxDefault)
 		require.Error(t, err)
-		require.LessOrEqual(t, cap(got), max(payloadAtOnce, 2*there))
+		require.LessOrEqual(t, cap(got), max(payloadPreallocMax, 2*there))
 		got, err = readPayload(bytes.NewReader(make([]byte, there+1)), there)
 		require.NoError(t, err)
 		require.Len(t, got, there)
@@ -300,7 +300,7 @@ func TestSendQueueIsBounded(t *testing.T) {
 	require.False(t, q.put(of(100)), "too many bytes")
 }
 
-func TestMailboxKeepsOrderAndRoomForCompletions(t *testing.T) {
+func TestMailboxOrderAndBounds(t *testing.T) {
 	t.Parallel()
 	m := newMailbox(2)
 	put := func(k world.EventKind, token uint64) bool { return m.put(world.Event{Kind: k, Token: token}) }

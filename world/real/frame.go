@@ -96,12 +96,12 @@ func readFrame(r *bufio.Reader, sizeMax int) (frame, error) {
 	return f, err
 }
 
-// payloadAtOnce is the most memory that is allocated based on a header alone. Beyond that, the
+// payloadPreallocMax is the most memory that is allocated based on a header alone. Beyond that, the
 // buffer doubles only as data arrives.
-const payloadAtOnce = 1 << 20
+const payloadPreallocMax = 1 << 20
 
 func readPayload(r io.Reader, size int) ([]byte, error) {
-	payload := make([]byte, min(size, payloadAtOnce))
+	payload := make([]byte, min(size, payloadPreallocMax))
 	_, err := io.ReadFull(r, payload)
 	for err == nil && len(payload) < size {
 		got := len(payload)

@@ -104,7 +104,7 @@ func (p *proc) Call(to world.Addr, request []byte, timeout time.Duration) ([]byt
 		return nil, fmt.Errorf("%w: a request of %d bytes exceeds FrameBytesMax, %d",
 			world.ErrRefused, f.size(), p.w.cfg.FrameBytesMax)
 	}
-	if l, here := p.w.localLife(to.Node); here {
+	if l, here := p.w.localIncarnation(to.Node); here {
 		return p.callLocal(l, to, request, timeout)
 	}
 	t := time.NewTimer(timeout)

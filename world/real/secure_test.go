@@ -16,9 +16,9 @@ import (
 	"ordeal/world/secure"
 )
 
-// TestNodesTalkToNodesOnly checks that a peer with no certificate, another cluster's certificate or
+// TestUnauthorizedPeersAreRejected checks that a peer with no certificate, another cluster's certificate or
 // a client certificate is rejected with an explanatory error.
-func TestNodesTalkToNodesOnly(t *testing.T) {
+func TestUnauthorizedPeersAreRejected(t *testing.T) {
 	t.Parallel()
 	ours, stranger := testutil.NewAuthority(t), testutil.NewAuthority(t)
 	config := func(a *testutil.Authority, role string) (c Config) {
@@ -105,9 +105,9 @@ func TestAdministratorsSendNoMessages(t *testing.T) {
 	require.Error(t, ask(&frame{kind: frameMessage}, &frame{kind: frameRequest, call: 2}), "the connection must be closed")
 }
 
-// TestCertificateIsThatOfTheAddress checks that a node is rejected if its certificate does not
+// TestCertificateMustMatchAddress checks that a node is rejected if its certificate does not
 // cover the dialed IP address.
-func TestCertificateIsThatOfTheAddress(t *testing.T) {
+func TestCertificateMustMatchAddress(t *testing.T) {
 	t.Parallel()
 	ours := testutil.NewAuthority(t)
 	call := func(at net.IP) (refused, err error) {

@@ -15,7 +15,7 @@ import (
 // goroutines or before Start returns, and must neither block nor call the world. Calls in flight
 // are reset when the node or the world stops.
 func (w *World) Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error)) {
-	l, _ := w.localLife(to.Node)
+	l, _ := w.localIncarnation(to.Node)
 	c := &call{then: then, due: w.Now().Add(timeout)}
 	if err := w.postLocal(l, to, c, world.Event{From: world.Addr{Node: to.Node}, Message: request}); err != nil {
 		then(nil, err)

@@ -10,7 +10,7 @@ import (
 	"ordeal/world"
 )
 
-func TestStartEndsOnceAsACallWould(t *testing.T) {
+func TestStartCompletesOnce(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	silent := stepper(func(world.Time, []world.Event, *world.Effects) {})

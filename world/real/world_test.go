@@ -14,7 +14,7 @@ import (
 	"ordeal/world"
 )
 
-func TestCallIsAnswered(t *testing.T) {
+func TestCall(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	addNode(t, w, 1, nil, always(stepper(echo)), always(stepper(echo)))
@@ -55,7 +55,7 @@ func TestMessagesPassBetweenNodesAndWithinOne(t *testing.T) {
 	require.ElementsMatch(t, []string{"over from 1/1", "here from 1/1"}, []string{await(t, got), await(t, got)})
 }
 
-func TestTimersComeInOrderOfDueTimeThenOfSetting(t *testing.T) {
+func TestTimerOrder(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	tokens := make(chan uint64, 10)
@@ -74,10 +74,10 @@ func TestTimersComeInOrderOfDueTimeThenOfSetting(t *testing.T) {
 	}
 }
 
-// TestNothingIsFromTheFuture checks that a turn's time is never earlier than its events. Leases
+// TestTurnTimeFollowsEvents checks that a turn's time is never earlier than its events. Leases
 // depend on this: a read that arrives after a lease has expired must not be served under that
 // lease.
-func TestNothingIsFromTheFuture(t *testing.T) {
+func TestTurnTimeFollowsEvents(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{TurnGap: -1})
 	var early atomic.Int64
@@ -103,7 +103,7 @@ func TestNothingIsFromTheFuture(t *testing.T) {
 	require.Zero(t, early.Load(), "requests were delivered to a turn that began before they were sent")
 }
 
-func TestBarrierReleasesOnlyWhatIsDurableAndSharesSyncs(t *testing.T) {
+func TestBarrierGroupCommit(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
 	disk := &fakeDisk{started: make(chan struct{}), resume: make(chan struct{})}
@@ -251,7 +251,7 @@ func TestBusyActorsPauseBetweenTurns(t *testing.T) {
 	}
 }
 
-func TestTwoWorldsTalkAsTwoProcessesWould(t *testing.T) {
+func TestCallBetweenWorlds(t *testing.T) {
 	t.Parallel()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
@@ -287,7 +287,7 @@ func TestSeedFixesTheRandomSources(t *testing.T) {
 	require.NotEqual(t, p1, p3)
 }
 
-func TestAddNodeReportsWhatIsWrong(t *testing.T) {
+func TestAddNodeErrors(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Listen: map[world.NodeID]string{9: "no address"}})
 	addNode(t, w, 1, nil, always(stepper(echo)))
@@ -327,7 +327,7 @@ func TestFailedBootClosesTheDisk(t *testing.T) {
 	require.True(t, w.Up(1))
 }
 
-func TestShutdownEndsProcsWhereverTheyAre(t *testing.T) {
+func TestShutdownStopsBlockedProcs(t *testing.T) {
 	t.Parallel()
 	w := New(Config{})
 	addNode(t, w, 1, nil, always(stepper(func(world.Time, []world.Event, *world.Effects) {})))

@@ -64,19 +64,19 @@ type Files struct {
 	Authority, Cert, Key string
 }
 
-// lookEvery is the minimum interval between checks for changed files. Checks happen only on new
+// reloadInterval is the minimum interval between checks for changed files. Checks happen only on new
 // connections.
-const lookEvery = time.Second
+const reloadInterval = time.Second
 
 // Identity holds this process's certificate and the authority against which it verifies peers.
 type Identity struct {
 	files Files
 
-	mu     sync.Mutex
-	looked time.Time
-	stamp  [3]time.Time
-	cert   *tls.Certificate
-	pool   *x509.CertPool
+	mu          sync.Mutex
+	lastChecked time.Time
+	stamp       [3]time.Time
+	cert        *tls.Certificate
+	pool        *x509.CertPool
 }
 
 // Open loads an Identity from the files.
@@ -119,8 +119,8 @@ func (i *Identity) load() error {
 func (i *Identity) current() (*tls.Certificate, *x509.CertPool) {
 	i.mu.Lock()
 	defer i.mu.Unlock()
-	if now := time.Now(); now.Sub(i.looked) >= lookEvery {
-		i.looked = now
+	if now := time.Now(); now.Sub(i.lastChecked) >= reloadInterval {
+		i.lastChecked = now
 		_ = i.load()
 	}
 	return i.cert, i.pool

@@ -132,7 +132,7 @@ func mustBeRange(name string, low, high time.Duration) {
 
 // latency samples the latency of one message.
 func (c NetConfig) latency(rng *rand.Rand) time.Duration {
-	if chance(rng, c.Tail) {
+	if withProbability(rng, c.Tail) {
 		return between(rng, c.LatencyMax, c.LatencyTail)
 	}
 	return between(rng, c.LatencyMin, c.LatencyMax)
@@ -141,7 +141,7 @@ func (c NetConfig) latency(rng *rand.Rand) time.Duration {
 // sync samples the duration of one fsync.
 func (c DiskConfig) sync(rng *rand.Rand) time.Duration {
 	d := between(rng, c.SyncMin, c.SyncMax)
-	if chance(rng, c.Stall) {
+	if withProbability(rng, c.Stall) {
 		d += between(rng, 0, c.StallMax)
 	}
 	return d

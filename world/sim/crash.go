@@ -35,10 +35,10 @@ func (w *World) CrashNode(id world.NodeID) (lost uint64, err error) {
 // failpointCrash crashes a node at the request of its own code.
 func (w *World) failpointCrash(n *node, c *world.Crash) {
 	w.crash(n)
-	w.tellCrash(n, c)
+	w.notifyCrash(n, c)
 }
 
-func (w *World) tellCrash(n *node, c *world.Crash) {
+func (w *World) notifyCrash(n *node, c *world.Crash) {
 	for _, f := range w.crashed {
 		f(n.id, c)
 	}

@@ -16,7 +16,7 @@ import (
 // the data is durable and before the actor is notified.
 func TestBarrierOrder(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Seed: 2, Net: calm()})
+	w := newWorld(t, Config{Seed: 2, Net: fixedLatency()})
 	disk := &memDisk{}
 	var synced, sent []uint64
 	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -99,11 +99,11 @@ func TestSyncWithoutDisk(t *testing.T) {
 	require.True(t, synced)
 }
 
-// TestLivesAreSeparate checks that no event, timer or barrier carries over to the next incarnation,
+// TestIncarnationsAreIsolated checks that no event, timer or barrier carries over to the next incarnation,
 // and that each incarnation has its own random source.
-func TestLivesAreSeparate(t *testing.T) {
+func TestIncarnationsAreIsolated(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
 	var nonces []uint64
 	var rands []uint64
@@ -140,8 +140,8 @@ func TestLivesAreSeparate(t *testing.T) {
 	require.NotZero(t, nonces[0])
 }
 
-// TestCrashInTheMiddle checks that a restart discards a scheduled turn and a running fsync.
-func TestCrashInTheMiddle(t *testing.T) {
+// TestCrashDuringTurnOrSync checks that a restart discards a scheduled turn and a running fsync.
+func TestCrashDuringTurnOrSync(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{Disk: DiskConfig{SyncMin: time.Millisecond, SyncMax: time.Millisecond}})
 	disk := &memDisk{}
@@ -171,7 +171,7 @@ func TestCrashInTheMiddle(t *testing.T) {
 
 func TestFailpointCrashInStep(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
 	armed := true
 	var crashes []world.Crash
@@ -339,25 +339,27 @@ func TestCrashesReachAllOutcomes(t *testing.T) {
 	require.Greater(t, torn, uint64(10))
 }
 
-func TestDiskThatLiesIsCaught(t *testing.T) {
+func TestMisreportingDiskPanics(t *testing.T) {
 	t.Parallel()
 	w := newWorld(t, Config{})
-	disk := &liar{}
+	disk := &misreportingDisk{}
 	add(t, w, 1, disk, func(world.Time, []world.Event, *world.Effects) { disk.commit(1) })
 	w.Run(at(time.Second))
 	require.Contains(t, panicOf(func() { _ = w.Crash(1) }), "should keep")
 }
 
-// liar misreports the number of commits that a crash lost.
-type liar struct{ memDisk }
+// misreportingDisk misreports the number of commits that a crash lost.
+type misreportingDisk struct{ memDisk }
 
-func (d *liar) Crash(keep uint64, torn bool) uint64 { return d.memDisk.Crash(keep, torn) + 1 }
+func (d *misreportingDisk) Crash(keep uint64, torn bool) uint64 {
+	return d.memDisk.Crash(keep, torn) + 1
+}
 
 // TestRemovedNode checks that removing a node permanently removes its calls and links, and that its
 // ID cannot be reused.
 func TestRemovedNode(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
 	add(t, w, 1, disk, func(_ world.Time, _ []world.Event, out *world.Effects) {
 		disk.commit(1)

@@ -65,12 +65,12 @@ func (n *node) holdsSync() bool {
 func (w *World) endHeldSync(n *node) {
 	if n.syncs.held && !n.paused && !n.syncs.fault.Stalls {
 		n.syncs.held = false
-		w.queue.push(w.now, &event{kind: KindSync, to: n, life: n.life})
+		w.queue.push(w.now, &event{kind: KindSync, to: n, incarnation: n.incarnation})
 	}
 }
 
-// refusesSync reports whether the due fsync fails, and if so takes the node down.
-func (w *World) refusesSync(n *node) bool {
+// failsSync reports whether the due fsync fails, and if so takes the node down.
+func (w *World) failsSync(n *node) bool {
 	q := &n.syncs
 	if !q.fault.Fails {
 		return false
@@ -90,6 +90,6 @@ func (w *World) refusesSync(n *node) bool {
 			n.id, q.durable, made, left))
 	}
 	w.end(n, made-left, false)
-	w.tellCrash(n, c)
+	w.notifyCrash(n, c)
 	return true
 }

@@ -14,7 +14,7 @@ import (
 func TestPause(t *testing.T) {
 	t.Parallel()
 	var first, resumed int
-	w, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {
+	w, got := burst(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
 		w.After(200*time.Millisecond, func() { require.NoError(t, w.Pause(2)); require.True(t, w.Paused(2)) })
 		w.After(600*time.Millisecond, func() { first = int(w.nodeOf[2].actors[0].inbox[0].Payload[7]) })
 		w.After(700*time.Millisecond, func() { resumed = w.ResumeNode(2); require.Zero(t, w.ResumeNode(2)) })
@@ -26,9 +26,9 @@ func TestPause(t *testing.T) {
 	require.ErrorContains(t, w.Pause(9), "not up")
 }
 
-func TestPauseHoldsNoMoreThanItsBuffers(t *testing.T) {
+func TestPausedInboxIsBounded(t *testing.T) {
 	t.Parallel()
-	_, got := burst(t, calm(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
+	_, got := burst(t, fixedLatency(), 2*pausedInboxMax, 100*time.Microsecond, func(w *World) {
 		require.NoError(t, w.Pause(2))
 		w.After(time.Minute, func() { require.Equal(t, pausedInboxMax, w.ResumeNode(2)) })
 	})
@@ -39,7 +39,7 @@ func TestPauseHoldsNoMoreThanItsBuffers(t *testing.T) {
 // barriers, and that a crash ends the pause.
 func TestPauseHoldsBarriers(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	disk := &memDisk{}
 	var received []world.Time
 	add(t, w, 1, disk, func(_ world.Time, in []world.Event, out *world.Effects) {
@@ -95,10 +95,10 @@ func syncer(t *testing.T, w *World, disk committer) (times *[]world.Time) {
 	return times
 }
 
-func TestDiskTrouble(t *testing.T) {
+func TestDiskFaults(t *testing.T) {
 	t.Parallel()
 	disk := &memDisk{}
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	times := syncer(t, w, disk)
 	require.ErrorContains(t, w.InjectDiskFault(7, world.DiskFault{}), "no disk")
 
@@ -118,10 +118,10 @@ func TestDiskTrouble(t *testing.T) {
 	require.Zero(t, w.HealDisk(1))
 }
 
-func TestRefusedFsync(t *testing.T) {
+func TestFailedFsync(t *testing.T) {
 	t.Parallel()
 	disk := &memDisk{}
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	syncer(t, w, disk)
 	var points []string
 	w.OnCrash(func(_ world.NodeID, c *world.Crash) { points = append(points, c.Point) })
@@ -141,7 +141,7 @@ func TestRefusedFsync(t *testing.T) {
 func TestDegradeLinks(t *testing.T) {
 	t.Parallel()
 	impaired := func(what world.LinkFault) (got []uint64, done world.LinkEffects) {
-		_, got = burst(t, calm(), 3000, time.Millisecond, func(w *World) {
+		_, got = burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 			w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("test", 2, what)) })
 			w.After(2*time.Second, func() { done = w.RestoreLinks("test") })
 			w.After(time.Minute, func() { require.Zero(t, w.RestoreLinks("test")) })
@@ -183,7 +183,7 @@ func TestDegradeLinksRejectsInvalidFaults(t *testing.T) {
 func TestDegradeLinksOfTwoOwners(t *testing.T) {
 	t.Parallel()
 	var older, newer world.LinkEffects
-	w, _ := burst(t, calm(), 4000, time.Millisecond, func(w *World) {
+	w, _ := burst(t, fixedLatency(), 4000, time.Millisecond, func(w *World) {
 		require.NoError(t, w.DegradeLinks("older", 2, world.LinkFault{Loss: 100}))
 		w.After(time.Second, func() { require.NoError(t, w.DegradeLinks("newer", 2, world.LinkFault{Duplicate: 100})) })
 		w.After(2*time.Second, func() { newer = w.RestoreLinks("newer") })
@@ -206,7 +206,7 @@ func isIncreasing(got []uint64) bool {
 
 func TestUncut(t *testing.T) {
 	t.Parallel()
-	w, got := burst(t, calm(), 3000, time.Millisecond, func(w *World) {
+	w, got := burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 		w.Uncut(1, 2)
 		w.Cut(1, 2)
 		w.After(time.Second, func() { w.Uncut(1, 2) })
@@ -215,10 +215,10 @@ func TestUncut(t *testing.T) {
 	require.InDelta(t, 1000, w.MessagesCut(), 2)
 }
 
-// TestClockTrouble checks that a clock stays monotonic when it jumps or changes speed.
-func TestClockTrouble(t *testing.T) {
+// TestClockFaults checks that a clock stays monotonic when it jumps or changes speed.
+func TestClockFaults(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm(), ClockDrift: 0.5})
+	w := newWorld(t, Config{Net: fixedLatency(), ClockDrift: 0.5})
 	var shown []world.Time
 	add(t, w, 1, nil, func(now world.Time, _ []world.Event, out *world.Effects) {
 		shown = append(shown, now)
@@ -246,7 +246,7 @@ func (failedDisk) DiskFailure() string { return "disk on fire" }
 // that node.
 func TestDiskFailureTakesTheNodeDown(t *testing.T) {
 	t.Parallel()
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	var points []string
 	w.OnCrash(func(n world.NodeID, c *world.Crash) {
 		require.Equal(t, world.NodeID(1), n)

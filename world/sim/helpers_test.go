@@ -64,8 +64,8 @@ func number(n uint64) []byte { return binary.BigEndian.AppendUint64(nil, n) }
 
 func numberOf(b []byte) uint64 { return binary.BigEndian.Uint64(b) }
 
-// calm returns a network that delivers everything after exactly one millisecond.
-func calm() NetConfig {
+// fixedLatency returns a network that delivers everything after exactly one millisecond.
+func fixedLatency() NetConfig {
 	return NetConfig{LatencyMin: time.Millisecond, LatencyMax: time.Millisecond}
 }
 

@@ -110,7 +110,7 @@ func (f *linkFault) active() bool { return f != nil && f.LinkFault != world.Link
 
 // hits returns true in the given percentage of calls, and counts those calls.
 func (f *linkFault) hits(percent uint64, count *uint64) bool {
-	if !chance(f.rng, share(percent)) {
+	if !withProbability(f.rng, share(percent)) {
 		return false
 	}
 	*count++
@@ -128,10 +128,10 @@ func (f *linkFault) delay() time.Duration {
 
 // replayed picks an earlier message of the link to deliver again with ev, or returns nil.
 func (f *linkFault) replayed(l *link, ev *event) *event {
-	if ev.kind != KindMessage || !chance(f.rng, share(f.Replay)) {
+	if ev.kind != KindMessage || !withProbability(f.rng, share(f.Replay)) {
 		return nil
 	}
-	old := l.replays.draw(f.rng)
+	old := l.replays.pick(f.rng)
 	if old != nil {
 		f.done.Replayed++
 	}

@@ -13,7 +13,7 @@ import (
 // bypass it.
 func TestMessageFilter(t *testing.T) {
 	t.Parallel()
-	_, got := burst(t, calm(), 10, time.Millisecond, func(w *World) {
+	_, got := burst(t, fixedLatency(), 10, time.Millisecond, func(w *World) {
 		type message struct {
 			from, to world.Addr
 			payload  []byte
@@ -56,7 +56,7 @@ func (d *forgetful) FailSync(_, upTo uint64) uint64 {
 func TestForgetfulFsync(t *testing.T) {
 	t.Parallel()
 	disk := &forgetful{}
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	syncer(t, w, disk)
 	downs := 0
 	w.OnCrash(func(world.NodeID, *world.Crash) { downs++ })

@@ -127,10 +127,10 @@ func TestLoopback(t *testing.T) {
 	require.Zero(t, w.MessagesCut())
 }
 
-func TestMessagesToNobodyVanish(t *testing.T) {
+func TestMessagesToUnknownActorsAreDropped(t *testing.T) {
 	t.Parallel()
 	vanished := 0
-	w := newWorld(t, Config{Net: calm(), OnEvent: func(e TraceEvent) {
+	w := newWorld(t, Config{Net: fixedLatency(), OnEvent: func(e TraceEvent) {
 		if e.Kind == KindVanished {
 			vanished++
 		}
@@ -148,7 +148,7 @@ func TestMessagesToNobodyVanish(t *testing.T) {
 // TestSetNet checks that a new network applies to messages sent afterwards.
 func TestSetNet(t *testing.T) {
 	t.Parallel()
-	_, got := burst(t, calm(), 100, time.Millisecond, func(w *World) {
+	_, got := burst(t, fixedLatency(), 100, time.Millisecond, func(w *World) {
 		w.After(50500*time.Microsecond, func() { w.SetNet(NetConfig{Loss: 1}) })
 	})
 	require.Len(t, got, 51)
@@ -157,7 +157,7 @@ func TestSetNet(t *testing.T) {
 func TestPayloadChecks(t *testing.T) {
 	t.Parallel()
 	buf := number(1)
-	w := newWorld(t, Config{Net: calm()})
+	w := newWorld(t, Config{Net: fixedLatency()})
 	add(t, w, 1, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
 		out.Send(world.Addr{Node: 2}, buf)
 	})
@@ -165,7 +165,7 @@ func TestPayloadChecks(t *testing.T) {
 	w.After(500*time.Microsecond, func() { buf[0]++ })
 	require.Contains(t, panicOf(func() { w.Run(at(time.Second)) }), "from 1/0 to 2/0 was modified after it was sent")
 
-	w = newWorld(t, Config{Net: calm()})
+	w = newWorld(t, Config{Net: fixedLatency()})
 	add(t, w, 1, nil, func(_ world.Time, in []world.Event, out *world.Effects) {
 		if len(in) == 0 {
 			out.Send(world.Addr{Node: 2}, number(1))

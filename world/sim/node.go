@@ -26,24 +26,24 @@ type node struct {
 	links              []*link // by index of the destination; nil if never used
 
 	// The remaining fields are valid only after AddNode.
-	added     bool
-	spec      world.Node
-	clock     nodeClock
-	crashRand *rand.Rand // decides which commits survive a crash
-	disk      world.Disk // nil if the node has no disk
-	syncs     syncQueue
-	life      uint64 // counts boots
-	up        bool
-	paused    bool
-	actors    []actor
+	added       bool
+	spec        world.Node
+	clock       nodeClock
+	crashRand   *rand.Rand // decides which commits survive a crash
+	disk        world.Disk // nil if the node has no disk
+	syncs       syncQueue
+	incarnation uint64 // counts boots
+	up          bool
+	paused      bool
+	actors      []actor
 	// stall is the extra duration of the current turn, and stalledUntil is the earliest time of the
 	// node's next turn.
 	stall        time.Duration
 	stalledUntil world.Time
 	overdue      []overdue
-	// unanswered holds the requests that this incarnation has received and not replied to.
-	unanswered map[world.CallID]struct{}
-	procsOf    map[string]uint64 // number of procs started on this node, by name
+	// pendingCalls holds the requests that this incarnation has received and not replied to.
+	pendingCalls map[world.CallID]struct{}
+	procsOf      map[string]uint64 // number of procs started on this node, by name
 }
 
 // actor is an actor with its inbox.
@@ -55,9 +55,9 @@ type actor struct {
 	held   bool     // a turn waits for the end of a pause
 }
 
-// takes reports whether the actor that ev is addressed to is running in the intended incarnation.
-func (n *node) takes(ev *event) bool {
-	return n.up && (ev.life == 0 || ev.life == n.life) && int(ev.actor) < len(n.actors)
+// accepts reports whether the actor that ev is addressed to is running in the intended incarnation.
+func (n *node) accepts(ev *event) bool {
+	return n.up && (ev.incarnation == 0 || ev.incarnation == n.incarnation) && int(ev.actor) < len(n.actors)
 }
 
 // node returns the node with the given ID, and creates it on first use.
@@ -148,28 +148,28 @@ func (w *World) Up(id world.NodeID) bool {
 	return n != nil && n.up
 }
 
-// Life returns the incarnation number of a running node, which counts its boots from 1. It returns
+// Incarnation returns the incarnation number of a running node, which counts its boots from 1. It returns
 // 0 if the node is not running.
-func (w *World) Life(id world.NodeID) uint64 {
+func (w *World) Incarnation(id world.NodeID) uint64 {
 	if !w.Up(id) {
 		return 0
 	}
-	return w.nodeOf[id].life
+	return w.nodeOf[id].incarnation
 }
 
 func (w *World) boot(n *node) error {
-	n.life++
+	n.incarnation++
 	n.stall, n.stalledUntil = 0, 0
 	envs := make([]world.Env, n.spec.Actors)
 	for i := range envs {
-		ids := []uint64{uint64(n.id), uint64(i), n.life}
+		ids := []uint64{uint64(n.id), uint64(i), n.incarnation}
 		envs[i] = world.Env{
 			Addr:  world.Addr{Node: n.id, Actor: uint16(i)},
 			Rand:  stream(w.cfg.Seed, "actor", ids...),
 			Nonce: max(1, derive(w.cfg.Seed, "nonce", ids...)),
 		}
 	}
-	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.life})
+	w.tracer.add(TraceEvent{Time: w.now, Kind: KindBoot, Node: n.id, Ref: n.incarnation})
 	w.stepping, w.steppingActor = n, 0
 	returned := false
 	defer func() { w.unwinding = !returned }()
@@ -193,7 +193,7 @@ func (w *World) boot(n *node) error {
 	n.actors = make([]actor, len(impls))
 	for i, impl := range impls {
 		n.actors[i].impl = impl
-		w.planTurn(n, uint16(i))
+		w.scheduleTurn(n, uint16(i))
 	}
 	return nil
 }
@@ -237,14 +237,14 @@ func (w *World) post(n *node, to uint16, ev world.Event, sum uint64) {
 		a.sums = append(a.sums, sum)
 	}
 	if !a.queued {
-		w.planTurn(n, to)
+		w.scheduleTurn(n, to)
 	}
 }
 
-// planTurn schedules a turn of an actor.
-func (w *World) planTurn(n *node, to uint16) {
+// scheduleTurn schedules a turn of an actor.
+func (w *World) scheduleTurn(n *node, to uint16) {
 	n.actors[to].queued = true
-	w.queue.pushLate(w.later(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, life: n.life})
+	w.queue.pushLate(w.later(w.cfg.TurnDelay), &event{kind: KindTurn, to: n, actor: to, incarnation: n.incarnation})
 }
 
 // turns is incremented at the start and at the end of every turn in this process.
@@ -278,9 +278,9 @@ func (w *World) turn(n *node, of uint16) {
 	clear(a.inbox)
 	a.inbox, a.sums = a.inbox[:0], a.sums[:0]
 	if n.stall > 0 {
-		w.holdBack(n, of, out)
+		w.delayEffects(n, of, out)
 	} else {
-		w.carryOut(n, of, out)
+		w.applyEffects(n, of, out)
 	}
 	out.Reset()
 }
@@ -296,8 +296,8 @@ func (w *World) checkInbox(n *node, of uint16) {
 	}
 }
 
-// carryOut converts effects to events, in order.
-func (w *World) carryOut(n *node, of uint16, out *world.Effects) {
+// applyEffects converts effects to events, in order.
+func (w *World) applyEffects(n *node, of uint16, out *world.Effects) {
 	for _, s := range out.Sends {
 		w.send(n, of, s, w.seal(s.Payload))
 	}
@@ -305,7 +305,7 @@ func (w *World) carryOut(n *node, of uint16, out *world.Effects) {
 		w.reply(n, of, r)
 	}
 	for _, t := range out.Timers {
-		w.queue.push(w.later(n.clock.lasts(t.Delay)), &event{kind: KindTimer, to: n, actor: of, life: n.life, ref: t.Token})
+		w.queue.push(w.later(n.clock.worldDuration(t.Delay)), &event{kind: KindTimer, to: n, actor: of, incarnation: n.incarnation, ref: t.Token})
 	}
 	if len(out.Barriers) > 0 {
 		w.sync(n, of, out.Barriers)
@@ -325,7 +325,7 @@ func (w *World) send(n *node, of uint16, s world.Send, sum uint64) {
 
 // timer delivers a timer, unless the incarnation that set it has ended.
 func (w *World) timer(ev *event) {
-	if !ev.to.takes(ev) {
+	if !ev.to.accepts(ev) {
 		return
 	}
 	w.trace(KindTimer, ev, 0)

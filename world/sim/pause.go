@@ -48,13 +48,13 @@ func (w *World) ResumeNode(id world.NodeID) (waiting int) {
 		return 0
 	}
 	n.paused = false
-	w.carryOutOverdue(n)
+	w.applyOverdue(n)
 	for i := range n.actors {
 		a := &n.actors[i]
 		waiting += len(a.inbox)
 		if a.held {
 			a.held = false
-			w.planTurn(n, uint16(i))
+			w.scheduleTurn(n, uint16(i))
 		}
 	}
 	w.tracer.add(TraceEvent{Time: w.now, Kind: KindResume, Node: id, Len: waiting})

@@ -14,19 +14,19 @@ type event struct {
 	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
 	to  *node
-	// life is the incarnation of to that the event is for, or 0 if the event survives crashes.
-	life uint64
-	from world.Addr
-	ref  uint64 // a call, a token or a proc
+	// incarnation is the incarnation of to that the event is for, or 0 if the event survives crashes.
+	incarnation uint64
+	from        world.Addr
+	ref         uint64 // a call, a token or a proc
 	// sum is the hash of payload at the time of sending. It is set only with Config.CheckPayloads.
 	payload []byte
 	sum     uint64
 	fn      func()
 }
 
-// place is an event's entry in the queue. It is small because the heap moves entries, while events
+// entry is an event's entry in the queue. It is small because the heap moves entries, while events
 // stay in the slab.
-type place struct {
+type entry struct {
 	at   world.Time
 	seq  uint64
 	slot int32
@@ -35,7 +35,7 @@ type place struct {
 // before compares (at, seq) as one 128-bit number, using the borrow of a subtraction. Comparisons
 // in a heap are unpredictable, so branches would cost more than the arithmetic. Times are never
 // negative.
-func (p *place) before(q *place) bool {
+func (p *entry) before(q *entry) bool {
 	_, borrow := bits.Sub64(p.seq, q.seq, 0)
 	_, borrow = bits.Sub64(uint64(p.at), uint64(q.at), borrow)
 	return borrow != 0
@@ -48,7 +48,7 @@ const fanout = 4
 // queue holds future events, ordered by time and, at equal times, by the order in which they were
 // pushed.
 type queue struct {
-	heap []place
+	heap []entry
 	lane lane
 	slab []event
 	free []int32 // unused slots of slab
@@ -72,7 +72,7 @@ func (q *queue) laneFirst() bool {
 
 // push adds a copy of ev.
 func (q *queue) push(at world.Time, ev *event) {
-	q.heap = append(q.heap, place{})
+	q.heap = append(q.heap, entry{})
 	q.up(len(q.heap)-1, q.store(at, ev))
 }
 
@@ -83,7 +83,7 @@ func (q *queue) pushLate(at world.Time, ev *event) {
 }
 
 // store copies ev to the slab.
-func (q *queue) store(at world.Time, ev *event) place {
+func (q *queue) store(at world.Time, ev *event) entry {
 	var slot int32
 	if n := len(q.free); n > 0 {
 		slot = q.free[n-1]
@@ -94,12 +94,12 @@ func (q *queue) store(at world.Time, ev *event) place {
 		q.slab = append(q.slab, *ev)
 	}
 	q.seq++
-	return place{at: at, seq: q.seq, slot: slot}
+	return entry{at: at, seq: q.seq, slot: slot}
 }
 
 // pop removes the earliest event and copies it to ev. The queue must not be empty.
 func (q *queue) pop(ev *event) world.Time {
-	var top place
+	var top entry
 	if q.laneFirst() {
 		top = q.lane.pop()
 	} else {
@@ -118,7 +118,7 @@ func (q *queue) pop(ev *event) world.Time {
 }
 
 // up moves the hole at i toward the root until p fits into it.
-func (q *queue) up(i int, p place) {
+func (q *queue) up(i int, p entry) {
 	for i > 0 {
 		parent := (i - 1) / fanout
 		if !p.before(&q.heap[parent]) {
@@ -131,7 +131,7 @@ func (q *queue) up(i int, p place) {
 }
 
 // down moves the hole at i toward the leaves until p fits into it.
-func (q *queue) down(i int, p place) {
+func (q *queue) down(i int, p entry) {
 	for {
 		first := fanout*i + 1
 		if first >= len(q.heap) {
@@ -154,7 +154,7 @@ func (q *queue) down(i int, p place) {
 
 // lane is a ring buffer of entries that are pushed in time order.
 type lane struct {
-	ring        []place // its length is a power of two
+	ring        []entry // its length is a power of two
 	begin, past int     // count pops and pushes
 }
 
@@ -163,9 +163,9 @@ const laneSize = 64
 
 func (l *lane) len() int { return l.past - l.begin }
 
-func (l *lane) first() *place { return &l.ring[l.begin&(len(l.ring)-1)] }
+func (l *lane) first() *entry { return &l.ring[l.begin&(len(l.ring)-1)] }
 
-func (l *lane) push(p place) {
+func (l *lane) push(p entry) {
 	if l.len() == len(l.ring) {
 		l.grow()
 	}
@@ -177,14 +177,14 @@ func (l *lane) push(p place) {
 	l.past++
 }
 
-func (l *lane) pop() place {
+func (l *lane) pop() entry {
 	p := *l.first()
 	l.begin++
 	return p
 }
 
 func (l *lane) grow() {
-	ring := make([]place, max(laneSize, 2*len(l.ring)))
+	ring := make([]entry, max(laneSize, 2*len(l.ring)))
 	for i := l.begin; i < l.past; i++ {
 		ring[i&(len(ring)-1)] = l.ring[i&(len(l.ring)-1)]
 	}

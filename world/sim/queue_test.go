@@ -58,7 +58,7 @@ func TestLane(t *testing.T) {
 	var l lane
 	next := uint64(0)
 	for i := range uint64(1000) {
-		l.push(place{at: world.Time(i / 3), seq: i})
+		l.push(entry{at: world.Time(i / 3), seq: i})
 		if i%3 == 2 {
 			require.Equal(t, next, l.pop().seq)
 			next++
@@ -68,6 +68,6 @@ func TestLane(t *testing.T) {
 		require.Equal(t, next, l.pop().seq)
 		next++
 	}
-	l.push(place{at: 5})
-	require.Panics(t, func() { l.push(place{at: 4}) })
+	l.push(entry{at: 5})
+	require.Panics(t, func() { l.push(entry{at: 4}) })
 }

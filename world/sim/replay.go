@@ -48,8 +48,8 @@ func (b *replayBuffer) keep(kind uint64, ev *event) {
 	}
 }
 
-// draw returns a random message of the sample, nil if it is empty.
-func (b *replayBuffer) draw(rng *rand.Rand) *event {
+// pick returns a random message of the sample, nil if it is empty.
+func (b *replayBuffer) pick(rng *rand.Rand) *event {
 	if len(b.kinds) == 0 {
 		return nil
 	}

@@ -12,7 +12,7 @@ import (
 // tampered sends messages from node 1 to node 2, tampers with the middle third, and returns the
 // numbers that arrived. Messages are sampled for replay from the start.
 func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after world.LinkEffects) {
-	_, got = burst(t, calm(), 3000, time.Millisecond, func(w *World) {
+	_, got = burst(t, fixedLatency(), 3000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
 		w.After(time.Second, func() { w.Tamper(2, what) })
 		w.After(2*time.Second, func() { done = w.EndTamper(2) })
@@ -24,7 +24,7 @@ func tampered(t *testing.T, what world.LinkFault) (got []uint64, done, after wor
 // kindOf puts one message in a thousand into a separate kind.
 func kindOf(payload []byte) uint64 { return min(numberOf(payload)%1000, 1) }
 
-func TestTamperLate(t *testing.T) {
+func TestTamperReorder(t *testing.T) {
 	t.Parallel()
 	got, done, after := tampered(t, world.LinkFault{Reorder: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000, "nothing is lost")
@@ -41,7 +41,7 @@ func TestTamperLate(t *testing.T) {
 	require.Greater(t, overtaken, 100)
 }
 
-func TestTamperAgain(t *testing.T) {
+func TestTamperDuplicate(t *testing.T) {
 	t.Parallel()
 	got, done, _ := tampered(t, world.LinkFault{Duplicate: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000+int(done.Duplicated))
@@ -53,8 +53,8 @@ func TestTamperAgain(t *testing.T) {
 	}
 }
 
-// TestTamperOld checks that replayed messages can predate the start of the fault.
-func TestTamperOld(t *testing.T) {
+// TestTamperReplay checks that replayed messages can predate the start of the fault.
+func TestTamperReplay(t *testing.T) {
 	t.Parallel()
 	got, done, _ := tampered(t, world.LinkFault{Replay: 20, Delay: 100 * time.Millisecond})
 	require.Len(t, got, 3000+int(done.Replayed))
@@ -72,7 +72,7 @@ func TestTamperOld(t *testing.T) {
 // TestTamperLeavesOthersAlone checks that Tamper affects neither requests nor other nodes.
 func TestTamperLeavesOthersAlone(t *testing.T) {
 	t.Parallel()
-	w, got := burst(t, calm(), 1000, time.Millisecond, func(w *World) {
+	w, got := burst(t, fixedLatency(), 1000, time.Millisecond, func(w *World) {
 		w.cfg.KindOf = kindOf
 		w.Tamper(7, world.LinkFault{Reorder: 100, Duplicate: 100, Replay: 100, Delay: time.Second})
 		require.Equal(t, world.LinkEffects{}, w.EndTamper(7))

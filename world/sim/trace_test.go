@@ -22,8 +22,8 @@ func TestTraceEventText(t *testing.T) {
 	require.Equal(t, "kind99", Kind(99).String())
 }
 
-// TestTraceHashSeesEverything checks that every field of an event affects the hash.
-func TestTraceHashSeesEverything(t *testing.T) {
+// TestTraceHashCoversAllFields checks that every field of an event affects the hash.
+func TestTraceHashCoversAllFields(t *testing.T) {
 	t.Parallel()
 	base := TraceEvent{Time: 1, Kind: KindMessage, Node: 1, Ref: 1, Len: 1, Hash: 1}
 	events := []TraceEvent{base}

@@ -1,6 +1,6 @@
 package frontier
 
 // Pass runs only one of the two passes.
-func (s Search[S]) Pass(depthFirst bool) (Answer, int32) {
-	return s.pass(newSchedule(s.Spans), Usual, depthFirst)
+func (s Search[S]) Pass(depthFirst bool) (Result, int32) {
+	return s.pass(newSchedule(s.Spans), DefaultLimits, depthFirst)
 }

@@ -30,8 +30,8 @@ const (
 	Reader
 	// Optional operations may take effect at any time after their call, or never.
 	Optional
-	// Alike operations are Optional, and all of them have the same effect.
-	Alike
+	// Interchangeable operations are Optional, and all of them have the same effect.
+	Interchangeable
 	// Once operations are Optional, and the model lets each change the state at most once.
 	Once
 )
@@ -58,17 +58,17 @@ type Limits struct {
 	Work int
 }
 
-// Usual holds the default limits, which correspond to a few seconds of search.
-var Usual = Limits{Width: 200_000, Work: 50_000_000}
+// DefaultLimits holds the default limits, which correspond to a few seconds of search.
+var DefaultLimits = Limits{Width: 200_000, Work: 50_000_000}
 
-// Answer is the result of a search.
-type Answer uint8
+// Result is the result of a search.
+type Result uint8
 
 const (
-	// Explained means that the history is linearizable.
-	Explained Answer = iota + 1
-	// Unexplained means that the history is not linearizable.
-	Unexplained
+	// Linearizable means that the history is linearizable.
+	Linearizable Result = iota + 1
+	// NotLinearizable means that the history is not linearizable.
+	NotLinearizable
 	// TooWide means that the search reached a limit.
 	TooWide
 )
@@ -86,7 +86,7 @@ type Search[S comparable] struct {
 }
 
 // Check searches for a linearization of the history, starting in the given state.
-func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Answer {
+func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) Result {
 	answer, _ := Search[S]{Spans: spans, Step: model, Start: start}.Run(limits)
 	return answer
 }
@@ -97,13 +97,13 @@ func Check[S comparable](spans []Span, model Model[S], start S, limits Limits) A
 // A depth-first pass runs first, because it quickly finds a linearization if there are many. If
 // that pass reaches a limit, a breadth-first pass follows, which needs memory for only one response
 // at a time.
-func (s Search[S]) Run(limits Limits) (answer Answer, op int32) {
+func (s Search[S]) Run(limits Limits) (answer Result, op int32) {
 	if i := slices.IndexFunc(s.Spans, func(p Span) bool { return p.Mode <= Reader && p.Ret < p.Call }); i >= 0 {
-		return Unexplained, int32(i)
+		return NotLinearizable, int32(i)
 	}
 	plan := newSchedule(s.Spans)
 	answer, op = s.pass(plan, limits, true)
-	if answer == TooWide || answer == Unexplained && s.Hint != nil {
+	if answer == TooWide || answer == NotLinearizable && s.Hint != nil {
 		return s.pass(plan, limits, false)
 	}
 	return answer, op
@@ -140,9 +140,9 @@ func newSchedule(spans []Span) *schedule {
 			switch op, p := calls[0], spans[calls[0]]; p.Mode {
 			case Once:
 				s.once = append(s.once, op)
-			case Optional, Alike:
+			case Optional, Interchangeable:
 				class := cmp.Or(p.Class, -2-op)
-				if p.Mode == Alike {
+				if p.Mode == Interchangeable {
 					class = -1
 				}
 				if groups[class] == 0 {

@@ -22,7 +22,7 @@ func spansOf(steps []register.Step) []frontier.Span {
 		switch {
 		case steps[i].Kind == register.Read:
 			spans[i].Mode = frontier.Reader
-		case !steps[i].Sure:
+		case !steps[i].Certain:
 			spans[i].Mode = frontier.Optional
 		}
 	}
@@ -36,7 +36,7 @@ func modelOf(steps []register.Step) frontier.Model[uint64] {
 	}
 }
 
-func check(steps []register.Step, limits frontier.Limits) frontier.Answer {
+func check(steps []register.Step, limits frontier.Limits) frontier.Result {
 	return frontier.Check(spansOf(steps), modelOf(steps), 0, limits)
 }
 
@@ -49,11 +49,11 @@ func random(r *rand.Rand, n, opsMax int) registertest.Steps {
 	return h
 }
 
-func answer(legal bool) frontier.Answer {
+func answer(legal bool) frontier.Result {
 	if legal {
-		return frontier.Explained
+		return frontier.Linearizable
 	}
-	return frontier.Unexplained
+	return frontier.NotLinearizable
 }
 
 // TestAgreesWithPorcupine compares the search with porcupine on unmodified histories.
@@ -63,13 +63,13 @@ func TestAgreesWithPorcupine(t *testing.T) {
 	for n := range 20_000 {
 		h := random(r, n, 16)
 		legal, _ := registertest.Porcupine(h.Steps, 0)
-		require.Equal(t, answer(legal), check(h.Steps, frontier.Usual), "%s", h)
+		require.Equal(t, answer(legal), check(h.Steps, frontier.DefaultLimits), "%s", h)
 	}
 }
 
-// TestEndsAtTheShortestPrefix checks that each pass fails at the first response that cannot be
+// TestFailsAtShortestPrefix checks that each pass fails at the first response that cannot be
 // linearized. Operations that have not returned by then may or may not have taken effect.
-func TestEndsAtTheShortestPrefix(t *testing.T) {
+func TestFailsAtShortestPrefix(t *testing.T) {
 	t.Parallel()
 	r := rand.New(rand.NewPCG(19, 3))
 	failed := 0
@@ -77,16 +77,16 @@ func TestEndsAtTheShortestPrefix(t *testing.T) {
 		h := random(r, n, 14)
 		var rets []int32
 		for i := range h.Steps {
-			if h.Steps[i].Sure {
+			if h.Steps[i].Certain {
 				rets = append(rets, int32(i))
 			}
 		}
 		slices.SortStableFunc(rets, func(a, b int32) int { return cmp.Compare(h.Steps[a].Ret, h.Steps[b].Ret) })
 		search := frontier.Search[uint64]{Spans: spansOf(h.Steps), Step: modelOf(h.Steps)}
-		want, wantAt := frontier.Explained, int32(0)
+		want, wantAt := frontier.Linearizable, int32(0)
 		for k, ret := range rets {
 			if legal, _ := registertest.Porcupine(known(h.Steps, rets[:k+1], h.Steps[ret].Ret), 0); !legal {
-				want, wantAt = frontier.Unexplained, ret
+				want, wantAt = frontier.NotLinearizable, ret
 				failed++
 				break
 			}
@@ -117,7 +117,7 @@ func TestPassesAgree(t *testing.T) {
 			n += []int{-1, 1, 2}[classed[op].Class-1]
 			return n, 0 <= n && n <= 3
 		}
-		want, wantAt := frontier.Search[int]{Spans: plain, Step: step}.Run(frontier.Usual)
+		want, wantAt := frontier.Search[int]{Spans: plain, Step: step}.Run(frontier.DefaultLimits)
 		for _, depthFirst := range []bool{true, false} {
 			got, at := frontier.Search[int]{Spans: classed, Step: step}.Pass(depthFirst)
 			require.Equal(t, []any{want, wantAt}, []any{got, at}, "%v", classed)
@@ -130,10 +130,10 @@ func known(steps []register.Step, returned []int32, now world.Time) []register.S
 	var cut []register.Step
 	for i := range steps {
 		s := steps[i]
-		if s.Sure && !slices.Contains(returned, int32(i)) {
-			s.Sure, s.Ret = false, register.Never
+		if s.Certain && !slices.Contains(returned, int32(i)) {
+			s.Certain, s.Ret = false, register.Never
 		}
-		if s.Call <= now && (s.Sure || s.Kind != register.Read) {
+		if s.Call <= now && (s.Certain || s.Kind != register.Read) {
 			cut = append(cut, s)
 		}
 	}
@@ -145,29 +145,29 @@ func known(steps []register.Step, returned []int32, now world.Time) []register.S
 func wide(n int) []register.Step {
 	var steps []register.Step
 	for i := range n {
-		steps = append(steps, register.Step{Kind: register.Write, Value: register.Value(i + 1), Expect: register.Anything, Sure: true, Ret: 10})
+		steps = append(steps, register.Step{Kind: register.Write, Value: register.Value(i + 1), Expect: register.Anything, Certain: true, Ret: 10})
 	}
 	for i := range n {
 		at := world.Time(20 + i)
-		steps = append(steps, register.Step{Kind: register.Read, Value: register.Value(max(1, n*(i%2))), Expect: register.Anything, Sure: true, Call: at, Ret: at})
+		steps = append(steps, register.Step{Kind: register.Read, Value: register.Value(max(1, n*(i%2))), Expect: register.Anything, Certain: true, Call: at, Ret: at})
 	}
 	return steps
 }
 
 func TestLimits(t *testing.T) {
 	t.Parallel()
-	require.Equal(t, frontier.Unexplained, check(wide(8), frontier.Usual))
+	require.Equal(t, frontier.NotLinearizable, check(wide(8), frontier.DefaultLimits))
 	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 100, Work: 1 << 40}), "width limit")
 	require.Equal(t, frontier.TooWide, check(wide(8), frontier.Limits{Width: 1 << 40, Work: 100}), "work limit")
-	require.Equal(t, frontier.TooWide, check(wide(129), frontier.Usual), "more open operations than slots")
-	require.Equal(t, frontier.TooWide, check(wide(30), frontier.Usual))
+	require.Equal(t, frontier.TooWide, check(wide(129), frontier.DefaultLimits), "more open operations than slots")
+	require.Equal(t, frontier.TooWide, check(wide(30), frontier.DefaultLimits))
 }
 
 // TestReturnBeforeCall checks that an operation that returns before its call is not linearizable.
 func TestReturnBeforeCall(t *testing.T) {
 	t.Parallel()
-	s := register.Step{Kind: register.Read, Expect: register.Anything, Sure: true, Call: 5, Ret: 4}
-	require.Equal(t, frontier.Unexplained, check([]register.Step{s}, frontier.Usual))
+	s := register.Step{Kind: register.Read, Expect: register.Anything, Certain: true, Call: 5, Ret: 4}
+	require.Equal(t, frontier.NotLinearizable, check([]register.Step{s}, frontier.DefaultLimits))
 }
 
 // TestAnyModel checks a model other than a register: a counter whose increments return the new
@@ -178,6 +178,6 @@ func TestAnyModel(t *testing.T) {
 	counter := func(results ...uint64) frontier.Model[uint64] {
 		return func(state uint64, op int32) (uint64, bool) { return state + 1, state+1 == results[op] }
 	}
-	require.Equal(t, frontier.Explained, frontier.Check(spans, counter(2, 1, 3), 0, frontier.Usual))
-	require.Equal(t, frontier.Unexplained, frontier.Check(spans, counter(1, 3, 2), 0, frontier.Usual))
+	require.Equal(t, frontier.Linearizable, frontier.Check(spans, counter(2, 1, 3), 0, frontier.DefaultLimits))
+	require.Equal(t, frontier.NotLinearizable, frontier.Check(spans, counter(1, 3, 2), 0, frontier.DefaultLimits))
 }

@@ -11,9 +11,9 @@ const (
 	// memoryMax limits the memory of a pass, in bytes. A configuration counts as configSize, plus
 	// its counts of unknown operations, plus the length of its state if that is a string.
 	memoryMax, configSize = 256 << 20, 256
-	// patience is the number of responses that a depth-first pass backtracks over before it uses
+	// backtrackDepth is the number of responses that a depth-first pass backtracks over before it uses
 	// another unknown operation. If a hint selects those operations, the number is 1.
-	patience = 16
+	backtrackDepth = 16
 	// stepCost is the work of one step, in units of Limits.Work. A depth-first pass gives up when
 	// it has spent 1/stallShare of that limit without linearizing another response.
 	stepCost, stallShare = 5, 20
@@ -54,7 +54,7 @@ type walk[S comparable] struct {
 
 // pass visits configurations until one covers all responses, none is left, or a limit is reached.
 // op is the first operation whose response it could not linearize.
-func (s Search[S]) pass(plan *schedule, limits Limits, depthFirst bool) (answer Answer, op int32) {
+func (s Search[S]) pass(plan *schedule, limits Limits, depthFirst bool) (answer Result, op int32) {
 	open := plan.open
 	if !depthFirst {
 		s.Hint = nil
@@ -64,7 +64,7 @@ func (s Search[S]) pass(plan *schedule, limits Limits, depthFirst bool) (answer 
 	w.add(config[S]{point: point[S]{state: s.Start}, used: make([]int32, len(plan.unknown))})
 	for freed, reached, workMax := 0, 0, limits.Work; w.reached < len(open); {
 		if len(w.todo) == 0 {
-			return Unexplained, open[w.reached][0]
+			return NotLinearizable, open[w.reached][0]
 		}
 		c := w.todo.Pop()
 		if depthFirst && w.reached > reached {
@@ -78,7 +78,7 @@ func (s Search[S]) pass(plan *schedule, limits Limits, depthFirst bool) (answer 
 		}
 		w.extend(&c)
 	}
-	return Explained, 0
+	return Linearizable, 0
 }
 
 // step returns c after op has taken effect, or false if op cannot or the hint rejects it.
@@ -162,7 +162,7 @@ func (w *walk[S]) add(c config[S]) {
 }
 
 func (w *walk[S]) enqueue(c config[S]) {
-	rank := patience*c.cost - c.at
+	rank := backtrackDepth*c.cost - c.at
 	if !w.depthFirst {
 		rank = c.at<<32 + c.cost
 	} else if w.Hint != nil {

@@ -17,8 +17,8 @@ func hotKey(ops, clients int, unknown float64, seed uint64) registertest.Steps {
 		registertest.Shape{Ops: ops, Clients: clients, Span: 1000, Unknown: unknown, Busy: true, Mix: []int{10, 5, 1, 4, 1}})
 }
 
-func mustExplain(b *testing.B, c *Checker, h registertest.Steps) {
-	if answer, err := c.Check(h.Steps, h.Values); answer != Explained {
+func mustLinearize(b *testing.B, c *Checker, h registertest.Steps) {
+	if answer, err := c.Check(h.Steps, h.Values); answer != Linearizable {
 		b.Fatal(answer, err)
 	}
 }
@@ -38,12 +38,12 @@ func BenchmarkHotKey(b *testing.B) {
 			var before, after runtime.MemStats
 			var c Checker
 			runtime.ReadMemStats(&before)
-			mustExplain(b, &c, h)
+			mustLinearize(b, &c, h)
 			runtime.ReadMemStats(&after)
 			runtime.GC() // exclude the garbage from generating the history
 			meter := registertest.StartMeter(b)
 			for b.Loop() {
-				mustExplain(b, &c, h)
+				mustLinearize(b, &c, h)
 			}
 			meter.Report(b, s.ops)
 			b.ReportMetric(float64(after.TotalAlloc-before.TotalAlloc)/float64(s.ops), "scratch-B/op")
@@ -66,9 +66,9 @@ func BenchmarkThousandKeys(b *testing.B) {
 			var c Checker
 			return func(i int) {
 				switch answer, err := c.Check(histories[i].Steps, histories[i].Values); {
-				case errors.Is(err, ErrLooseDelete):
+				case errors.Is(err, ErrIndeterminateDelete):
 					undecided.Add(1)
-				case answer != Explained:
+				case answer != Linearizable:
 					b.Error(answer, err)
 				}
 			}
@@ -84,7 +84,7 @@ func BenchmarkThousandKeys(b *testing.B) {
 func BenchmarkAgainstPorcupine(b *testing.B) {
 	h := hotKey(20_000, 10, 0, 1)
 	var c Checker
-	mustExplain(b, &c, h)
+	mustLinearize(b, &c, h)
 	began := time.Now()
 	if legal, checked := registertest.Porcupine(h.Steps, 0); !legal || !checked {
 		b.Fatal("porcupine disagrees")
@@ -93,7 +93,7 @@ func BenchmarkAgainstPorcupine(b *testing.B) {
 	runtime.GC()
 	meter := registertest.StartMeter(b)
 	for b.Loop() {
-		mustExplain(b, &c, h)
+		mustLinearize(b, &c, h)
 	}
 	meter.Report(b, len(h.Steps))
 	b.ReportMetric(porcupine.Seconds(), "porcupine-s")

@@ -39,8 +39,8 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 			if cl.writer != none {
 				return false, false
 			}
-			cl.writer, cl.happened = i, s.Sure
-			if s.Sure {
+			cl.writer, cl.happened = i, s.Certain
+			if s.Certain {
 				c.happened++
 			}
 			if s.Kind == register.Write || s.Expect == register.Absent {
@@ -51,10 +51,10 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 		case s.Kind == register.Read:
 			sound = c.read(i, s) && sound
 		case s.Kind == register.Swap && s.Expect == register.Absent:
-			if s.Value == register.Absent && s.Sure {
+			if s.Value == register.Absent && s.Certain {
 				c.add(i, item{s.Call, s.Ret, i, register.Absent, absentRead})
 			}
-		case s.Kind == register.Swap && s.Sure:
+		case s.Kind == register.Swap && s.Certain:
 			cl := &c.cells[s.Expect]
 			sound = sound && cl.consumer == none
 			cl.consumer = i

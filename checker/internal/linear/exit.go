@@ -112,7 +112,7 @@ func (c *Checker) takeExit(v register.Value) {
 func (c *Checker) looseMatters() bool {
 	var until world.Time
 	for i := range c.steps {
-		if s := &c.steps[i]; s.SawNothing() {
+		if s := &c.steps[i]; s.ObservedAbsent() {
 			until = max(until, s.Ret)
 		}
 	}

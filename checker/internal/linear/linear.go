@@ -39,24 +39,24 @@ import (
 	"ordeal/checker/internal/register"
 )
 
-// Answer is the result of Check.
-type Answer uint8
+// Result is the result of Check.
+type Result uint8
 
 // The possible results.
 const (
-	// Explained means that the steps are linearizable. Checker.Order returns the linearization.
-	Explained Answer = iota + 1
-	// Unexplained means that the steps have no linearization.
-	Unexplained
+	// Linearizable means that the steps are linearizable. Checker.Order returns the linearization.
+	Linearizable Result = iota + 1
+	// NotLinearizable means that the steps have no linearization.
+	NotLinearizable
 	// Undecided means that this algorithm cannot decide the history.
 	Undecided
 )
 
-func (a Answer) String() string {
+func (a Result) String() string {
 	switch a {
-	case Explained:
+	case Linearizable:
 		return "linearizable"
-	case Unexplained:
+	case NotLinearizable:
 		return "not linearizable"
 	default:
 		return "undecided"
@@ -65,12 +65,12 @@ func (a Answer) String() string {
 
 // Errors that accompany the result Undecided.
 var (
-	// ErrValueTwice means that two steps write the same value, so a read does not identify its
+	// ErrDuplicateValue means that two steps write the same value, so a read does not identify its
 	// writer.
-	ErrValueTwice = errors.New("a value is written twice")
-	// ErrLooseDelete means that the result depends on whether a conditional delete of unknown
+	ErrDuplicateValue = errors.New("a value is written twice")
+	// ErrIndeterminateDelete means that the result depends on whether a conditional delete of unknown
 	// outcome took effect.
-	ErrLooseDelete = errors.New("result depends on a conditional delete of unknown outcome")
+	ErrIndeterminateDelete = errors.New("result depends on a conditional delete of unknown outcome")
 )
 
 // Checker checks one key at a time and reuses its buffers, which take 70 to 90 bytes per step. The
@@ -107,7 +107,7 @@ type Checker struct {
 // Check decides whether steps are linearizable. The steps must be sorted by call (see
 // register.Sort) and use only values less than values. Check does not modify them. The error is
 // non-nil if and only if the result is Undecided.
-func (c *Checker) Check(steps []register.Step, values int) (Answer, error) {
+func (c *Checker) Check(steps []register.Step, values int) (Result, error) {
 	c.steps = steps
 	defer func() { c.steps = nil }()
 	found, err := c.search(values)
@@ -115,12 +115,12 @@ func (c *Checker) Check(steps []register.Step, values int) (Answer, error) {
 	case err != nil:
 		return Undecided, err
 	case !found:
-		return Unexplained, nil
+		return NotLinearizable, nil
 	}
 	if err := c.verifier.Verify(steps, c.order); err != nil {
 		return Undecided, fmt.Errorf("internal error in package linear: invalid linearization: %w", err)
 	}
-	return Explained, nil
+	return Linearizable, nil
 }
 
 // Order returns the linearization found by the last successful Check, as indexes into its steps.
@@ -131,7 +131,7 @@ func (c *Checker) Order() []int32 { return c.order }
 func (c *Checker) search(values int) (found bool, err error) {
 	sound, unique := c.collect(values)
 	if !unique {
-		return false, ErrValueTwice
+		return false, ErrDuplicateValue
 	}
 	if !sound || !c.follow() {
 		return false, nil
@@ -144,7 +144,7 @@ func (c *Checker) search(values int) (found bool, err error) {
 		return true, nil
 	}
 	if c.looseMatters() {
-		return false, ErrLooseDelete
+		return false, ErrIndeterminateDelete
 	}
 	return false, nil
 }

@@ -29,10 +29,10 @@ func TestAgreesWithPorcupine(t *testing.T) {
 		answer, err := c.Check(h.Steps, h.Values)
 		switch answer {
 		case Undecided:
-			require.ErrorIs(t, err, ErrLooseDelete, "%s", h)
+			require.ErrorIs(t, err, ErrIndeterminateDelete, "%s", h)
 			undecided++
 		default:
-			require.Equal(t, legal, answer == Explained, "porcupine returned %v\n%s", legal, h)
+			require.Equal(t, legal, answer == Linearizable, "porcupine returned %v\n%s", legal, h)
 		}
 		if !legal {
 			illegal++

@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestSpread checks that every task runs once, and that there are no more workers than processors
+// TestParallel checks that every task runs once, and that there are no more workers than processors
 // or tasks.
-func TestSpread(t *testing.T) {
+func TestParallel(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{0, 1, 2, 1000} {
 		done := make([]atomic.Int32, n)

@@ -66,7 +66,7 @@ func (s *search) join() {
 		s.parent[i] = int32(i)
 	}
 	for i := range s.steps {
-		if !s.steps[i].Sure {
+		if !s.steps[i].Certain {
 			continue
 		}
 		for r := int32(i); r != none && !s.acted[r]; r = s.from[r] {
@@ -74,7 +74,7 @@ func (s *search) join() {
 		}
 	}
 	for i := range s.steps {
-		if w := s.from[i]; w != none && s.acted[i] && !s.steps[i].Loose {
+		if w := s.from[i]; w != none && s.acted[i] && !s.steps[i].WeakRead {
 			s.parent[s.root(int32(i))] = s.root(w)
 		}
 	}
@@ -148,7 +148,7 @@ func (s *search) bound() (bad int32) {
 		st, w := &s.steps[i], s.from[i]
 		switch {
 		case w == none || !s.acted[i] || st.Kind == register.Swap:
-		case st.Loose:
+		case st.WeakRead:
 			s.seen[w] = min(s.seen[w], st.Ret)
 		default:
 			strict[w], s.called[w] = min(strict[w], st.Ret), max(s.called[w], st.Call)
@@ -178,7 +178,7 @@ func (s *search) follow() (bad int32) {
 		before := int32(none)
 		for _, i := range session {
 			w := i
-			if s.steps[i].Loose {
+			if s.steps[i].WeakRead {
 				w = s.from[i]
 			}
 			switch {
@@ -247,7 +247,7 @@ func (s *search) sort() (cycle []int32) {
 		case len(ready) > 0 && ready[0].Value != least && ready[0].Key <= s.first[least]:
 			b = ready[0].Value
 		default:
-			return s.circle(least, second, done)
+			return s.findCycle(least, second, done)
 		}
 		done[b] = true
 		s.order = append(s.order, b)
@@ -259,8 +259,8 @@ func (s *search) sort() (cycle []int32) {
 	}
 }
 
-// circle follows predecessors from the block least until a block repeats, and returns the cycle.
-func (s *search) circle(least, second int32, done []bool) []int32 {
+// findCycle follows predecessors from the block least until a block repeats, and returns the cycle.
+func (s *search) findCycle(least, second int32, done []bool) []int32 {
 	var way []int32
 	for b := least; ; {
 		if at := slices.Index(way, b); at >= 0 {

@@ -41,24 +41,24 @@ const (
 type Step struct {
 	register.Step
 	Client int
-	// Loose marks a weak read, which only has to satisfy the Level.
-	Loose bool
+	// WeakRead marks a weak read, which only has to satisfy the Level.
+	WeakRead bool
 }
 
-// Answer is the result of Check.
-type Answer uint8
+// Result is the result of Check.
+type Result uint8
 
 // The possible results.
 const (
-	// Explained means that some order of the writes is consistent with all steps.
-	Explained Answer = iota + 1
-	// Unexplained means that no such order exists.
-	Unexplained
+	// Consistent means that some order of the writes is consistent with all steps.
+	Consistent Result = iota + 1
+	// Inconsistent means that no such order exists.
+	Inconsistent
 	// Undecided means that the search reached its work limit.
 	Undecided
 )
 
-func (a Answer) String() string {
+func (a Result) String() string {
 	return [...]string{"none", "consistent", "inconsistent", "undecided"}[a]
 }
 
@@ -66,19 +66,19 @@ func (a Answer) String() string {
 const workMax = 20_000_000
 
 // Check decides whether the steps of one key, whose initial value is start, satisfy level.
-func Check(steps []Step, start register.Value, level Level) Answer {
+func Check(steps []Step, start register.Value, level Level) Result {
 	s := newSearch(steps, start, level)
-	if !s.nameWriters() {
-		return Unexplained
+	if !s.assignWriters() {
+		return Inconsistent
 	}
 	found, _ := s.solve()
 	switch {
 	case s.work < 0:
 		return Undecided
 	case found:
-		return Explained
+		return Consistent
 	default:
-		return Unexplained
+		return Inconsistent
 	}
 }
 
@@ -111,11 +111,11 @@ type search struct {
 
 func newSearch(steps []Step, start register.Value, level Level) *search {
 	s := &search{level: level, work: workMax, writers: map[register.Value][]int32{}}
-	first := register.Step{Call: beginning, Ret: beginning, Kind: register.Write, Value: start, Expect: register.Anything, Sure: true}
+	first := register.Step{Call: beginning, Ret: beginning, Kind: register.Write, Value: start, Expect: register.Anything, Certain: true}
 	s.steps = append(make([]Step, 0, len(steps)+1), Step{Step: first, Client: none})
 	for i := range steps {
 		// A read without a response constrains nothing.
-		if steps[i].Sure || steps[i].Kind != register.Read {
+		if steps[i].Certain || steps[i].Kind != register.Read {
 			s.steps = append(s.steps, steps[i])
 		}
 	}
@@ -133,7 +133,7 @@ func newSearch(steps []Step, start register.Value, level Level) *search {
 		if st.writes() {
 			s.writers[st.Value] = append(s.writers[st.Value], int32(i))
 		}
-		if i == 0 || !st.Sure || level < Monotonic || !st.Loose && (level < OwnWrites || !st.writes()) {
+		if i == 0 || !st.Certain || level < Monotonic || !st.WeakRead && (level < OwnWrites || !st.writes()) {
 			continue
 		}
 		at, known := clients[st.Client]
@@ -169,7 +169,7 @@ func Overlap(steps []Step) (a, b int, found bool) {
 	}
 	slices.SortStableFunc(order, func(a, b int) int { return compare(steps[a].Call, steps[b].Call) })
 	for _, i := range order {
-		if !steps[i].Sure {
+		if !steps[i].Certain {
 			continue
 		}
 		if l, known := last[steps[i].Client]; known && steps[l].Ret > steps[i].Call {
@@ -196,5 +196,5 @@ func (s *Step) sees(v register.Value) bool {
 
 // String formats the step for test failures.
 func (s Step) String() string {
-	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] sure %v loose %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Sure, s.Loose)
+	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] sure %v loose %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }

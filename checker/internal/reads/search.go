@@ -13,7 +13,7 @@ import (
 func (s *search) findReplaced() {
 	ended := make([]int32, 0, len(s.steps))
 	for i := range s.steps {
-		if s.steps[i].Sure && s.steps[i].writes() {
+		if s.steps[i].Certain && s.steps[i].writes() {
 			ended = append(ended, int32(i))
 		}
 	}
@@ -36,12 +36,12 @@ func (s *search) candidates(r int32) []int32 {
 		write := &s.steps[w]
 		// A step that must observe the current value cannot have observed this write if another
 		// write ran entirely between the two.
-		if w != r && write.Call <= st.Ret && (st.Loose || write.Ret >= s.replaced[r]) {
+		if w != r && write.Call <= st.Ret && (st.WeakRead || write.Ret >= s.replaced[r]) {
 			all = append(all, w)
 		}
 	}
 	switch {
-	case st.Untold():
+	case st.ValueUnknown():
 		for w := range s.steps {
 			if s.steps[w].writes() && st.sees(s.steps[w].Value) {
 				add(int32(w))
@@ -60,21 +60,21 @@ func (s *search) candidates(r int32) []int32 {
 	return all
 }
 
-// nameWriters assigns the writer of each step that has only one candidate. It returns false if a
+// assignWriters assigns the writer of each step that has only one candidate. It returns false if a
 // completed step has no candidate.
-func (s *search) nameWriters() bool {
+func (s *search) assignWriters() bool {
 	for i := range s.steps {
 		st := &s.steps[i]
 		if !st.reads() {
 			continue
 		}
-		if st.Loose && len(s.writers[st.Value]) > 1 {
+		if st.WeakRead && len(s.writers[st.Value]) > 1 {
 			// Defer enumerating the candidates: there may be many, and usually one of them fits.
 			s.guessed[i] = true
 			continue
 		}
 		switch all := s.candidates(int32(i)); {
-		case len(all) == 0 && st.Sure:
+		case len(all) == 0 && st.Certain:
 			return false
 		case len(all) == 1:
 			s.from[i] = all[0]
@@ -97,12 +97,12 @@ func (s *search) solve() (found bool, why guesses) {
 	if why, ok := s.arrange(); !ok {
 		return false, why
 	}
-	r := s.unexplained()
+	r := s.unsatisfied()
 	if r == none {
 		return true, nil
 	}
 	why = guesses{}
-	if !s.steps[r].Sure {
+	if !s.steps[r].Certain {
 		why = s.blame(s.root(r)) // r need not have taken effect unless its value was observed
 	}
 	for _, w := range s.candidates(r) {
@@ -121,13 +121,13 @@ func (s *search) solve() (found bool, why guesses) {
 	return false, why
 }
 
-// unexplained returns a step that took effect, has no writer yet and is not satisfied by the
+// unsatisfied returns a step that took effect, has no writer yet and is not satisfied by the
 // current order, or none.
-func (s *search) unexplained() int32 {
+func (s *search) unsatisfied() int32 {
 	loose := false
 	for i := range s.steps {
 		if st := &s.steps[i]; st.reads() && s.acted[i] && s.from[i] == none {
-			if !st.Loose {
+			if !st.WeakRead {
 				return int32(i)
 			}
 			loose = true
@@ -164,7 +164,7 @@ func (s *search) replay() int32 {
 	}
 	if s.level < Monotonic {
 		for i := range s.steps {
-			if s.steps[i].Loose && s.from[i] == none && sees(int32(i), 0) == none {
+			if s.steps[i].WeakRead && s.from[i] == none && sees(int32(i), 0) == none {
 				return int32(i)
 			}
 		}
@@ -174,9 +174,9 @@ func (s *search) replay() int32 {
 		floor, free := int32(0), int32(none)
 		for _, i := range session {
 			switch {
-			case !s.steps[i].Loose && place[i] < floor:
+			case !s.steps[i].WeakRead && place[i] < floor:
 				return free
-			case !s.steps[i].Loose:
+			case !s.steps[i].WeakRead:
 				floor = place[i]
 			case s.from[i] != none && place[s.from[i]] < floor:
 				return free

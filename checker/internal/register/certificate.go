@@ -28,7 +28,7 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 		s := &steps[i]
 		// The step cannot take effect before any preceding step was invoked.
 		now = max(now, s.Call)
-		if s.Sure && s.Ret < now {
+		if s.Certain && s.Ret < now {
 			return fmt.Errorf("position %d: step %d returned at %s, before %s", n, i, s.Ret, now)
 		}
 		ok, next := s.Act(state)
@@ -38,7 +38,7 @@ func (v *Verifier) Verify(steps []Step, order []int32) error {
 		state = next
 	}
 	for i := range steps {
-		if steps[i].Sure && v.used[i/64]&(1<<(i%64)) == 0 {
+		if steps[i].Certain && v.used[i/64]&(1<<(i%64)) == 0 {
 			return fmt.Errorf("order lacks step %d", i)
 		}
 	}

@@ -13,7 +13,7 @@ import (
 func TestVerify(t *testing.T) {
 	t.Parallel()
 	step := func(kind Kind, value, expect Value, call, ret world.Time) Step {
-		return Step{Kind: kind, Value: value, Expect: expect, Call: call, Ret: ret, Sure: ret != Never}
+		return Step{Kind: kind, Value: value, Expect: expect, Call: call, Ret: ret, Certain: ret != Never}
 	}
 	steps := []Step{
 		0: step(Write, 1, Anything, 0, 10),

@@ -46,9 +46,9 @@ type Step struct {
 	Op            int32
 	Value, Expect Value
 	Kind          Kind
-	// Sure reports that the step certainly took effect. Otherwise Ret is Never, so an order can
+	// Certain reports that the step certainly took effect. Otherwise Ret is Never, so an order can
 	// place the step last to express that it had no observable effect.
-	Sure bool
+	Certain bool
 	// Open and Weak record that shrinking removed the step's response or its condition. They select
 	// notes in the report.
 	Open, Weak bool
@@ -66,16 +66,16 @@ func (s *Step) Act(state Value) (ok bool, next Value) {
 		if s.Expect == state {
 			return true, s.Value
 		}
-		return !s.Sure, state
+		return !s.Certain, state
 	}
 }
 
-// Untold reports whether s is a read whose value is only known to differ from Expect.
-func (s *Step) Untold() bool { return s.Kind == Read && s.Value == Anything }
+// ValueUnknown reports whether s is a read whose value is only known to differ from Expect.
+func (s *Step) ValueUnknown() bool { return s.Kind == Read && s.Value == Anything }
 
-// Saw returns the value that the step observed if it took effect. It returns Absent if the step
+// Observed returns the value that the step observed if it took effect. It returns Absent if the step
 // observed an absent key, or no particular value.
-func (s *Step) Saw() Value {
+func (s *Step) Observed() Value {
 	switch s.Kind {
 	case Read:
 		if s.Value == Anything {
@@ -89,13 +89,13 @@ func (s *Step) Saw() Value {
 	}
 }
 
-// SawNothing reports whether the step observed an absent key if it took effect.
-func (s *Step) SawNothing() bool {
+// ObservedAbsent reports whether the step observed an absent key if it took effect.
+func (s *Step) ObservedAbsent() bool {
 	return s.Kind == Read && s.Value == Absent || s.Kind == Swap && s.Expect == Absent
 }
 
-// Forget drops the condition of a conditional write, making it unconditional.
-func (s *Step) Forget() {
+// DropCondition drops the condition of a conditional write, making it unconditional.
+func (s *Step) DropCondition() {
 	s.Kind, s.Expect, s.Weak = Write, Anything, true
 }
 

@@ -24,7 +24,7 @@ const defaultSeeds, defaultClients = 5, 8
 func NewDriver(fs *flag.FlagSet) *harness.Driver {
 	var options simtest.Config
 	options.DefineOptions(fs)
-	d := harness.NewDriver(Program, fs, harness.Config{Workload: strings.Join(workloads.Usual(), ","), Clients: defaultClients})
+	d := harness.NewDriver(Program, fs, harness.Config{Workload: strings.Join(workloads.Defaults(), ","), Clients: defaultClients})
 	d.SetDefault("seeds", defaultSeeds)
 	d.ReplayCommand, d.Passes, d.States = ReplayCommand, simtest.Passes, map[string]string{}
 	for _, s := range cluster.States() {
@@ -35,7 +35,7 @@ func NewDriver(fs *flag.FlagSet) *harness.Driver {
 			return err
 		}
 		if d.Workload == "all" {
-			d.Workload = strings.Join(workloads.OfStore(), ",")
+			d.Workload = strings.Join(workloads.ForStore(), ",")
 		}
 		for _, name := range d.Workloads() {
 			if _, err := simtest.Decode(d.ConfigFor(name, d.Seed)); err != nil {

@@ -63,7 +63,7 @@ func TestFlagsTakeOneDashOrTwo(t *testing.T) {
 	require.Equal(t, []string{"register-7", "scan-7", "register-8", "scan-8"}, names)
 }
 
-func TestFlagsThatAreWrong(t *testing.T) {
+func TestInvalidFlags(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		args, want string

@@ -73,7 +73,7 @@ func fakeDriver(t *testing.T) (*harness.Driver, *Pool) {
 	return d, p
 }
 
-func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
+func TestWorkerCrashAffectsOnlyItsRun(t *testing.T) {
 	t.Parallel()
 	d, _ := fakeDriver(t)
 	for _, want := range []struct {
@@ -106,7 +106,7 @@ func TestWorkersThatDieTakeOnlyTheirRun(t *testing.T) {
 	}
 }
 
-func TestRunThatIsStuckIsUnknownAndShowsWhere(t *testing.T) {
+func TestStuckRunDumpsStacks(t *testing.T) {
 	t.Parallel()
 	d, p := fakeDriver(t)
 	// start the worker before the timeout is reduced

@@ -89,7 +89,7 @@ func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 		gone()
 	}()
 	prepareHeap()
-	go watchTurns()
+	go watchSteps()
 	enc := json.NewEncoder(out)
 	for {
 		select {

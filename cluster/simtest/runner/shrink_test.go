@@ -30,10 +30,10 @@ func failing() *harness.Summary {
 	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
 }
 
-// world is a fake executor. The function returns a run's failure kind, or "" if the run passes.
-type world func(simtest.Config, nemesis.Schedule) string
+// fakeExecutor is a fake executor. The function returns a run's failure kind, or "" if the run passes.
+type fakeExecutor func(simtest.Config, nemesis.Schedule) string
 
-func (w world) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
+func (w fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
 	cfg, err := simtest.Decode(c)
 	if err != nil {
 		return nil, err
@@ -46,7 +46,7 @@ func (w world) Run(_ context.Context, c harness.Config) (*harness.Summary, error
 }
 
 // shrink returns the configuration of the smallest run that fails like from.
-func (w world) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
+func (w fakeExecutor) shrink(ctx context.Context, from *harness.Summary) (simtest.Config, error) {
 	small, err := (&harness.Driver{Executor: w, Workers: 1, Passes: simtest.Passes}).Shrink(ctx, from, time.Hour)
 	if err != nil {
 		return simtest.Config{}, err
@@ -63,11 +63,11 @@ func has(s nemesis.Schedule, text string) bool {
 	return false
 }
 
-// TestShrinkLeavesWhatIsNeeded checks that a failure that needs a kill, two clients, a bad disk and
+// TestShrinkToMinimalConfig checks that a failure that needs a kill, two clients, a bad disk and
 // 3 s shrinks to exactly that.
-func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
+func TestShrinkToMinimalConfig(t *testing.T) {
 	t.Parallel()
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		for _, p := range cfg.Defaults {
 			if p == "disk" {
 				return ""
@@ -90,15 +90,15 @@ func TestShrinkLeavesWhatIsNeeded(t *testing.T) {
 	require.Zero(t, c.SecondSeed, "no other second seed was needed")
 }
 
-// TestShrinkLeavesOutWhatCameBefore checks that shrinking moves a late failure to the start of the
+// TestShrinkRemovesPrefix checks that shrinking moves a late failure to the start of the
 // run, and keeps a fault that is active at that point.
-func TestShrinkLeavesOutWhatCameBefore(t *testing.T) {
+func TestShrinkRemovesPrefix(t *testing.T) {
 	t.Parallel()
 	from := failing()
 	from.Config.Duration = time.Minute
 	from.Schedule = "+0.500s for 1.000s kill all\n+20.000s for 30.000s kill store(2)\n+45.500s split region(0)\n"
 	tries := 0
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if tries++; has(s, "kill store(2)") && has(s, "split region(0)") {
 			return "linearizability"
 		}
@@ -111,9 +111,9 @@ func TestShrinkLeavesOutWhatCameBefore(t *testing.T) {
 	require.Less(t, tries, 300)
 }
 
-// TestShrinkUsesWhatIsKnown checks that shrinking immediately truncates the run at its failure, and
+// TestShrinkUsesFailureTime checks that shrinking immediately truncates the run at its failure, and
 // removes all ineffective faults in one step.
-func TestShrinkUsesWhatIsKnown(t *testing.T) {
+func TestShrinkUsesFailureTime(t *testing.T) {
 	t.Parallel()
 	from := failing()
 	from.FailedS = 2.0005
@@ -122,7 +122,7 @@ func TestShrinkUsesWhatIsKnown(t *testing.T) {
 	}
 	var steps []int // the sequence numbers of the failing runs
 	tried := 0
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if tried++; cfg.Duration == 2001*time.Millisecond && has(s, "kill store(2)") && has(s, "kill all") {
 			steps = append(steps, tried)
 			return "linearizability"
@@ -136,14 +136,14 @@ func TestShrinkUsesWhatIsKnown(t *testing.T) {
 	require.Equal(t, 2, strings.Count(got.Schedule, "\n"), got.Schedule)
 }
 
-// TestShrinkHealsOnlyWhereItMust checks that shrinking skips healing if the failure occurs during
+// TestShrinkSkipsHealing checks that shrinking skips healing if the failure occurs during
 // the faults, and drops all faults if the failure occurs only after healing.
-func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
+func TestShrinkSkipsHealing(t *testing.T) {
 	t.Parallel()
 	early := failing()
 	early.FailedS = 1.8
 	healed := 0
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if !cfg.Unhealed {
 			healed++
 			require.Empty(t, s, "healing is tried only without faults")
@@ -159,7 +159,7 @@ func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
 	require.Less(t, healed, 20)
 
 	tries := 0
-	s = world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s = fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if tries++; cfg.Unhealed {
 			return ""
 		}
@@ -176,7 +176,7 @@ func TestShrinkHealsOnlyWhereItMust(t *testing.T) {
 // TestShrinkKeepsTheKind checks that shrinking rejects runs that fail in a different way.
 func TestShrinkKeepsTheKind(t *testing.T) {
 	t.Parallel()
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if cfg.Clients < 8 {
 			return "two leaders in one term"
 		}
@@ -189,13 +189,13 @@ func TestShrinkKeepsTheKind(t *testing.T) {
 	require.Empty(t, got.Nemesis, "otherwise random faults would be generated")
 }
 
-// TestShrinkWhatDoesNotRecover checks that all failures to recover count as one kind, whichever
+// TestShrinkRecoveryFailure checks that all failures to recover count as one kind, whichever
 // check detects them first.
-func TestShrinkWhatDoesNotRecover(t *testing.T) {
+func TestShrinkRecoveryFailure(t *testing.T) {
 	t.Parallel()
 	from := failing()
 	from.Kind = harness.KindNoRecovery
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		switch {
 		case !has(s, "kill all"):
 			return ""
@@ -217,7 +217,7 @@ func TestShrinkWhatDoesNotRecover(t *testing.T) {
 // only with another one.
 func TestShrinkTriesSecondSeeds(t *testing.T) {
 	t.Parallel()
-	s := world(func(cfg simtest.Config, s nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, s nemesis.Schedule) string {
 		if cfg.Clients == 8 || cfg.SecondSeed > 0 {
 			return "linearizability"
 		}
@@ -232,7 +232,7 @@ func TestShrinkTriesSecondSeeds(t *testing.T) {
 func TestShrinkEndsInTime(t *testing.T) {
 	t.Parallel()
 	ctx, cancel := context.WithCancel(t.Context())
-	s := world(func(cfg simtest.Config, _ nemesis.Schedule) string {
+	s := fakeExecutor(func(cfg simtest.Config, _ nemesis.Schedule) string {
 		if cfg.Clients < 8 {
 			cancel()
 		}
@@ -247,6 +247,6 @@ func TestShrinkReportsErrors(t *testing.T) {
 	t.Parallel()
 	from := failing()
 	from.Config.Options["stores"] = "500"
-	_, err := world(nil).shrink(t.Context(), from)
+	_, err := fakeExecutor(nil).shrink(t.Context(), from)
 	require.ErrorContains(t, err, "-stores=500")
 }

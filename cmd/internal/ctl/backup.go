@@ -30,10 +30,10 @@ const (
 func (s *session) job(dir string) (*backup.Job, error) {
 	began := time.Now()
 	c := s.client(kvclient.Options{CallTimeout: pageMax, OpTimeout: pageTries * pageMax})
-	j := &backup.Job{Proc: s.p, Client: c, Dir: dir, Now: time.Now, Tell: func(t backup.Total, at []byte) {
+	j := &backup.Job{Proc: s.p, Client: c, Dir: dir, Now: time.Now, Progress: func(t backup.Total, at []byte) {
 		fmt.Fprintf(s.Progress, "%s after %v, at %s\n", amount(t), time.Since(began).Round(time.Second), text(at))
 	}}
-	txn, err := s.takesTxn()
+	txn, err := s.isTransactional()
 	j.Cluster, j.ClusterNamed = s.c.ClusterID(), s.Cluster != 0
 	if txn {
 		j.Client = c.Txn()
@@ -58,8 +58,8 @@ func (s *session) freeze(j *backup.Job) (release func(), err error) {
 	if _, err := s.c.SafePoints(nil, barrier); err != nil {
 		return nil, err
 	}
-	tell, last := j.Tell, time.Now()
-	j.Client, j.Tell = c.At(now), func(t backup.Total, at []byte) {
+	tell, last := j.Progress, time.Now()
+	j.Client, j.Progress = c.At(now), func(t backup.Total, at []byte) {
 		tell(t, at)
 		if time.Since(last) > barrierEvery {
 			last = time.Now()
@@ -74,8 +74,8 @@ func amount(t backup.Total) string {
 	return fmt.Sprintf("keys: %s, size: %s", humanize.Comma(t.Pairs), humanize.IBytes(uint64(t.Bytes)))
 }
 
-// resumes replaces a cancellation error with instructions for resuming.
-func resumes(err error) error {
+// withResumeHint replaces a cancellation error with instructions for resuming.
+func withResumeHint(err error) error {
 	if errors.Is(err, context.Canceled) {
 		return errors.New("interrupted: run the same command again to resume")
 	}
@@ -98,7 +98,7 @@ func backUp(s *session, args []string) error {
 	defer release()
 	m, err := j.Backup(s.ctx, within[0], within[1])
 	if err != nil {
-		return resumes(err)
+		return withResumeHint(err)
 	}
 	return s.print(m, func() { fmt.Fprintf(s.Out, "backed up: %s, in %s\n", amount(m.Total), args[0]) })
 }
@@ -114,7 +114,7 @@ func restore(s *session, args []string) error {
 	}
 	m, err := j.Restore(s.ctx, replace)
 	if err != nil {
-		return resumes(err)
+		return withResumeHint(err)
 	}
 	return s.print(m, func() { fmt.Fprintf(s.Out, "restored: %s\n", amount(m.Total)) })
 }

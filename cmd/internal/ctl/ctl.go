@@ -28,12 +28,12 @@ import (
 // whole operation. Writes are not retried and may use all of it.
 const callMax = 500 * time.Millisecond
 
-// endMax is the grace period for a command to exit after an interrupt.
-const endMax = time.Second
+// interruptGrace is the grace period for a command to exit after an interrupt.
+const interruptGrace = time.Second
 
 // Options configure the connection to the cluster and the output.
 type Options struct {
-	Places daemon.Topology
+	Topology daemon.Topology
 	// Cluster is the expected cluster ID, or 0 if the caller specified none.
 	Cluster uint64
 	// Identity holds the client's TLS credentials. If nil, connections are not encrypted.
@@ -47,8 +47,8 @@ type Options struct {
 	Progress io.Writer
 }
 
-// ErrNo indicates a negative result, such as a missing key or a failed compare-and-swap.
-var ErrNo = errors.New("no")
+// ErrNegative indicates a negative result, such as a missing key or a failed compare-and-swap.
+var ErrNegative = errors.New("no")
 
 // usageError reports invalid arguments.
 type usageError struct{ text string }
@@ -109,14 +109,14 @@ func Verbs() string {
 // session holds the state of a running command.
 type session struct {
 	Options
-	ctx   context.Context
-	w     *real.World
-	p     world.Proc
-	c     *kvclient.Client
-	asker *daemon.StatusClient
+	ctx    context.Context
+	w      *real.World
+	p      world.Proc
+	c      *kvclient.Client
+	status *daemon.StatusClient
 }
 
-// Run runs the subcommand in args. A negative result wraps ErrNo, and IsUsage identifies invalid
+// Run runs the subcommand in args. A negative result wraps ErrNegative, and IsUsage identifies invalid
 // arguments.
 func Run(ctx context.Context, o Options, args []string) error {
 	v, err := find(args)
@@ -128,16 +128,16 @@ func Run(ctx context.Context, o Options, args []string) error {
 	}
 	net := daemon.World(o.Identity)
 	refused := make(chan error, 1)
-	net.Listen, net.Refused = o.Places.Listen(), allRefuse(o.Places.PDs(), refused)
+	net.Listen, net.Refused = o.Topology.Listen(), reportAllRefused(o.Topology.PDs(), refused)
 	w := real.New(net)
-	w.SetClusterID(cmp.Or(o.Cluster, o.Places.Cluster))
+	w.SetClusterID(cmp.Or(o.Cluster, o.Topology.Cluster))
 	ended := make(chan error, 1)
-	if !Alone(args) {
+	if !IsOffline(args) {
 		w.Go(cluster.ProbeNode, "reach", o.reach(w))
 	}
 	w.Go(cluster.FirstClient, "ctl", func(p world.Proc) {
-		s := &session{Options: o, ctx: ctx, w: w, p: p, asker: daemon.NewAsker(o.Identity)}
-		if !Alone(args) {
+		s := &session{Options: o, ctx: ctx, w: w, p: p, status: daemon.NewStatusClient(o.Identity)}
+		if !IsOffline(args) {
 			s.c = s.client(kvclient.Options{CallTimeout: min(callMax, o.Timeout), WriteTimeout: o.Timeout, OpTimeout: o.Timeout})
 		}
 		ended <- v.run(s, args[1:])
@@ -148,16 +148,16 @@ func Run(ctx context.Context, o Options, args []string) error {
 	case <-ctx.Done():
 		select {
 		case err = <-ended:
-		case <-time.After(endMax):
+		case <-time.After(interruptGrace):
 			err = errors.New("interrupted: requests already sent may still take effect")
 		}
 	}
 	return errors.Join(err, w.Shutdown())
 }
 
-// allRefuse returns a real.Config.Refused callback that sends an error to report once all PD
+// reportAllRefused returns a real.Config.Refused callback that sends an error to report once all PD
 // members have refused the connection, at which point retrying is pointless.
-func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, error) {
+func reportAllRefused(members []world.Addr, report chan<- error) func(world.NodeID, error) {
 	var mu sync.Mutex
 	return func(to world.NodeID, err error) {
 		mu.Lock()
@@ -174,14 +174,14 @@ func allRefuse(members []world.Addr, report chan<- error) func(world.NodeID, err
 // client returns a client that also discovers PD members that joined later.
 func (s *session) client(o kvclient.Options) *kvclient.Client {
 	o.PDChanged = s.learnMembers
-	return kvclient.New(s.p, s.Places.PDs(), o)
+	return kvclient.New(s.p, s.Topology.PDs(), o)
 }
 
 // verifyVerb is the only subcommand that needs no cluster.
 const verifyVerb = "verify"
 
-// Alone reports whether the subcommand in args runs without a cluster.
-func Alone(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
+// IsOffline reports whether the subcommand in args runs without a cluster.
+func IsOffline(args []string) bool { return len(args) > 0 && args[0] == verifyVerb }
 
 func find(args []string) (verb, error) {
 	if len(args) == 0 {

@@ -43,16 +43,16 @@ type keys interface {
 		swapped bool, seen []byte, seenFound bool, w *ordealpb.ServedAt, err error)
 }
 
-// takesTxn reports whether the cluster serves the transactional API instead of the raw API.
-func (s *session) takesTxn() (bool, error) {
+// isTransactional reports whether the cluster serves the transactional API instead of the raw API.
+func (s *session) isTransactional() (bool, error) {
 	all, err := s.c.Stores()
-	return slices.ContainsFunc(all, daemon.TakesTxn), err
+	return slices.ContainsFunc(all, daemon.ServesTxn), err
 }
 
 // regionKey returns key in the form used for region boundaries, which is MVCC-encoded in a
 // transactional cluster.
 func (s *session) regionKey(key string) ([]byte, error) {
-	txn, err := s.takesTxn()
+	txn, err := s.isTransactional()
 	if txn {
 		return mvcc.Encode([]byte(key)), err
 	}
@@ -62,7 +62,7 @@ func (s *session) regionKey(key string) ([]byte, error) {
 // onKeys adapts run to use the raw or the transactional client, whichever the cluster serves.
 func onKeys(run func(*session, keys, []string) error) func(*session, []string) error {
 	return func(s *session, args []string) error {
-		txn, err := s.takesTxn()
+		txn, err := s.isTransactional()
 		if err != nil {
 			return err
 		}
@@ -79,7 +79,7 @@ func get(s *session, c keys, args []string) error {
 		return err
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNo, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNegative, text([]byte(args[0])))
 	}
 	return s.print(pair{[]byte(args[0]), value}, func() { fmt.Fprintln(s.Out, string(value)) })
 }
@@ -139,7 +139,7 @@ func cas(s *session, c keys, args []string) error {
 		return s.done()
 	}
 	if !found {
-		return fmt.Errorf("%w: key %s not found", ErrNo, text([]byte(args[0])))
+		return fmt.Errorf("%w: key %s not found", ErrNegative, text([]byte(args[0])))
 	}
-	return fmt.Errorf("%w: current value is %s", ErrNo, text(seen))
+	return fmt.Errorf("%w: current value is %s", ErrNegative, text(seen))
 }

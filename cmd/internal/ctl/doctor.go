@@ -13,7 +13,7 @@ import (
 )
 
 func operators(s *session, _ []string) error {
-	v, err := s.asker.View(s.ctx, s.Places.PD, "")
+	v, err := s.status.View(s.ctx, s.Topology.PD, "")
 	if err != nil {
 		return err
 	}
@@ -32,7 +32,7 @@ func operators(s *session, _ []string) error {
 
 // doctor prints the cluster's problems, most severe first.
 func doctor(s *session, _ []string) error {
-	found, v := s.asker.Diagnose(s.ctx, s.Places, s.probe)
+	found, v := s.status.Diagnose(s.ctx, s.Topology, s.probe)
 	if err := s.print(map[string][]string{"wrong": found}, func() {
 		for _, one := range found {
 			fmt.Fprintln(s.Out, "-", one)
@@ -44,7 +44,7 @@ func doctor(s *session, _ []string) error {
 		return err
 	}
 	if len(found) > 0 {
-		return ErrNo
+		return ErrNegative
 	}
 	return nil
 }
@@ -56,14 +56,14 @@ const probesMax = 64
 // error, which has used up the whole timeout. Regions that no proc reached are mapped to
 // daemon.ErrNotProbed.
 func (s *session) probe(regions []daemon.RegionView) map[uint64]error {
-	txn, _ := s.takesTxn() // if PD is unreachable, the reads below report it
+	txn, _ := s.isTransactional() // if PD is unreachable, the reads below report it
 	errs, next := slices.Repeat([]error{daemon.ErrNotProbed}, len(regions)), atomic.Int64{}
 	var probes sync.WaitGroup
 	for range min(probesMax, len(regions)) {
 		probes.Add(1)
 		s.w.Go(cluster.FirstClient, "probe", func(p world.Proc) {
 			defer probes.Done()
-			c := kvclient.New(p, s.Places.PDs(), kvclient.Options{CallTimeout: min(callMax, s.Timeout), OpTimeout: s.Timeout})
+			c := kvclient.New(p, s.Topology.PDs(), kvclient.Options{CallTimeout: min(callMax, s.Timeout), OpTimeout: s.Timeout})
 			for i := next.Add(1) - 1; i < int64(len(regions)); i = next.Add(1) - 1 {
 				if errs[i] = c.Probe(regions[i].Start, txn); errs[i] != nil {
 					return

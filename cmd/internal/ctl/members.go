@@ -41,7 +41,7 @@ func members(s *session, _ []string) error {
 	views := make([]memberView, len(all))
 	for i, node := range all {
 		views[i] = memberView{ID: daemon.PDMemberID(node), Leader: node == leader, Learner: learners[node]}
-		for _, at := range s.Places.PD {
+		for _, at := range s.Topology.PD {
 			if at.ID == views[i].ID {
 				views[i].Peers, views[i].Clients = at.Peers, at.Clients
 			}
@@ -60,7 +60,7 @@ func memberName(id uint64) string { return fmt.Sprintf("%s%d", daemon.RolePD, id
 
 // removeMember removes the PD member with the given name (such as pd3) or number.
 func removeMember(s *session, args []string) error {
-	id, err := number("member", strings.TrimPrefix(args[0], string(daemon.RolePD)))
+	id, err := parseID("member", strings.TrimPrefix(args[0], string(daemon.RolePD)))
 	if err != nil {
 		return err
 	}
@@ -77,17 +77,17 @@ func removeMember(s *session, args []string) error {
 			return s.done()
 		}
 	}
-	return fmt.Errorf("%w: member %s not found", ErrNo, memberName(id))
+	return fmt.Errorf("%w: member %s not found", ErrNegative, memberName(id))
 }
 
 // learnMembers records the addresses of the current PD members.
 func (s *session) learnMembers(list *ordealpb.PDMembers) {
-	s.Places = s.Options.reachMembers(s.w, list)
+	s.Topology = s.Options.reachMembers(s.w, list)
 }
 
 // reachMembers registers the addresses of new members with w and returns the updated topology.
 func (o Options) reachMembers(w *real.World, list *ordealpb.PDMembers) daemon.Topology {
-	p := o.Places.WithMembers(list, o.Places.PD)
+	p := o.Topology.WithMembers(list, o.Topology.PD)
 	for _, at := range p.PD {
 		w.Reach(daemon.PDNode(at.ID), at.Peers)
 	}

@@ -18,7 +18,7 @@ const reachEvery = 200 * time.Millisecond
 // after `ordeal up` wrote its file.
 func (o Options) reach(w *real.World) func(world.Proc) {
 	return func(p world.Proc) {
-		c := kvclient.New(p, o.Places.PDs(), kvclient.Options{
+		c := kvclient.New(p, o.Topology.PDs(), kvclient.Options{
 			CallTimeout: callMax, PDChanged: func(list *ordealpb.PDMembers) { o.reachMembers(w, list) },
 		})
 		for ; ; p.Sleep(reachEvery) {
@@ -27,7 +27,7 @@ func (o Options) reach(w *real.World) func(world.Proc) {
 				continue // the command itself reports the error
 			}
 			for _, s := range all {
-				at := daemon.PlaceOf(s)
+				at := daemon.StoreAddrs(s)
 				if node := daemon.StoreNode(at.ID); at.Peers != "" && w.Addr(node) != at.Peers {
 					w.Reach(node, at.Peers)
 				}

@@ -12,11 +12,11 @@ import (
 	"ordeal/harness"
 )
 
-// TestPagesOfHistoriesAreListed checks that a report without a summary is listed under its
+// TestHistoryReportsAreListed checks that a report without a summary is listed under its
 // directory, and that unrelated HTML files are not.
-func TestPagesOfHistoriesAreListed(t *testing.T) {
+func TestHistoryReportsAreListed(t *testing.T) {
 	t.Parallel()
-	s, dir := folder(t)
+	s, dir := serveRuns(t)
 	for _, name := range []string{"mine", "other"} {
 		require.NoError(t, os.MkdirAll(filepath.Join(dir, name), 0o755))
 	}
@@ -33,10 +33,10 @@ func TestPagesOfHistoriesAreListed(t *testing.T) {
 	require.Contains(t, body, "4 of 4")
 }
 
-// TestReportsLeadOn checks that a served report links to the list of runs.
-func TestReportsLeadOn(t *testing.T) {
+// TestReportLinksToIndex checks that a served report links to the list of runs.
+func TestReportLinksToIndex(t *testing.T) {
 	t.Parallel()
-	s, dir := folder(t)
+	s, dir := serveRuns(t)
 	for _, run := range []string{"register-7", "register-7/small"} {
 		page, err := os.Create(filepath.Join(dir, run, harness.ReportFile))
 		require.NoError(t, err)

@@ -16,9 +16,9 @@ import (
 	"ordeal/harness"
 )
 
-// folder serves an output directory with three runs, one of them nested. The parent directory holds
+// serveRuns serves an output directory with three runs, one of them nested. The parent directory holds
 // a file that must not be served.
-func folder(t *testing.T) (server *httptest.Server, dir string) {
+func serveRuns(t *testing.T) (server *httptest.Server, dir string) {
 	t.Helper()
 	above := t.TempDir()
 	dir = filepath.Join(above, "out")
@@ -67,7 +67,7 @@ func get(t *testing.T, s *httptest.Server, path string) (code int, body string) 
 
 func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	t.Parallel()
-	s, dir := folder(t)
+	s, dir := serveRuns(t)
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "cut"), 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "cut", harness.SummaryFile), []byte(`{"workl`), 0o644))
 	code, all := get(t, s, "/")
@@ -89,10 +89,10 @@ func TestListIsNewestFirstAndFiltered(t *testing.T) {
 	}
 }
 
-// TestFilesAreThoseOfRuns checks that only run artifacts inside the directory are served.
-func TestFilesAreThoseOfRuns(t *testing.T) {
+// TestOnlyRunArtifactsAreServed checks that only run artifacts inside the directory are served.
+func TestOnlyRunArtifactsAreServed(t *testing.T) {
 	t.Parallel()
-	s, dir := folder(t)
+	s, dir := serveRuns(t)
 	require.NoError(t, os.Symlink("..", filepath.Join(dir, "up")))
 	require.NoError(t, os.Symlink(filepath.Join("..", harness.SummaryFile), filepath.Join(dir, "scan-8", harness.CrashFile)))
 	require.NoError(t, os.MkdirAll(filepath.Join(dir, "scan-8", harness.ReportFile), 0o755))

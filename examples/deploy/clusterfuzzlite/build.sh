@@ -10,11 +10,11 @@ compile_native_go_fuzzer_v2 "$module/pd" FuzzStep pd_step
 compile_native_go_fuzzer_v2 "$module/system/backup" FuzzFile backup_file
 compile_native_go_fuzzer_v2 "$module/system/backup" FuzzPairs backup_pairs
 compile_native_go_fuzzer_v2 "$module/internal/engine" FuzzKeys engine_keys
-compile_native_go_fuzzer_v2 "$module/internal/engine/wal" FuzzTurnLog engine_turnlog
+compile_native_go_fuzzer_v2 "$module/internal/engine/wal" FuzzRecovery engine_turnlog
 compile_native_go_fuzzer_v2 "$module/internal/proto/region" FuzzKeys region_keys
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzPacket store_packet
 compile_native_go_fuzzer_v2 "$module/system/store" FuzzRequest store_request
-compile_native_go_fuzzer_v2 "$module/harness/adapters/etcd" FuzzRefusals etcd_refusals
+compile_native_go_fuzzer_v2 "$module/harness/adapters/etcd" FuzzResponseError etcd_refusals
 compile_native_go_fuzzer_v2 "$module/harness/adapters/nats" FuzzMessages nats_messages
 compile_native_go_fuzzer_v2 "$module/harness/adapters/redis" FuzzReplies redis_replies
 compile_native_go_fuzzer_v2 "$module/harness/adapters/zookeeper" FuzzFrames zookeeper_frames

@@ -14,29 +14,29 @@ import (
 	"ordeal/workloads"
 )
 
-// odd lists values that break a protocol with incorrect framing.
-var odd = []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
+// trickyValues lists values that break a protocol with incorrect framing.
+var trickyValues = []string{"", " ", "0", "null", "\x00", "\r\n$-1\r\n", "\"quoted\"", "\xff\xfe\x80", "später ☃", string(make([]byte, 5000))}
 
 // calls tests every method of a client. On a busy machine, leaders change and calls occasionally
 // fail. The key's value is unknown after an error, so each retry uses a new key.
 func calls(t *testing.T, c process.Client, name string) {
 	t.Helper()
-	succeedsAnew(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return script(ctx, t, c, key) })
+	retryWithNewName(t, name+"/r/%d/2", func(ctx context.Context, key string) error { return script(ctx, t, c, key) })
 }
 
-// succeedsAnew retries f, which may be slow, until it succeeds. Each attempt gets a new name, built
+// retryWithNewName retries f, which may be slow, until it succeeds. Each attempt gets a new name, built
 // from format and the attempt number.
-func succeedsAnew(t *testing.T, format string, f func(ctx context.Context, name string) error) {
+func retryWithNewName(t *testing.T, format string, f func(ctx context.Context, name string) error) {
 	t.Helper()
 	attempt := 0
-	succeeds(t, func(context.Context) error {
+	retry(t, func(context.Context) error {
 		attempt++
 		return within(readyWithin, func(ctx context.Context) error { return f(ctx, fmt.Sprintf(format, attempt)) })
 	})
 }
 
-// succeeds calls f until it returns no error.
-func succeeds(t *testing.T, f func(context.Context) error, msgAndArgs ...any) {
+// retry calls f until it returns no error.
+func retry(t *testing.T, f func(context.Context) error, msgAndArgs ...any) {
 	t.Helper()
 	var err error
 	for until := time.Now().Add(readyWithin); time.Now().Before(until); time.Sleep(pollEvery) {
@@ -62,7 +62,7 @@ func script(ctx context.Context, t *testing.T, c process.Client, key string) err
 		func() error { return expect(key, absent) },
 		func() error { return c.Delete(ctx, key) }, // deleting an absent key is not an error
 	}
-	for _, value := range odd {
+	for _, value := range trickyValues {
 		steps = append(steps,
 			func() error { return c.Put(ctx, key, value) },
 			func() error { return expect(key, workloads.Some(value)) })

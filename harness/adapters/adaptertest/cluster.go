@@ -24,8 +24,8 @@ const (
 	pollEvery   = 50 * time.Millisecond
 )
 
-// trial is a cluster of real processes without fault injection.
-type trial struct {
+// testCluster is a cluster of real processes without fault injection.
+type testCluster struct {
 	t       *testing.T
 	adapter process.Adapter
 	nodes   []*process.Node
@@ -40,8 +40,8 @@ type running struct {
 	ended  chan struct{}
 }
 
-func newTrial(t *testing.T, a process.Adapter, s process.Settings, size int, proxies bool) *trial {
-	c := &trial{t: t, adapter: a, net: newNetwork(t, proxies), running: make(map[int]*running)}
+func newTestCluster(t *testing.T, a process.Adapter, s process.Settings, size int, proxies bool) *testCluster {
+	c := &testCluster{t: t, adapter: a, net: newNetwork(t, proxies), running: make(map[int]*running)}
 	dir := t.TempDir()
 	for id := 1; id <= size; id++ {
 		name := fmt.Sprintf("n%d", id)
@@ -76,7 +76,7 @@ func newNetwork(t *testing.T, proxies bool) (net network.Network) {
 	return net
 }
 
-func (c *trial) logOf(n *process.Node) string { return n.Dir + ".log" }
+func (c *testCluster) logOf(n *process.Node) string { return n.Dir + ".log" }
 
 // tailSize is the number of bytes of a node's output that a failing test prints.
 const tailSize = 3000
@@ -90,13 +90,13 @@ func tail(path string) string {
 }
 
 // start starts all nodes and waits until each is ready.
-func (c *trial) start() {
+func (c *testCluster) start() {
 	c.t.Helper()
 	for _, n := range c.nodes {
 		c.startNode(n)
 	}
 	if a, ok := c.adapter.(process.Setup); ok && !c.isSetUp {
-		succeeds(c.t, func(ctx context.Context) error { return a.Setup(ctx, c.nodes[0]) })
+		retry(c.t, func(ctx context.Context) error { return a.Setup(ctx, c.nodes[0]) })
 		c.isSetUp = true
 	}
 	for _, n := range c.nodes {
@@ -104,7 +104,7 @@ func (c *trial) start() {
 	}
 }
 
-func (c *trial) startNode(n *process.Node) {
+func (c *testCluster) startNode(n *process.Node) {
 	c.t.Helper()
 	cmd, err := c.adapter.Command(n)
 	require.NoError(c.t, err)
@@ -138,10 +138,10 @@ func (c *trial) startNode(n *process.Node) {
 }
 
 // ready waits until the node serves requests.
-func (c *trial) ready(n *process.Node) {
+func (c *testCluster) ready(n *process.Node) {
 	c.t.Helper()
 	client := c.dial(n)
-	succeeds(c.t, func(ctx context.Context) (err error) {
+	retry(c.t, func(ctx context.Context) (err error) {
 		select {
 		case <-c.running[n.ID].ended:
 			require.Fail(c.t, n.Name+" exited unexpectedly")
@@ -156,7 +156,7 @@ func (c *trial) ready(n *process.Node) {
 	}, "%s is not ready after %v", n.Name, readyWithin)
 }
 
-func (c *trial) dial(n *process.Node) (client process.Client) {
+func (c *testCluster) dial(n *process.Node) (client process.Client) {
 	c.t.Helper()
 	require.NoError(c.t, within(callWithin, func(ctx context.Context) (err error) {
 		client, err = c.adapter.Dial(ctx, n)
@@ -166,14 +166,14 @@ func (c *trial) dial(n *process.Node) (client process.Client) {
 	return client
 }
 
-func (c *trial) signal(sig syscall.Signal) {
+func (c *testCluster) signal(sig syscall.Signal) {
 	for _, r := range c.running {
 		r.family.Signal(sig)
 	}
 }
 
 // kill kills all nodes at about the same time and waits for them to exit.
-func (c *trial) kill() {
+func (c *testCluster) kill() {
 	c.signal(syscall.SIGSTOP)
 	c.signal(syscall.SIGKILL)
 	for _, r := range c.running {

@@ -26,28 +26,28 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	program(t, a, s)
 	t.Run("calls", func(t *testing.T) {
 		t.Parallel()
-		c := newTrial(t, a, s, nodes, false)
+		c := newTestCluster(t, a, s, nodes, false)
 		c.start()
 		for _, n := range c.nodes {
 			calls(t, c.dial(n), n.Name)
 		}
-		abilities(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
+		checkOptionalInterfaces(t, c.dial(c.nodes[0]), c.dial(c.nodes[1]))
 		if _, ok := a.(process.Leads); ok {
 			leaderOf(t, c)
 		}
-		operates(t, c)
+		checkAdminOperations(t, c)
 		paused(t, c)
 		refused(t, c)
 	})
 	t.Run("killed", func(t *testing.T) {
 		t.Parallel()
 		// Use a single node, because writes lost in replication are not the client's fault.
-		killed(t, newTrial(t, a, s, 1, false))
+		killed(t, newTestCluster(t, a, s, 1, false))
 	})
 	t.Run("addresses", func(t *testing.T) {
 		t.Parallel()
 		// Without namespaces, a node's listen address differs from its advertised address.
-		c := newTrial(t, a, s, nodes, true)
+		c := newTestCluster(t, a, s, nodes, true)
 		c.start()
 		for _, n := range c.nodes {
 			calls(t, c.dial(n), n.Name)
@@ -62,10 +62,10 @@ func within(d time.Duration, f func(context.Context) error) error {
 }
 
 // leaderOf waits until exactly one node reports that it is the leader, and returns that node.
-func leaderOf(t *testing.T, c *trial) (leader *process.Node) {
+func leaderOf(t *testing.T, c *testCluster) (leader *process.Node) {
 	asks, ok := c.adapter.(process.Leads)
 	require.True(t, ok, "adapter cannot identify the leader")
-	succeeds(t, func(context.Context) error {
+	retry(t, func(context.Context) error {
 		leaders := 0
 		for _, n := range c.nodes {
 			_ = within(callWithin, func(ctx context.Context) error {
@@ -94,10 +94,10 @@ const (
 // paused stops all nodes and checks that calls respect their deadlines and that the client recovers
 // afterward. A write reported as having no effect must not be applied, even though the nodes find
 // the request queued when they continue.
-func paused(t *testing.T, c *trial) {
+func paused(t *testing.T, c *testCluster) {
 	clients := []process.Client{c.dial(c.nodes[0]), c.dial(c.nodes[0])}
-	succeeds(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
-	may := may{workloads.Some("before"): true}
+	retry(t, func(ctx context.Context) error { return clients[0].Put(ctx, "paused", "before") })
+	may := possibleValues{workloads.Some("before"): true}
 	c.signal(syscall.SIGSTOP)
 	for i, client := range clients {
 		for try := range 2 {
@@ -120,10 +120,10 @@ func paused(t *testing.T, c *trial) {
 	}
 }
 
-// may is the set of values that a key can have, given the results of the writes so far.
-type may map[workloads.Value]bool
+// possibleValues is the set of values that a key can have, given the results of the writes so far.
+type possibleValues map[workloads.Value]bool
 
-func (m may) wrote(value string, err error) error {
+func (m possibleValues) wrote(value string, err error) error {
 	switch {
 	case err == nil:
 		clear(m)
@@ -134,14 +134,14 @@ func (m may) wrote(value string, err error) error {
 	return err
 }
 
-func (m may) check(t *testing.T, got workloads.Value) {
+func (m possibleValues) check(t *testing.T, got workloads.Value) {
 	t.Helper()
 	require.True(t, m[got], "the write results allow only %+v, got %+v",
 		slices.Collect(maps.Keys(m)), got)
 }
 
 // refused checks that a write whose connection is refused is reported as having no effect.
-func refused(t *testing.T, c *trial) {
+func refused(t *testing.T, c *testCluster) {
 	client := c.dial(c.nodes[0])
 	c.kill()
 	ctx, cancel := context.WithTimeout(t.Context(), callWithin)
@@ -154,20 +154,20 @@ func refused(t *testing.T, c *trial) {
 }
 
 const (
-	killings = 2
-	writers  = 8
+	killRounds = 2
+	writers    = 8
 	// writing is how long the writers run before the node is killed.
 	writing = 500 * time.Millisecond
 )
 
 // killed kills the node while each client increments its own key. The results that the clients
 // received must still hold after the restart.
-func killed(t *testing.T, c *trial) {
-	keys := make([]may, writers)
+func killed(t *testing.T, c *testCluster) {
+	keys := make([]possibleValues, writers)
 	for i := range keys {
-		keys[i] = may{}
+		keys[i] = possibleValues{}
 	}
-	for round := range killings + 1 {
+	for round := range killRounds + 1 {
 		c.start()
 		for i, m := range keys {
 			last := eventually(t, c.dial(c.nodes[0]), fmt.Sprint("count/", i))
@@ -177,14 +177,14 @@ func killed(t *testing.T, c *trial) {
 			clear(m)
 			m[last] = true
 		}
-		if round < killings {
+		if round < killRounds {
 			count(c, keys, round)
 		}
 	}
 }
 
 // count runs the writers and kills the node while they are writing.
-func count(c *trial, keys []may, round int) {
+func count(c *testCluster, keys []possibleValues, round int) {
 	var all sync.WaitGroup
 	for i, m := range keys {
 		client := c.dial(c.nodes[0])
@@ -204,7 +204,7 @@ func count(c *trial, keys []may, round int) {
 // eventually retries a read until it succeeds and returns the value.
 func eventually(t *testing.T, client process.Client, key string) (v workloads.Value) {
 	t.Helper()
-	succeeds(t, func(ctx context.Context) (err error) {
+	retry(t, func(ctx context.Context) (err error) {
 		v, err = client.Get(ctx, key)
 		return err
 	})
@@ -215,7 +215,7 @@ func eventually(t *testing.T, client process.Client, key string) (v workloads.Va
 // fault.
 func holds(t *testing.T, client process.Client, key, value string) {
 	t.Helper()
-	succeeds(t, func(ctx context.Context) error {
+	retry(t, func(ctx context.Context) error {
 		got, err := client.Get(ctx, key)
 		if err == nil && got != workloads.Some(value) {
 			err = fmt.Errorf("%s is %+v, want %q", key, got, value)

@@ -78,7 +78,7 @@ type (
 		Success []operation `json:"success"`
 		Failure []operation `json:"failure"`
 	}
-	txnAnswer struct {
+	txnResponse struct {
 		Succeeded bool `json:"succeeded"`
 		Responses []struct {
 			Range found `json:"response_range"`
@@ -135,7 +135,7 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, do o
 		is = compare{Key: []byte(key), Target: "VALUE", Value: &value}
 	}
 	c.read = stored{}
-	var a txnAnswer
+	var a txnResponse
 	err := c.call(ctx, "kv/txn", txn{Compare: []compare{is}, Success: []operation{do},
 		Failure: []operation{{Range: &keyOnly{Key: []byte(key)}}}}, &a)
 	if err != nil || a.Succeeded {
@@ -154,7 +154,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	for _, key := range keys {
 		read.Success = append(read.Success, operation{Range: &keyOnly{Key: []byte(key), Serializable: c.serializable}})
 	}
-	var a, done txnAnswer
+	var a, done txnResponse
 	if err := c.call(ctx, "kv/txn", read, &a); err != nil {
 		return nil, workloads.NoEffect(err)
 	}
@@ -209,7 +209,7 @@ func (c *client) call(ctx context.Context, path string, in, out any) error {
 		return err
 	}
 	if resp.StatusCode != http.StatusOK {
-		return refusal(resp.Status, answer)
+		return responseError(resp.Status, answer)
 	}
 	var a struct {
 		Header header `json:"header"`
@@ -251,7 +251,7 @@ var withoutEffect = []string{
 	"etcdserver: key is not provided",
 }
 
-func refusal(status string, answer []byte) error {
+func responseError(status string, answer []byte) error {
 	var a struct {
 		Message string `json:"message"`
 	}

@@ -13,9 +13,9 @@ import (
 	"ordeal/workloads"
 )
 
-// answering returns a client of a fake member that always sends the same response, and a pointer to
+// fakeMember returns a client of a fake member that always sends the same response, and a pointer to
 // the last request.
-func answering(t *testing.T, status int, answer string) (*client, *string) {
+func fakeMember(t *testing.T, status int, answer string) (*client, *string) {
 	asked := new(string)
 	member := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
 		body, err := io.ReadAll(r.Body)
@@ -30,34 +30,34 @@ func answering(t *testing.T, status int, answer string) (*client, *string) {
 	return &client{addr: member.Listener.Addr().String(), http: http.Client{Transport: &http.Transport{}}}, asked
 }
 
-func TestAnswers(t *testing.T) {
+func TestResponses(t *testing.T) {
 	t.Parallel()
 	ctx := context.Background()
 
-	c, asked := answering(t, http.StatusOK, `{"header":{},"kvs":[{"key":"aw==","value":"/wA="}],"count":"1"}`)
+	c, asked := fakeMember(t, http.StatusOK, `{"header":{},"kvs":[{"key":"aw==","value":"/wA="}],"count":"1"}`)
 	got, err := c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Some("\xff\x00"), got)
 	require.Equal(t, `/v3/kv/range {"key":"aw=="}`, *asked)
 
-	c, _ = answering(t, http.StatusOK, `{"header":{}}`)
+	c, _ = fakeMember(t, http.StatusOK, `{"header":{}}`)
 	got, err = c.Get(ctx, "k")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Value{}, got)
 
-	c, asked = answering(t, http.StatusOK, `{"responses":[{"response_range":{"kvs":[{"value":"YQ=="}]}}]}`)
+	c, asked = fakeMember(t, http.StatusOK, `{"responses":[{"response_range":{"kvs":[{"value":"YQ=="}]}}]}`)
 	swap, err := c.CompareAndSwap(ctx, "k", workloads.Some(""), "b")
 	require.NoError(t, err)
 	require.Equal(t, workloads.Swap{Seen: &workloads.Value{Found: true, Value: "a"}}, swap)
 	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"VALUE","value":""}]`, "the empty string is a value")
 
-	c, _ = answering(t, http.StatusOK, `{"header":{"revision":"7"}}`)
+	c, _ = fakeMember(t, http.StatusOK, `{"header":{"revision":"7"}}`)
 	require.NoError(t, c.Put(ctx, "k", "v"))
 	require.EqualValues(t, 7, c.Revision())
 	c.serializable = true
 	require.Zero(t, c.Revision(), "serializable reads may return any revision")
 
-	c, asked = answering(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
+	c, asked = fakeMember(t, http.StatusOK, `{"succeeded":true,"kvs":[{"key":"aw==","value":"YQ==","mod_revision":"4"}]}`)
 	var _ workloads.Revisions = c
 	got, err = c.GetAt(ctx, "k", 5)
 	require.NoError(t, err)
@@ -67,7 +67,7 @@ func TestAnswers(t *testing.T) {
 	require.NoError(t, err)
 	require.Contains(t, *asked, `"compare":[{"key":"aw==","target":"MOD","mod_revision":"4"}]`)
 
-	c, _ = answering(t, http.StatusOK, `{}`)
+	c, _ = fakeMember(t, http.StatusOK, `{}`)
 	_, err = c.CompareAndSwap(ctx, "k", workloads.Value{}, "b")
 	require.Error(t, err, "response has neither success nor a failure result")
 }
@@ -84,7 +84,7 @@ func TestErrors(t *testing.T) {
 		`{}`:              false,
 		`upstream closed`: false,
 	} {
-		c, _ := answering(t, http.StatusServiceUnavailable, answer)
+		c, _ := fakeMember(t, http.StatusServiceUnavailable, answer)
 		err := c.Put(context.Background(), "k", "v")
 		require.Error(t, err)
 		if certain {
@@ -113,7 +113,7 @@ func TestBrokenConnections(t *testing.T) {
 	require.ErrorIs(t, c.Put(context.Background(), "k", "v"), workloads.ErrNoEffect)
 }
 
-func FuzzRefusals(f *testing.F) {
+func FuzzResponseError(f *testing.F) {
 	f.Add([]byte(`{"code":14,"message":"etcdserver: request timed out"}`))
-	f.Fuzz(func(t *testing.T, answer []byte) { require.Error(t, refusal("503", answer)) })
+	f.Fuzz(func(t *testing.T, answer []byte) { require.Error(t, responseError("503", answer)) })
 }

@@ -37,13 +37,13 @@ func dial(n *process.Node) *client {
 		replicas: min(replicas, len(n.All)), created: map[string]bool{}}
 }
 
-// refusal is an error response from JetStream.
-type refusal struct {
+// apiError is an error response from JetStream.
+type apiError struct {
 	Code  int    `json:"err_code"`
 	About string `json:"description"`
 }
 
-func (r *refusal) Error() string { return fmt.Sprintf("nats: %s (%d)", r.About, r.Code) }
+func (r *apiError) Error() string { return fmt.Sprintf("nats: %s (%d)", r.About, r.Code) }
 
 // noMessage is JetStream's error code for a subject that has no message.
 const noMessage = 10037
@@ -60,14 +60,14 @@ var withoutEffect = map[int]bool{
 	10163: true, // last sequence unknown: another write is in flight
 }
 
-// ask sends a JetStream request and decodes the response into out, unless out is nil.
-func (c *client) ask(ctx context.Context, to, head, data string, out any) error {
+// call sends a JetStream request and decodes the response into out, unless out is nil.
+func (c *client) call(ctx context.Context, to, head, data string, out any) error {
 	m, err := c.request(ctx, to, head, data)
 	if err != nil {
 		return err
 	}
 	var a struct {
-		Error *refusal `json:"error"`
+		Error *apiError `json:"error"`
 	}
 	if err := json.Unmarshal([]byte(m.data), &a); err != nil {
 		return fmt.Errorf("nats: decode response %q: %w", m.data, err)
@@ -119,8 +119,8 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, seque
 			Data     []byte `json:"data"`
 		} `json:"message"`
 	}
-	err = c.askJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + token(key)}, &a)
-	if r := (*refusal)(nil); errors.As(err, &r) && r.Code == noMessage {
+	err = c.callJSON(ctx, "STREAM.MSG.GET."+stream, map[string]string{"last_by_subj": subject + token(key)}, &a)
+	if r := (*apiError)(nil); errors.As(err, &r) && r.Code == noMessage {
 		return v, 0, nil
 	}
 	if err != nil {
@@ -146,11 +146,11 @@ func (c *client) getDirect(ctx context.Context, key string) (workloads.Value, er
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
-	return c.ask(ctx, subject+token(key), "", value, nil)
+	return c.call(ctx, subject+token(key), "", value, nil)
 }
 
 func (c *client) Delete(ctx context.Context, key string) error {
-	return c.ask(ctx, subject+token(key), deleted, "", nil)
+	return c.call(ctx, subject+token(key), deleted, "", nil)
 }
 
 // CompareAndSwap reads the key and then writes it, provided that no other write intervened.
@@ -163,9 +163,9 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), "\r\n"+deleted, "")
 }
 
-// errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
+// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
 // a claim about the current state, but a deposed leader may have served a stale read.
-var errOther = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
+var errMismatch = workloads.NoEffect(errors.New("nats: comparison failed on a possibly stale value"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, head, data string) (workloads.Swap, error) {
 	now, sequence, err := c.read(ctx, key)
@@ -173,9 +173,9 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, head
 		return workloads.Swap{}, workloads.NoEffect(err)
 	}
 	if now != old {
-		return workloads.Swap{}, errOther
+		return workloads.Swap{}, errMismatch
 	}
 	expect := "Nats-Expected-Last-Subject-Sequence: " + strconv.FormatUint(sequence, 10)
-	err = c.ask(ctx, subject+token(key), expect+head, data, nil)
+	err = c.call(ctx, subject+token(key), expect+head, data, nil)
 	return workloads.Swap{Swapped: err == nil}, err
 }

@@ -21,8 +21,8 @@ type conn struct {
 	tcp.Conn
 	addr string
 	// inbox is the prefix of all reply subjects. The counter numbers the requests.
-	inbox string
-	asked int
+	inbox    string
+	requests int
 }
 
 // idle is how long an unused connection is reused. The server pings every 2 minutes and closes
@@ -46,9 +46,9 @@ const noResponders = "NATS/1.0 503"
 // workloads.ErrNoEffect if no subscriber received the message.
 func (c *conn) request(ctx context.Context, subject, head, data string) (m message, err error) {
 	err = c.Do(ctx, c.connect, func() (err error) {
-		c.asked++
+		c.requests++
 		if _, err = c.Write(publish(subject, c.replyTo(), head, data)); err == nil {
-			m, err = c.answer(strings.Contains(subject, nextMessages))
+			m, err = c.nextReply(strings.Contains(subject, nextMessages))
 		}
 		return err
 	})
@@ -71,10 +71,10 @@ func (c *conn) connect(ctx context.Context) error {
 // nextMessages is in the subject of a request for a consumer's messages.
 const nextMessages = "CONSUMER.MSG.NEXT."
 
-func (c *conn) replyTo() string { return c.inbox + "." + strconv.Itoa(c.asked) }
+func (c *conn) replyTo() string { return c.inbox + "." + strconv.Itoa(c.requests) }
 
-// answer returns the next reply to the last request or, after a pull, the next delivery.
-func (c *conn) answer(pulled bool) (message, error) {
+// nextReply returns the next reply to the last request or, after a pull, the next delivery.
+func (c *conn) nextReply(pulled bool) (message, error) {
 	for {
 		m, err := next(c.Reader, c)
 		// Skip replies to earlier requests, which arrive if two servers acted as leader.
@@ -92,9 +92,9 @@ func publish(subject, reply, head, data string) []byte {
 	return fmt.Appendf(nil, "HPUB %s %s %d %d\r\n%s%s\r\n", subject, reply, len(head), len(head)+len(data), head, data)
 }
 
-// longest is the maximum accepted message size in bytes. The server's default limit is 1 MiB, and
+// maxMessageSize is the maximum accepted message size in bytes. The server's default limit is 1 MiB, and
 // its JSON encoding adds a third.
-const longest = 8 << 20
+const maxMessageSize = 8 << 20
 
 var errProtocol = errors.New("invalid NATS protocol response")
 
@@ -136,7 +136,7 @@ func body(r io.Reader, words []string) (message, error) {
 		return message{}, errProtocol
 	}
 	size, err := strconv.ParseUint(words[len(words)-1], 10, 63)
-	if err != nil || size > longest {
+	if err != nil || size > maxMessageSize {
 		return message{}, errProtocol
 	}
 	head := uint64(0)

@@ -36,7 +36,7 @@ func TestPublishes(t *testing.T) {
 	require.Equal(t, "HPUB a b 18 19\r\nNATS/1.0\r\nA: b\r\n\r\nx\r\n", string(publish("a", "b", "A: b", "x")))
 }
 
-func TestKeysAreWords(t *testing.T) {
+func TestKeyEscaping(t *testing.T) {
 	t.Parallel()
 	require.Equal(t, "k0/r/1_-", token("k0/r/1_-"))
 	require.Equal(t, "a=2eb=3d=20=2a=3e=ff", token("a.b= *>\xff"))

@@ -25,13 +25,13 @@ var (
 	watched = store{"KV_watched", "$KV.watched.", "limits"}
 )
 
-// askJSON sends a JSON-encoded request to the JetStream API.
-func (c *client) askJSON(ctx context.Context, to string, in, out any) error {
+// callJSON sends a JSON-encoded request to the JetStream API.
+func (c *client) callJSON(ctx context.Context, to string, in, out any) error {
 	data, err := json.Marshal(in)
 	if err != nil {
 		return workloads.NoEffect(err)
 	}
-	return c.ask(ctx, api+to, "", string(data), out)
+	return c.call(ctx, api+to, "", string(data), out)
 }
 
 // ensure creates a stream or a durable consumer, once per client. An existing one is left
@@ -40,7 +40,7 @@ func (c *client) ensure(ctx context.Context, to string, config map[string]any) e
 	if c.created[to] {
 		return nil
 	}
-	err := c.askJSON(ctx, to, config, nil)
+	err := c.callJSON(ctx, to, config, nil)
 	c.created[to] = err == nil
 	return workloads.NoEffect(err)
 }
@@ -58,7 +58,7 @@ func (c *client) add(ctx context.Context, s store, key, value string) (int64, er
 	var a struct {
 		Sequence int64 `json:"seq"`
 	}
-	err := c.ask(ctx, s.prefix+token(key), "", value, &a)
+	err := c.call(ctx, s.prefix+token(key), "", value, &a)
 	return a.Sequence, err
 }
 
@@ -105,7 +105,7 @@ func (c *client) consume(ctx context.Context, s store, key string, after int64, 
 		if err := c.ensureStore(ctx, s); err != nil {
 			return nil, err
 		}
-		if err := c.askJSON(ctx, "CONSUMER.CREATE."+s.name+"."+o.name, map[string]any{"stream_name": s.name, "config": map[string]any{
+		if err := c.callJSON(ctx, "CONSUMER.CREATE."+s.name+"."+o.name, map[string]any{"stream_name": s.name, "config": map[string]any{
 			"name": o.name, "filter_subject": subject, "deliver_policy": "by_start_sequence", "opt_start_seq": after + 1,
 			"ack_policy": "none", "num_replicas": 1, "mem_storage": true, "inactive_threshold": orderedIdleMax}}, nil); err != nil {
 			return nil, err
@@ -139,7 +139,7 @@ func (c *client) pull(ctx context.Context, s store, consumer string, limit int) 
 		if messages = append(messages, m); len(messages) == limit {
 			return messages, nil
 		}
-		m, err = c.answer(true)
+		m, err = c.nextReply(true)
 	}
 	if err == nil && !strings.HasPrefix(m.head, "NATS/1.0 404") && !strings.HasPrefix(m.head, "NATS/1.0 408") {
 		err = fmt.Errorf("nats: unexpected response to pull: %q", strings.TrimSpace(m.head))
@@ -192,7 +192,7 @@ func (c *client) Backlog(ctx context.Context, queue string) (int, error) {
 		} `json:"cluster"`
 	}
 	subject := queues.prefix + token(queue)
-	err := c.askJSON(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject}, &a)
+	err := c.callJSON(ctx, "STREAM.INFO."+queues.name, map[string]string{"subjects_filter": subject}, &a)
 	if err == nil && c.replicas > 1 && a.Cluster.Leader == "" {
 		err = errors.New("nats: the stream has no leader")
 	}

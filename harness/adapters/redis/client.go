@@ -21,16 +21,16 @@ type client struct {
 }
 
 func (adapter) Dial(_ context.Context, n *process.Node) (process.Client, error) {
-	c := &client{master: link{where: func(ctx context.Context) (string, error) { return masterOf(ctx, n) }}}
+	c := &client{master: link{resolve: func(ctx context.Context) (string, error) { return masterOf(ctx, n) }}}
 	c.reads = &c.master
 	if n.Settings.Read == replica {
-		c.reads = &link{where: fixed(n.Addr(serverPort))}
+		c.reads = &link{resolve: fixed(n.Addr(serverPort))}
 	}
 	return c, nil
 }
 
 func masterOf(ctx context.Context, n *process.Node) (string, error) {
-	at, err := ask(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", group)
+	at, err := callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "GET-MASTER-ADDR-BY-NAME", group)
 	if err != nil {
 		return "", err
 	}

@@ -55,14 +55,14 @@ func writeOnce(path, text string) error {
 }
 
 func serverConf(n *process.Node) string {
-	c := "bind " + apart(n.Listen(serverPort), " \nport ") + `
+	c := "bind " + joinHostPortWith(n.Listen(serverPort), " \nport ") + `
 protected-mode no
 appendonly yes
 appendfsync always
 repl-diskless-sync-delay 0
-replica-announce-ip ` + apart(n.Addr(serverPort), "\nreplica-announce-port ") + "\n"
+replica-announce-ip ` + joinHostPortWith(n.Addr(serverPort), "\nreplica-announce-port ") + "\n"
 	if first := n.All[0]; n.ID != first.ID {
-		c += "replicaof " + apart(first.Addr(serverPort), " ") + "\n"
+		c += "replicaof " + joinHostPortWith(first.Addr(serverPort), " ") + "\n"
 	}
 	return c
 }
@@ -76,28 +76,28 @@ const (
 func sentinelConf(n *process.Node) string {
 	var c strings.Builder
 	line := func(format string, args ...any) { fmt.Fprintf(&c, format+"\n", args...) }
-	line("bind %s", apart(n.Listen(sentinelPort), "\nport "))
+	line("bind %s", joinHostPortWith(n.Listen(sentinelPort), "\nport "))
 	line("protected-mode no")
-	line("sentinel announce-ip %s", apart(n.Addr(sentinelPort), "\nsentinel announce-port "))
-	line("sentinel monitor %s %s %d", group, apart(n.All[0].Addr(serverPort), " "), len(n.All)/2+1)
+	line("sentinel announce-ip %s", joinHostPortWith(n.Addr(sentinelPort), "\nsentinel announce-port "))
+	line("sentinel monitor %s %s %d", group, joinHostPortWith(n.All[0].Addr(serverPort), " "), len(n.All)/2+1)
 	line("sentinel down-after-milliseconds %s %d", group, downAfter)
 	line("sentinel failover-timeout %s %d", group, failoverWithin)
 	for _, m := range n.All[1:] {
 		// A sentinel discovers replicas only every 10 s, and cannot promote one before that.
-		line("sentinel known-replica %s %s", group, apart(m.Addr(serverPort), " "))
+		line("sentinel known-replica %s %s", group, joinHostPortWith(m.Addr(serverPort), " "))
 	}
 	return c.String()
 }
 
-// apart returns the host and port of addr, joined by the given separator.
-func apart(addr, between string) string {
+// joinHostPortWith returns the host and port of addr, joined by the given separator.
+func joinHostPortWith(addr, between string) string {
 	host, port := process.HostPort(addr)
 	return host + between + port
 }
 
-// ask makes a single call on a new connection.
-func ask(ctx context.Context, addr string, args ...string) (any, error) {
-	l := link{where: fixed(addr)}
+// callOnce makes a single call on a new connection.
+func callOnce(ctx context.Context, addr string, args ...string) (any, error) {
+	l := link{resolve: fixed(addr)}
 	defer l.Close()
 	return l.do(ctx, args...)
 }
@@ -105,20 +105,20 @@ func ask(ctx context.Context, addr string, args ...string) (any, error) {
 // Ready returns nil if the node has synced and its sentinel has a quorum for failover. An unsynced
 // replica serves reads from an empty data set and could be promoted in that state.
 func (adapter) Ready(ctx context.Context, n *process.Node) error {
-	role, err := ask(ctx, n.Addr(serverPort), "ROLE")
+	role, err := callOnce(ctx, n.Addr(serverPort), "ROLE")
 	if err != nil {
 		return err
 	}
 	if text(role, 0) != "master" && text(role, 3) != "connected" {
 		return fmt.Errorf("replica %s has not synced", n.Name)
 	}
-	_, err = ask(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", group)
+	_, err = callOnce(ctx, n.Addr(sentinelPort), "SENTINEL", "CKQUORUM", group)
 	return err
 }
 
 // Leads reports whether the node's server is a master. After a partition there may be two.
 func (adapter) Leads(ctx context.Context, n *process.Node) (bool, error) {
-	role, err := ask(ctx, n.Addr(serverPort), "ROLE")
+	role, err := callOnce(ctx, n.Addr(serverPort), "ROLE")
 	return text(role, 0) == "master", err
 }
 
@@ -142,6 +142,6 @@ func (adapter) Do(ctx context.Context, n *process.Node, command string) error {
 	if command == "bgsave" {
 		args = append(args, "schedule") // queue behind a running rewrite instead of failing
 	}
-	_, err := ask(ctx, n.Addr(serverPort), args...)
+	_, err := callOnce(ctx, n.Addr(serverPort), args...)
 	return err
 }

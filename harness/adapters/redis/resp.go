@@ -16,15 +16,15 @@ import (
 // link is a connection to a server or a sentinel.
 type link struct {
 	tcp.Conn
-	// where returns the address to dial. It may have to query a sentinel.
-	where func(context.Context) (string, error)
+	// resolve returns the address to dial. It may have to query a sentinel.
+	resolve func(context.Context) (string, error)
 }
 
-// refusal is an error reply from the server. It implies that nothing was written, because Redis
+// serverError is an error reply from the server. It implies that nothing was written, because Redis
 // validates a command before executing it and this package's scripts write last.
-type refusal string
+type serverError string
 
-func (r refusal) Error() string { return "redis: " + string(r) }
+func (r serverError) Error() string { return "redis: " + string(r) }
 
 // do sends one command without retrying. An error wraps workloads.ErrNoEffect if the server did not
 // receive the command or rejected it.
@@ -32,9 +32,9 @@ func (l *link) do(ctx context.Context, args ...string) (any, error) {
 	var resp any
 	err := l.Do(ctx, l.connect, func() (err error) {
 		if _, err = l.Write(request(args)); err == nil {
-			resp, err = reply(l.Reader, deepest)
+			resp, err = reply(l.Reader, maxDepth)
 		}
-		if r, ok := resp.(refusal); ok {
+		if r, ok := resp.(serverError); ok {
 			// Returning an error closes the connection. A demoted master rejects writes, and the
 			// sentinel may have the new master's address.
 			return workloads.NoEffect(r)
@@ -77,7 +77,7 @@ func as[T any](resp any, err error) (T, error) {
 }
 
 func (l *link) connect(ctx context.Context) error {
-	addr, err := l.where(ctx)
+	addr, err := l.resolve(ctx)
 	if err != nil {
 		return err
 	}
@@ -99,9 +99,9 @@ func request(args []string) []byte {
 
 // Limits on the size of a reply.
 const (
-	longest = 512 << 20 // bytes per string, as in Redis
-	most    = 1 << 20   // elements per array
-	deepest = 8         // nesting depth of arrays
+	maxStringSize = 512 << 20 // bytes per string, as in Redis
+	maxArrayLen   = 1 << 20   // elements per array
+	maxDepth      = 8         // nesting depth of arrays
 )
 
 var errProtocol = errors.New("invalid RESP2 reply")
@@ -120,7 +120,7 @@ func reply(r *bufio.Reader, depth int) (any, error) {
 	case '+':
 		return rest, nil
 	case '-':
-		return refusal(rest), nil
+		return serverError(rest), nil
 	}
 	n, err := strconv.ParseInt(rest, 10, 64)
 	switch {
@@ -130,9 +130,9 @@ func reply(r *bufio.Reader, depth int) (any, error) {
 		return n, nil
 	case n == -1 && (kind == '$' || kind == '*'):
 		return nil, nil
-	case kind == '$' && n >= 0 && n <= longest:
+	case kind == '$' && n >= 0 && n <= maxStringSize:
 		return bulk(r, n)
-	case kind == '*' && n >= 0 && n <= most && depth > 0:
+	case kind == '*' && n >= 0 && n <= maxArrayLen && depth > 0:
 		all := []any{}
 		for range n {
 			part, err := reply(r, depth-1)

@@ -16,15 +16,15 @@ import (
 	"ordeal/harness/process"
 )
 
-// usualPorts has the default port of each built-in driver.
-var usualPorts = map[string]int{"postgres": 5432, "mysql": 3306}
+// defaultPorts has the default port of each built-in driver.
+var defaultPorts = map[string]int{"postgres": 5432, "mysql": 3306}
 
 // New returns an adapter for any SQL database. Its flags specify how to start a node and connect to
 // it.
 func New() process.Adapter {
 	a := &anyDatabase{database: database{create: createTable, isolation: "serializable"}}
 	a.dsn = func(n *process.Node) string {
-		host, port := process.HostPort(n.Addr(a.usualPort()))
+		host, port := process.HostPort(n.Addr(a.clientPort()))
 		return strings.NewReplacer("$HOST", host, "$PORT", port, "$ID", strconv.Itoa(n.ID)).Replace(a.template)
 	}
 	return a
@@ -54,22 +54,22 @@ func (a *anyDatabase) CheckFlags() error {
 			`-dsn='root@tcp($HOST:$PORT)/test'`)
 	case !slices.Contains(sql.Drivers(), a.driver):
 		return fmt.Errorf("-driver=%s: want %s", a.driver, strings.Join(sql.Drivers(), " or "))
-	case a.usualPort() == 0:
+	case a.clientPort() == 0:
 		return fmt.Errorf("-driver=%s needs -port", a.driver)
 	}
 	return nil
 }
 
-func (a *anyDatabase) usualPort() int { return cmp.Or(a.port, usualPorts[a.driver]) }
+func (a *anyDatabase) clientPort() int { return cmp.Or(a.port, defaultPorts[a.driver]) }
 
 // Command runs the start command in the current directory, so that relative paths work.
 func (a *anyDatabase) Command(n *process.Node) (cmd *exec.Cmd, err error) {
 	var hosts []string
 	for _, m := range n.All {
-		host, _ := process.HostPort(m.Addr(a.usualPort()))
+		host, _ := process.HostPort(m.Addr(a.clientPort()))
 		hosts = append(hosts, host)
 	}
-	host, port := process.HostPort(n.Listen(a.usualPort()))
+	host, port := process.HostPort(n.Listen(a.clientPort()))
 	cmd = exec.Command("/bin/sh", append([]string{"-c", execIfSimple(a.start) + ` "$@"`, "start"}, n.Settings.Args...)...)
 	cmd.Env = append(os.Environ(), "DIR="+n.Dir, "HOST="+host, "PORT="+port, "ID="+strconv.Itoa(n.ID),
 		"HOSTS="+strings.Join(hosts, ","))

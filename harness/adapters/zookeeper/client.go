@@ -41,8 +41,8 @@ func (c *client) Close() {
 // recreated znode would restart its version at 0, so a version check could confuse it with the old
 // znode.
 const (
-	holds  = "+"
-	absent = "-"
+	presentPrefix = "+"
+	absent        = "-"
 )
 
 // value decodes the data of a znode.
@@ -50,7 +50,7 @@ func value(data string) (workloads.Value, error) {
 	switch {
 	case data == absent:
 		return workloads.Value{}, nil
-	case len(data) > 0 && data[:1] == holds:
+	case len(data) > 0 && data[:1] == presentPrefix:
 		return workloads.Some(data[1:]), nil
 	}
 	return workloads.Value{}, fmt.Errorf("znode has unexpected data %q", data)
@@ -64,8 +64,8 @@ func (c *client) Get(ctx context.Context, key string) (workloads.Value, error) {
 	return v, err
 }
 
-// never is the version of a znode that does not exist.
-const never = -1
+// noVersion is the version of a znode that does not exist.
+const noVersion = -1
 
 func (c *client) read(ctx context.Context, key string) (v workloads.Value, version int32, err error) {
 	if c.sync {
@@ -76,7 +76,7 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 	const watch = 0
 	p, err := c.call(ctx, getData, append(frame(nil).bytes(path(key)), watch))
 	if err == noNode {
-		return v, never, nil
+		return v, noVersion, nil
 	}
 	if err != nil {
 		return v, 0, err
@@ -89,17 +89,17 @@ func (c *client) read(ctx context.Context, key string) (v workloads.Value, versi
 }
 
 // version reads the version from a Stat, skipping the creation and modification zxids and times.
-func (p *parts) version() int32 {
+func (p *decoder) version() int32 {
 	p.take(4 * 8)
 	return p.int32()
 }
 
 func (c *client) Put(ctx context.Context, key, value string) error {
 	for {
-		if _, err := c.set(ctx, key, holds+value, anyVersion); err != noNode {
+		if _, err := c.set(ctx, key, presentPrefix+value, anyVersion); err != noNode {
 			return err
 		}
-		if _, err := c.create(ctx, key, holds+value, persistent); err != nodeExists {
+		if _, err := c.create(ctx, key, presentPrefix+value, persistent); err != nodeExists {
 			return err
 		}
 		// Another client created the znode. Both requests were rejected, so retrying is safe, and
@@ -117,7 +117,7 @@ func (c *client) Delete(ctx context.Context, key string) error {
 
 // CompareAndSwap reads the key and then writes it if its version is unchanged.
 func (c *client) CompareAndSwap(ctx context.Context, key string, old workloads.Value, value string) (workloads.Swap, error) {
-	return c.swap(ctx, key, old, holds+value)
+	return c.swap(ctx, key, old, presentPrefix+value)
 }
 
 // CompareAndDelete deletes the key if it holds old.
@@ -125,9 +125,9 @@ func (c *client) CompareAndDelete(ctx context.Context, key, old string) (workloa
 	return c.swap(ctx, key, workloads.Some(old), absent)
 }
 
-// errOther is returned if the key did not have the expected value. Reporting "not swapped" would be
+// errMismatch is returned if the key did not have the expected value. Reporting "not swapped" would be
 // a claim about the current state, but reads are local and may be stale.
-var errOther = workloads.NoEffect(errors.New("zookeeper: comparison failed on a possibly stale value"))
+var errMismatch = workloads.NoEffect(errors.New("zookeeper: comparison failed on a possibly stale value"))
 
 func (c *client) swap(ctx context.Context, key string, old workloads.Value, data string) (workloads.Swap, error) {
 	now, version, err := c.read(ctx, key)
@@ -135,15 +135,15 @@ func (c *client) swap(ctx context.Context, key string, old workloads.Value, data
 		return workloads.Swap{}, workloads.NoEffect(err)
 	}
 	if now != old {
-		return workloads.Swap{}, errOther
+		return workloads.Swap{}, errMismatch
 	}
-	if version == never {
+	if version == noVersion {
 		_, err = c.create(ctx, key, data, persistent)
 	} else {
 		_, err = c.set(ctx, key, data, version)
 	}
 	if err == nodeExists || err == badVersion {
-		err = errOther
+		err = errMismatch
 	}
 	return workloads.Swap{Swapped: err == nil}, err
 }
@@ -164,7 +164,7 @@ func (c *client) set(ctx context.Context, key, data string, version int32) (int3
 const persistent, ephemeral = 0, 1
 
 // create creates a znode and returns the response, which holds its path and Stat.
-func (c *client) create(ctx context.Context, key, data string, kind int32) (*parts, error) {
+func (c *client) create(ctx context.Context, key, data string, kind int32) (*decoder, error) {
 	const all = 31
 	everybody := frame(nil).int32(1).int32(all).bytes("world").bytes("anyone")
 	return c.call(ctx, create, append(frame(nil).bytes(path(key)).bytes(data), everybody...).int32(kind))

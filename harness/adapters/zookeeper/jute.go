@@ -16,9 +16,9 @@ func (f frame) bytes(v string) frame {
 	return append(f.int32(int32(len(v))), v...)
 }
 
-// longest is the maximum frame size in bytes: the server's default limit plus slack for response
+// maxFrameSize is the maximum frame size in bytes: the server's default limit plus slack for response
 // headers.
-const longest = 1<<20 + 1<<16
+const maxFrameSize = 1<<20 + 1<<16
 
 var errProtocol = errors.New("invalid ZooKeeper protocol response")
 
@@ -27,29 +27,29 @@ func (f frame) send(w io.Writer) error {
 	return err
 }
 
-func receive(r io.Reader) (*parts, error) {
+func receive(r io.Reader) (*decoder, error) {
 	var size [4]byte
 	if _, err := io.ReadFull(r, size[:]); err != nil {
 		return nil, err
 	}
 	n := binary.BigEndian.Uint32(size[:])
-	if n > longest {
+	if n > maxFrameSize {
 		return nil, errProtocol
 	}
-	p := &parts{rest: make([]byte, n)}
+	p := &decoder{rest: make([]byte, n)}
 	_, err := io.ReadFull(r, p.rest)
 	return p, err
 }
 
-// parts decodes a message. After the first error, all methods return zero values.
-type parts struct {
+// decoder decodes a message. After the first error, all methods return zero values.
+type decoder struct {
 	rest []byte
 	err  error
 	// status is the error code in the response header.
-	status answered
+	status errorCode
 }
 
-func (p *parts) take(n int) []byte {
+func (p *decoder) take(n int) []byte {
 	if n < 0 || n > len(p.rest) {
 		p.rest, p.err = nil, errProtocol
 	}
@@ -61,14 +61,14 @@ func (p *parts) take(n int) []byte {
 	return b
 }
 
-func (p *parts) int32() int32 {
+func (p *decoder) int32() int32 {
 	if b := p.take(4); b != nil {
 		return int32(binary.BigEndian.Uint32(b))
 	}
 	return 0
 }
 
-func (p *parts) int64() int64 {
+func (p *decoder) int64() int64 {
 	if b := p.take(8); b != nil {
 		return int64(binary.BigEndian.Uint64(b))
 	}
@@ -78,7 +78,7 @@ func (p *parts) int64() int64 {
 const none = -1
 
 // bytes reads a length-prefixed byte string. A length of -1 means null.
-func (p *parts) bytes() string {
+func (p *decoder) bytes() string {
 	n := int(p.int32())
 	if n == none {
 		return ""

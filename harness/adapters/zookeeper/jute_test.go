@@ -28,7 +28,7 @@ func TestFrames(t *testing.T) {
 		require.Error(t, err, "%q", broken)
 	}
 	for _, lies := range []string{"\x00\x00\x00\x03ab", "\xff\xff\xff\xfeab", "\x7f\xff\xff\xffab"} {
-		p := &parts{rest: []byte(lies)}
+		p := &decoder{rest: []byte(lies)}
 		require.Empty(t, p.bytes())
 		require.Error(t, p.err, "%q", lies)
 	}

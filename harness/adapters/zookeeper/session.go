@@ -20,24 +20,24 @@ const (
 	closeSession = -11
 )
 
-// answered is an error code returned by the server.
-type answered int32
+// errorCode is an error code returned by the server.
+type errorCode int32
 
 const (
-	noNode     answered = -101
-	badVersion answered = -103
-	nodeExists answered = -110
+	noNode     errorCode = -101
+	badVersion errorCode = -103
+	nodeExists errorCode = -110
 )
 
-func (a answered) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(a)) }
+func (a errorCode) Error() string { return fmt.Sprintf("zookeeper: error code %d", int32(a)) }
 
 // withoutEffect is the set of error codes for requests that were not executed: no auth, session
 // expired, session moved and throttled. The same is true of the three codes above, but callers
 // handle those themselves.
-var withoutEffect = map[answered]bool{-102: true, -112: true, -118: true, -127: true}
+var withoutEffect = map[errorCode]bool{-102: true, -112: true, -118: true, -127: true}
 
 // call sends one request and returns the response body.
-func (c *client) call(ctx context.Context, request int32, body frame) (p *parts, err error) {
+func (c *client) call(ctx context.Context, request int32, body frame) (p *decoder, err error) {
 	err = c.conn.Do(ctx, c.connect, func() (err error) {
 		if p, err = c.exchange(request, body); err == nil && withoutEffect[p.status] {
 			return workloads.NoEffect(p.status)
@@ -76,7 +76,7 @@ func (c *client) connect(ctx context.Context) error {
 	return p.err
 }
 
-func (c *client) exchange(request int32, body frame) (*parts, error) {
+func (c *client) exchange(request int32, body frame) (*decoder, error) {
 	c.xid++
 	if err := append(frame(nil).int32(c.xid).int32(request), body...).send(&c.conn); err != nil {
 		return nil, err
@@ -95,7 +95,7 @@ func (c *client) exchange(request int32, body frame) (*parts, error) {
 			return nil, errProtocol
 		}
 		p.int64() // the server's last zxid
-		p.status = answered(p.int32())
+		p.status = errorCode(p.int32())
 		return p, p.err
 	}
 }

@@ -26,7 +26,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	if change != nil {
 		for _, w := range change(seen) {
-			add(setData, frame(nil).bytes(path(w.Key)).bytes(holds+w.Value).int32(anyVersion))
+			add(setData, frame(nil).bytes(path(w.Key)).bytes(presentPrefix+w.Value).int32(anyVersion))
 		}
 	}
 	const done = 1
@@ -46,7 +46,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 func (c *client) readExisting(ctx context.Context, key string) (workloads.Value, int32, error) {
 	for {
 		v, version, err := c.read(ctx, key)
-		if err != nil || version != never {
+		if err != nil || version != noVersion {
 			return v, version, err
 		}
 		if _, err := c.create(ctx, key, absent, persistent); err != nil && err != nodeExists {

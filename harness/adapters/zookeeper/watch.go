@@ -15,7 +15,7 @@ import (
 // Change implements workloads.Watches.
 func (c *client) Change(ctx context.Context, key, value string) (int64, error) {
 	for {
-		version, err := c.set(ctx, key, holds+value, anyVersion)
+		version, err := c.set(ctx, key, presentPrefix+value, anyVersion)
 		if err != noNode {
 			return int64(version), err
 		}

@@ -62,14 +62,14 @@ func (adapter) Command(n *process.Node) (*exec.Cmd, error) {
 	return exec.Command(java, args...), nil
 }
 
-// usual lists the common installation paths of ZooKeeper.
-var usual = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeeper", "/opt/zookeeper", "/usr/local/zookeeper"}
+// defaultPaths lists the common installation paths of ZooKeeper.
+var defaultPaths = []string{"/usr/share/java/zookeeper.jar", "/usr/share/zookeeper", "/opt/zookeeper", "/usr/local/zookeeper"}
 
 const debianLogs = ":/usr/share/java/slf4j-log4j12.jar:/usr/share/java/log4j-1.2.jar"
 
 // find returns either a class path or a script that starts a server.
 func find(bin string) (classes, script string, err error) {
-	places := usual
+	places := defaultPaths
 	if bin != "" {
 		places = []string{bin}
 	}
@@ -92,7 +92,7 @@ func find(bin string) (classes, script string, err error) {
 		return "", "", fmt.Errorf("%s is neither a directory with ZooKeeper's jar files nor a start script", bin)
 	}
 	return "", "", fmt.Errorf("ZooKeeper not found in %s: install it (Debian: apt install zookeeper) or set -bin to the directory "+
-		"of its jar files", strings.Join(usual, ", "))
+		"of its jar files", strings.Join(defaultPaths, ", "))
 }
 
 // configOf returns a server's configuration, with its own listen address and the advertised

@@ -14,12 +14,12 @@ import (
 
 func init() {
 	// This program reads a call and a repeat count, and prints the elapsed time.
-	victims["measures"] = func() {
+	testPrograms["measures"] = func() {
 		f := create("f", string(make([]byte, pageSize)))
 		b := make([]byte, 512)
 		r, w, err := os.Pipe()
 		must(err)
-		say("ready")
+		printLine("ready")
 		var what string
 		var n int
 		for {
@@ -40,7 +40,7 @@ func init() {
 				}
 				must(err)
 			}
-			say(fmt.Sprint(int64(time.Since(begin))))
+			printLine(fmt.Sprint(int64(time.Since(begin))))
 		}
 	}
 }

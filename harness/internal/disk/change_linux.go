@@ -20,7 +20,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	d := w.d
 	st, ok := w.data(c.tid, fd)
 	if !ok {
-		return asUsual
+		return passThrough
 	}
 	if d.off {
 		return verdict{kind: hangs}
@@ -33,12 +33,12 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	f, err := d.undo.file(&st, func() (*os.File, error) { return reopen(fdFile(c.tid, fd)) })
 	if err != nil {
 		d.note("cannot save previous file contents: " + err.Error())
-		return asUsual
+		return passThrough
 	}
 	switch c.nr {
 	case unix.SYS_FTRUNCATE:
 		if f == nil {
-			return asUsual
+			return passThrough
 		}
 		return done(d.undo.resize(f, int64(c.args[1])))
 	case unix.SYS_FALLOCATE:
@@ -47,8 +47,8 @@ func (w *watch) change(c *call, fd uint32) verdict {
 	e, ok := w.extent(c, fd, &st)
 	switch {
 	case !ok:
-		return asUsual // the kernel will reject it
-	case d.fault.OutOfSpace() && needsRoom(&st, f, e):
+		return passThrough // the kernel will reject it
+	case d.fault.OutOfSpace() && needsSpace(&st, f, e):
 		d.touched++
 		return done(unix.ENOSPC)
 	case e.durable:
@@ -63,7 +63,7 @@ func (w *watch) change(c *call, fd uint32) verdict {
 			f.fills(st.Size)
 		}
 	}
-	return asUsual
+	return passThrough
 }
 
 // reopen opens a file, which may be unlinked, for this package's own use.
@@ -113,8 +113,8 @@ func (w *watch) extent(c *call, fd uint32, st *unix.Stat_t) (e extent, ok bool) 
 	return e, e.at >= 0 && length >= 0
 }
 
-// needsRoom reports whether a write must allocate new blocks.
-func needsRoom(st *unix.Stat_t, f *file, e extent) bool {
+// needsSpace reports whether a write must allocate new blocks.
+func needsSpace(st *unix.Stat_t, f *file, e extent) bool {
 	if e.end > st.Size {
 		return true
 	}
@@ -133,14 +133,14 @@ func (d *Disk) allocate(f *file, st *unix.Stat_t, mode uint32, at, length int64)
 		return done(unix.ENOSPC)
 	}
 	if f == nil || at < 0 || length <= 0 {
-		return asUsual
+		return passThrough
 	}
 	var err error
 	switch kind := mode &^ unix.FALLOC_FL_KEEP_SIZE; {
 	case kind == 0:
 	case !f.fits(0, st.Size):
 		d.undo.forget()
-		return asUsual
+		return passThrough
 	case kind == unix.FALLOC_FL_PUNCH_HOLE || kind == unix.FALLOC_FL_ZERO_RANGE:
 		err = d.undo.keep(f, at, at+length)
 	default: // the rest of the file moves

@@ -49,7 +49,7 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	return func() error {
 		theirs.Close()
 		defer unix.Close(pair[0])
-		l, data, err := hear(pair[0])
+		l, data, err := receiveListener(pair[0])
 		if err != nil {
 			return err
 		}
@@ -58,8 +58,8 @@ func (d *Disk) Wrap(c *exec.Cmd) (started func() error, err error) {
 	}, nil
 }
 
-// hear receives the seccomp listener and the data descriptor range from the child.
-func hear(socket int) (l listener, data span, err error) {
+// receiveListener receives the seccomp listener and the data descriptor range from the child.
+func receiveListener(socket int) (l listener, data span, err error) {
 	text, rights := make([]byte, 1024), make([]byte, unix.CmsgSpace(4))
 	n, k, _, _, err := unix.Recvmsg(socket, text, rights, unix.MSG_CMSG_CLOEXEC)
 	if err != nil {
@@ -118,7 +118,7 @@ func Child() {
 // install installs the filter on this thread, from which the program inherits it, and sends the
 // listener to the parent.
 func install(socket int) error {
-	data, err := makeRoom()
+	data, err := reserveDescriptors()
 	if err != nil {
 		return err
 	}
@@ -146,9 +146,9 @@ func install(socket int) error {
 	return errors.New("install seccomp filter: requires Linux 5.9 or later")
 }
 
-// makeRoom returns the descriptor range reserved for data files. The process can use all lower
+// reserveDescriptors returns the descriptor range reserved for data files. The process can use all lower
 // descriptors for other purposes.
-func makeRoom() (data span, err error) {
+func reserveDescriptors() (data span, err error) {
 	var limit syscall.Rlimit
 	if err := syscall.Getrlimit(unix.RLIMIT_NOFILE, &limit); err != nil {
 		return span{}, fmt.Errorf("get open file limit: %w", err)

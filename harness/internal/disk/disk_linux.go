@@ -112,7 +112,7 @@ func (d *Disk) Settle() (Loss, error) {
 	if !d.off {
 		return Loss{}, nil
 	}
-	if err := d.quiet(); err != nil {
+	if err := d.awaitExit(); err != nil {
 		return Loss{}, err
 	}
 	l, err := d.undo.lose()
@@ -123,8 +123,8 @@ func (d *Disk) Settle() (Loss, error) {
 	return l, nil
 }
 
-// quiet waits for the processes to exit. d.mu must be held; it is released while waiting.
-func (d *Disk) quiet() error {
+// awaitExit waits for the processes to exit. d.mu must be held; it is released while waiting.
+func (d *Disk) awaitExit() error {
 	enough := time.After(settleMax)
 	for len(d.watches) > 0 {
 		for w := range d.watches {
@@ -146,7 +146,7 @@ func (d *Disk) quiet() error {
 func (d *Disk) Wipe() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.quiet(); err != nil {
+	if err := d.awaitExit(); err != nil {
 		return err
 	}
 	d.undo.forget()
@@ -167,7 +167,7 @@ func (d *Disk) Wipe() error {
 func (d *Disk) Close() error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if err := d.quiet(); err != nil {
+	if err := d.awaitExit(); err != nil {
 		return err
 	}
 	d.undo.forget()

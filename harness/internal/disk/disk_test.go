@@ -13,18 +13,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// victimName is the environment variable that makes the test binary run a test program instead of
+// programVariable is the environment variable that makes the test binary run a test program instead of
 // the tests.
-const victimName = "ORDEAL_TEST_VICTIM"
+const programVariable = "ORDEAL_TEST_VICTIM"
 
-// victims holds the test programs by name. They run in the data directory, print their progress,
+// testPrograms holds the test programs by name. They run in the data directory, print their progress,
 // and must keep running until they are killed.
-var victims = map[string]func(){}
+var testPrograms = map[string]func(){}
 
 func TestMain(m *testing.M) {
 	Child()
-	if name := os.Getenv(victimName); name != "" {
-		victims[name]()
+	if name := os.Getenv(programVariable); name != "" {
+		testPrograms[name]()
 		io.Copy(io.Discard, os.Stdin) // block until the test exits
 		return
 	}
@@ -67,11 +67,11 @@ func begin(t testing.TB, d *Disk, command ...string) *process {
 func newProcess(t testing.TB, dir string, command ...string) *process {
 	t.Helper()
 	c := exec.Command(command[0], command[1:]...)
-	if victims[command[0]] != nil {
+	if testPrograms[command[0]] != nil {
 		self, err := os.Executable()
 		require.NoError(t, err)
 		c = exec.Command(self, command[1:]...)
-		c.Env = append(os.Environ(), victimName+"="+command[0])
+		c.Env = append(os.Environ(), programVariable+"="+command[0])
 	}
 	c.Dir = dir
 	c.Stderr = os.Stderr
@@ -126,4 +126,4 @@ func must(err error) {
 	}
 }
 
-func say(line string) { os.Stdout.WriteString(line + "\n") }
+func printLine(line string) { os.Stdout.WriteString(line + "\n") }

@@ -117,8 +117,8 @@ func (e *ext4) onRoot(f func(fd int) error) {
 	require.NoError(e.t, f(int(root.Fd())))
 }
 
-// TestExt4LosesTheSame checks the expected results of the model against real ext4.
-func TestExt4LosesTheSame(t *testing.T) {
+// TestCasesMatchExt4 checks the expected results of the model against real ext4.
+func TestCasesMatchExt4(t *testing.T) {
 	t.Parallel()
 	e := newExt4(t)
 	if e == nil {

@@ -22,11 +22,11 @@ import (
 
 func init() {
 	// This program executes one command per input line and prints each result.
-	victims["obeys"] = func() {
+	testPrograms["obeys"] = func() {
 		f := create("f", "durable")
 		must(unix.Fallocate(int(f.Fd()), 0, 0, pageSize))
 		must(f.Sync())
-		say("ready")
+		printLine("ready")
 		var order, text string
 		for {
 			if _, err := fmt.Scanln(&order, &text); err != nil {
@@ -46,10 +46,10 @@ func init() {
 			}
 			var e unix.Errno
 			errors.As(err, &e)
-			say(fmt.Sprintf("%s %d %d", order, int(e), time.Since(begin)))
+			printLine(fmt.Sprintf("%s %d %d", order, int(e), time.Since(begin)))
 		}
 	}
-	victims["many threads"] = func() {
+	testPrograms["many threads"] = func() {
 		var all sync.WaitGroup
 		for i := range 8 {
 			all.Go(func() {
@@ -57,7 +57,7 @@ func init() {
 				for n := 0; ; n++ {
 					write(f, fmt.Sprintf("%d\n", n))
 					must(f.Sync())
-					say(fmt.Sprintf("%d %d", i, n))
+					printLine(fmt.Sprintf("%d %d", i, n))
 				}
 			})
 		}
@@ -65,7 +65,7 @@ func init() {
 	}
 }
 
-const syncsTake = 50 * time.Millisecond
+const syncDelay = 50 * time.Millisecond
 
 // order sends a command to the "obeys" program.
 func (p *process) order(order, text string) { fmt.Fprintln(p.in, order, text) }
@@ -88,18 +88,18 @@ func TestSlowSyncs(t *testing.T) {
 	d, dir := newDisk(t)
 	p := begin(t, d, "obeys")
 	p.until("ready")
-	d.Inject(world.DiskFault{Slow: syncsTake})
+	d.Inject(world.DiskFault{Slow: syncDelay})
 	p.order("write", "D")
 	p.expect("write", 0)
 	p.order("sync", "-")
-	require.GreaterOrEqual(t, p.expect("sync", 0), syncsTake)
+	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
 	require.EqualValues(t, 1, d.Heal())
 	require.Zero(t, d.Heal())
 	p.losePower()
 	require.True(t, strings.HasPrefix(list(t, dir)["f"], "Durable"))
 }
 
-func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
+func TestStalledSyncEndsOnHeal(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
 	p := begin(t, d, "obeys")
@@ -111,9 +111,9 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 		defer d.mu.Unlock()
 		return d.touched == 1
 	}, 10*time.Second, time.Millisecond)
-	time.Sleep(syncsTake)
+	time.Sleep(syncDelay)
 	require.EqualValues(t, 1, d.Heal())
-	require.GreaterOrEqual(t, p.expect("sync", 0), syncsTake)
+	require.GreaterOrEqual(t, p.expect("sync", 0), syncDelay)
 	// A sync that is in progress when the power is cut has no effect.
 	d.Inject(world.DiskFault{Stalls: true})
 	p.order("write", "D")
@@ -128,9 +128,9 @@ func TestStalledSyncEndsWithTheTrouble(t *testing.T) {
 	require.True(t, strings.HasPrefix(list(t, dir)["f"], "durable"))
 }
 
-// TestFailedSyncLosesWhatItHadToWrite checks that the sync after a failed one succeeds without
+// TestFailedSyncLosesDirtyPages checks that the sync after a failed one succeeds without
 // writing anything. The data of the failed sync is lost unless it is rewritten.
-func TestFailedSyncLosesWhatItHadToWrite(t *testing.T) {
+func TestFailedSyncLosesDirtyPages(t *testing.T) {
 	t.Parallel()
 	for _, again := range []bool{false, true} {
 		d, dir := newDisk(t)
@@ -250,7 +250,7 @@ func TestShellsAndTheirChildren(t *testing.T) {
 	}
 }
 
-func TestProgramThatIsNotThere(t *testing.T) {
+func TestMissingProgram(t *testing.T) {
 	t.Parallel()
 	d, _ := newDisk(t)
 	c := exec.Command("/not/there")

@@ -24,7 +24,7 @@ type rule struct {
 type condition []unix.SockFilter
 
 const (
-	goOn   = 0x7fff0000
+	allow  = 0x7fff0000
 	notify = 0x7fc00000
 	refuse = 0x00050000 // OR-ed with an errno
 )
@@ -80,17 +80,17 @@ func rules(base uint32) []rule {
 
 // filter returns the complete BPF program.
 func filter(base uint32) []unix.SockFilter {
-	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(goOn), load(0)}
+	code := []unix.SockFilter{load(4), jump(unix.BPF_JEQ, auditArch, 1, 0), ret(allow), load(0)}
 	for _, r := range rules(base) {
 		body := append(slices.Concat(r.when...), ret(r.then))
 		code = append(code, jump(unix.BPF_JEQ, r.nr, 0, uint8(len(body))))
 		code = append(code, body...)
 	}
-	return append(code, ret(goOn))
+	return append(code, ret(allow))
 }
 
 func hasBit(arg, bits uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JSET, bits, 1, 0), ret(goOn)}
+	return condition{loadArg(arg), jump(unix.BPF_JSET, bits, 1, 0), ret(allow)}
 }
 
 func isOneOf(arg uint32, values ...uint32) condition {
@@ -98,16 +98,16 @@ func isOneOf(arg uint32, values ...uint32) condition {
 	for i, v := range values {
 		c = append(c, jump(unix.BPF_JEQ, v, uint8(len(values)-i), 0))
 	}
-	return append(c, ret(goOn))
+	return append(c, ret(allow))
 }
 
 // isData matches descriptors at or above base, but not -1.
 func isData(arg, base uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JGE, 1<<31, 1, 0), jump(unix.BPF_JGE, base, 1, 0), ret(goOn)}
+	return condition{loadArg(arg), jump(unix.BPF_JGE, 1<<31, 1, 0), jump(unix.BPF_JGE, base, 1, 0), ret(allow)}
 }
 
 func isDataOrStandard(arg, base uint32) condition {
-	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, standard, 0, 1), ret(goOn)}
+	return condition{loadArg(arg), jump(unix.BPF_JGE, base, 2, 0), jump(unix.BPF_JGE, standard, 0, 1), ret(allow)}
 }
 
 func ret(what uint32) unix.SockFilter {

@@ -82,14 +82,14 @@ func write(f *os.File, content string) {
 }
 
 func init() {
-	victims["script"] = func() {
+	testPrograms["script"] = func() {
 		disktest.Run(os.Args[1])
-		say("done")
+		printLine("done")
 	}
 	for _, l := range losses {
-		victims[l.name] = func() {
+		testPrograms[l.name] = func() {
 			l.do()
-			say("done")
+			printLine("done")
 		}
 	}
 }
@@ -156,7 +156,7 @@ func TestSharedCases(t *testing.T) {
 	}
 }
 
-func TestPowerLossTakesWhatWasNotSynced(t *testing.T) {
+func TestPowerLossDropsUnsyncedData(t *testing.T) {
 	t.Parallel()
 	for _, l := range losses {
 		t.Run(l.name, func(t *testing.T) {
@@ -171,7 +171,7 @@ func TestPowerLossTakesWhatWasNotSynced(t *testing.T) {
 	}
 }
 
-func TestKillTakesNothing(t *testing.T) {
+func TestKillLosesNothing(t *testing.T) {
 	t.Parallel()
 	d, dir := newDisk(t)
 	p := begin(t, d, "script", "create f old; write f new")

@@ -36,7 +36,7 @@ func (w *watch) names(c *call) verdict {
 		add(unix.AT_FDCWD&(1<<32-1), a[0])
 	}
 	if inside == 0 {
-		return asUsual
+		return passThrough
 	}
 	if d.off {
 		return verdict{kind: hangs}
@@ -46,7 +46,7 @@ func (w *watch) names(c *call) verdict {
 		// The file moves into or out of the data directory, so earlier steps can no longer be
 		// undone.
 		d.undo.journal()
-		return asUsual
+		return passThrough
 	}
 	switch c.nr {
 	case unix.SYS_RENAMEAT:
@@ -62,7 +62,7 @@ func (w *watch) names(c *call) verdict {
 	case unix.SYS_SYMLINKAT:
 		target, ok := readPath(c.tid, a[0])
 		if !ok {
-			return asUsual
+			return passThrough
 		}
 		return done(d.undo.create(paths[0], unix.Symlink(target, paths[0])))
 	default:
@@ -72,7 +72,7 @@ func (w *watch) names(c *call) verdict {
 
 func (d *Disk) rename(from, to string, flags uint) verdict {
 	err := d.undo.rename(from, to, flags)
-	if err == nil && d.springs(true, to) {
+	if err == nil && d.triggers(true, to) {
 		return verdict{kind: hangs}
 	}
 	return done(err)
@@ -148,8 +148,8 @@ func (d *Disk) truncate(path string, size int64) error {
 	return d.undo.resize(f, size)
 }
 
-// did records how to undo a directory change.
-func (u *undo) did(s step) {
+// record records how to undo a directory change.
+func (u *undo) record(s step) {
 	if len(u.steps) >= stepsMax {
 		u.journal()
 	}
@@ -159,7 +159,7 @@ func (u *undo) did(s step) {
 // create records the creation of path, unless err is not nil.
 func (u *undo) create(path string, err error) error {
 	if err == nil {
-		u.did(step{back: func() error { return os.RemoveAll(path) }})
+		u.record(step{back: func() error { return os.RemoveAll(path) }})
 	}
 	return err
 }
@@ -177,7 +177,7 @@ func (u *undo) remove(path string, flags int) error {
 		u.journal()
 		return nil
 	}
-	u.did(s)
+	u.record(s)
 	return nil
 }
 
@@ -209,9 +209,9 @@ func (u *undo) rename(from, to string, flags uint) error {
 		return nil
 	}
 	if replaces {
-		u.did(replaced)
+		u.record(replaced)
 	}
-	u.did(step{back: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) }})
+	u.record(step{back: func() error { return unix.Renameat2(unix.AT_FDCWD, to, unix.AT_FDCWD, from, flags) }})
 	return nil
 }
 
@@ -228,7 +228,7 @@ func (u *undo) remember(path string) (step, error) {
 		if err != nil {
 			return step{}, nil // unreadable
 		}
-		return step{held: f, back: func() error { return bringBack(path, f, &st) }, gone: inodeOf(&st)}, nil
+		return step{held: f, back: func() error { return restoreFile(path, f, &st) }, gone: inodeOf(&st)}, nil
 	case unix.S_IFDIR:
 		return step{back: func() error { return unix.Mkdir(path, st.Mode&0o7777) }}, nil
 	case unix.S_IFLNK:
@@ -239,8 +239,8 @@ func (u *undo) remember(path string) (step, error) {
 	}
 }
 
-// bringBack recreates a file by copying the unlinked original, because Linux cannot relink it.
-func bringBack(path string, from *os.File, st *unix.Stat_t) error {
+// restoreFile recreates a file by copying the unlinked original, because Linux cannot relink it.
+func restoreFile(path string, from *os.File, st *unix.Stat_t) error {
 	to, err := os.OpenFile(path, os.O_WRONLY|os.O_CREATE|os.O_EXCL, 0o600)
 	if err != nil {
 		return err

@@ -19,8 +19,8 @@ type call struct {
 	args  [6]uint64
 }
 
-// answer is struct seccomp_notif_resp.
-type answer struct {
+// response is struct seccomp_notif_resp.
+type response struct {
 	id    uint64
 	value int64
 	errno int32
@@ -65,13 +65,13 @@ func (l listener) next(c *call) bool {
 	}
 }
 
-// goOn lets the kernel execute the call.
-func (l listener) goOn(c *call) {
-	l.send(&answer{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
+// proceed lets the kernel execute the call.
+func (l listener) proceed(c *call) {
+	l.send(&response{id: c.id, flags: unix.SECCOMP_USER_NOTIF_FLAG_CONTINUE})
 }
 
 // done completes the call with the given errno, without executing it.
-func (l listener) done(c *call, e unix.Errno) { l.send(&answer{id: c.id, errno: -int32(e)}) }
+func (l listener) done(c *call, e unix.Errno) { l.send(&response{id: c.id, errno: -int32(e)}) }
 
 // wakeFast enables synchronous wakeups between the process and the supervisor on one core (Linux
 // 6.6 and later).
@@ -80,7 +80,7 @@ func (l listener) wakeFast() {
 }
 
 // send sends a response. It can fail only if the calling thread has exited.
-func (l listener) send(a *answer) {
+func (l listener) send(a *response) {
 	for l.ioctl(unix.SECCOMP_IOCTL_NOTIF_SEND, unsafe.Pointer(a)) == unix.EINTR {
 	}
 }
@@ -98,7 +98,7 @@ func (l listener) give(c *call, from int, to uint32, closeOnExec bool) unix.Errn
 	for {
 		switch e := l.ioctl(addFD, unsafe.Pointer(&a)); e {
 		case 0:
-			l.send(&answer{id: c.id, value: int64(to)})
+			l.send(&response{id: c.id, value: int64(to)})
 			return 0
 		case unix.EINTR:
 		default:

@@ -15,16 +15,16 @@ import (
 
 func init() {
 	// This program reads a seed, applies random changes and prints them.
-	victims["random"] = func() {
-		say("ready")
+	testPrograms["random"] = func() {
+		printLine("ready")
 		var seed uint64
 		_, err := fmt.Scanln(&seed)
 		must(err)
 		r := rand.New(rand.NewPCG(seed, 0))
 		for range 2 + r.IntN(12) {
-			say(randomChange(r))
+			printLine(randomChange(r))
 		}
-		say("done")
+		printLine("done")
 	}
 }
 
@@ -78,9 +78,9 @@ func exists(name string) bool {
 	return err == nil
 }
 
-// TestRandomChangesEndAsOnExt4 checks that a simulated power loss after random changes leaves the
+// TestRandomChangesMatchExt4 checks that a simulated power loss after random changes leaves the
 // same files as ext4.
-func TestRandomChangesEndAsOnExt4(t *testing.T) {
+func TestRandomChangesMatchExt4(t *testing.T) {
 	t.Parallel()
 	e := newExt4(t)
 	if e == nil {

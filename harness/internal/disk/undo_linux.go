@@ -201,8 +201,8 @@ func (u *undo) drop(id inode, f *file) {
 	f.f.Close()
 }
 
-// these returns the files that a sync of id covers.
-func (u *undo) these(id inode) map[inode]*file {
+// filesOf returns the files that a sync of id covers.
+func (u *undo) filesOf(id inode) map[inode]*file {
 	if id == everything {
 		return u.files
 	}
@@ -214,7 +214,7 @@ func (u *undo) these(id inode) map[inode]*file {
 
 // synced records a successful sync.
 func (u *undo) synced(id inode) {
-	for other, f := range u.these(id) {
+	for other, f := range u.filesOf(id) {
 		u.written(other, f)
 	}
 	u.journal()
@@ -291,7 +291,7 @@ func cut(pages map[int64][]byte, size, next int64) {
 
 // failed records a failed sync. The dirty pages are lost unless they are rewritten.
 func (u *undo) failed(id inode) {
-	for _, f := range u.these(id) {
+	for _, f := range u.filesOf(id) {
 		u.failedOne(f)
 	}
 }

@@ -32,7 +32,7 @@ func (d *Disk) watch(l listener, data span) {
 		var c call
 		for l.next(&c) {
 			c.modernize()
-			w.answer(c)
+			w.handle(c)
 		}
 		close(w.over)
 		w.busy.Wait()
@@ -56,12 +56,12 @@ type verdict struct {
 type kind int
 
 const (
-	// goesOn lets the kernel execute the call.
-	goesOn kind = iota
+	// proceeds lets the kernel execute the call.
+	proceeds kind = iota
 	// isDone means that the call was executed on behalf of the kernel, or failed.
 	isDone
-	// isAnswered means that the response is sent elsewhere.
-	isAnswered
+	// responded means that the response is sent elsewhere.
+	responded
 	// hangs means that the call never returns because the power is cut.
 	hangs
 	// syncs completes the call after a simulated sync. syncsFirst lets the kernel execute it after
@@ -70,17 +70,17 @@ const (
 	syncsFirst
 )
 
-func (w *watch) answer(c call) {
+func (w *watch) handle(c call) {
 	begin := time.Now()
 	d := w.d
 	d.mu.Lock()
 	d.counts.Calls++
-	v := w.judge(&c)
+	v := w.decide(&c)
 	if v.kind == syncs || v.kind == syncsFirst {
 		if d.fault.Slow > 0 || d.fault.Stalls {
 			d.touched++
 			w.busy.Go(func() { w.syncLate(c, v) })
-			v.kind = isAnswered
+			v.kind = responded
 		} else {
 			v = w.sync(v)
 		}
@@ -92,8 +92,8 @@ func (w *watch) answer(c call) {
 
 func (w *watch) send(c *call, v verdict) {
 	switch v.kind {
-	case goesOn:
-		w.l.goOn(c)
+	case proceeds:
+		w.l.proceed(c)
 	case isDone:
 		w.l.done(c, v.errno)
 	}

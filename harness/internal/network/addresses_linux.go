@@ -6,7 +6,7 @@ import "net"
 // mirror.
 const (
 	macNode   = 0
-	macHurt   = 1
+	macFaulty = 1
 	macMirror = 2
 )
 
@@ -14,6 +14,6 @@ func address(node int) net.IP { return net.IPv4(10, 9, 0, byte(node)) }
 
 func nodeMAC(node int) net.HardwareAddr   { return net.HardwareAddr{2, macNode, 0, 0, 0, byte(node)} }
 func mirrorMAC(node int) net.HardwareAddr { return net.HardwareAddr{2, macMirror, 0, 0, 0, byte(node)} }
-func hurtMAC(p path) net.HardwareAddr {
-	return net.HardwareAddr{2, macHurt, 0, 0, byte(p.from), byte(p.to)}
+func faultyMAC(p path) net.HardwareAddr {
+	return net.HardwareAddr{2, macFaulty, 0, 0, byte(p.from), byte(p.to)}
 }

@@ -27,7 +27,7 @@ type packet struct {
 	data []byte
 }
 
-func newWaiting(send func([]byte)) *delayQueue {
+func newDelayQueue(send func([]byte)) *delayQueue {
 	w := &delayQueue{send: send, start: time.Now(), last: make(map[path]time.Duration)}
 	w.timer = time.AfterFunc(time.Hour, w.wake)
 	return w
@@ -49,7 +49,7 @@ func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken boo
 		w.send(data)
 		return true
 	}
-	if len(w.queue) >= underWayMax || w.closed {
+	if len(w.queue) >= inFlightMax || w.closed {
 		return false
 	}
 	w.seq++

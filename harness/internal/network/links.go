@@ -22,26 +22,28 @@ func affectsPackets(l world.Link) bool {
 // get returns.
 type links struct {
 	mu      sync.RWMutex
-	hurt    map[path]world.Link
+	faulty  map[path]world.Link
 	changed chan struct{}
 }
 
-func newLinks() *links { return &links{hurt: make(map[path]world.Link), changed: make(chan struct{})} }
+func newLinks() *links {
+	return &links{faulty: make(map[path]world.Link), changed: make(chan struct{})}
+}
 
 // get returns the link, and a channel that is closed when any link changes.
 func (s *links) get(p path) (world.Link, <-chan struct{}) {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.hurt[p], s.changed
+	return s.faulty[p], s.changed
 }
 
 func (s *links) set(p path, l world.Link) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if l == (world.Link{}) {
-		delete(s.hurt, p)
+		delete(s.faulty, p)
 	} else {
-		s.hurt[p] = l
+		s.faulty[p] = l
 	}
 	s.wake()
 }
@@ -56,12 +58,12 @@ func (s *links) wake() {
 func (s *links) all() []path {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return slices.Collect(maps.Keys(s.hurt))
+	return slices.Collect(maps.Keys(s.faulty))
 }
 
 // late reports whether the link has added latency in either direction.
 func (s *links) late(p path) bool {
 	s.mu.RLock()
 	defer s.mu.RUnlock()
-	return s.hurt[p].Latency > 0 || s.hurt[p.back()].Latency > 0
+	return s.faulty[p].Latency > 0 || s.faulty[p.back()].Latency > 0
 }

@@ -99,16 +99,16 @@ func (n *namespaces) dial(t *testing.T, from int, to string) net.Conn {
 
 func (n *namespaces) visit(node int, f func() error) error {
 	n.mu.Lock()
-	r, err := n.room(node)
+	r, err := n.netnsOf(node)
 	n.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return r.visit(f)
+	return r.runInside(f)
 }
 
-// ask returns the round-trip time of an echo request, or an error on timeout.
-func ask(c net.Conn, within time.Duration) (time.Duration, error) {
+// roundTrip returns the round-trip time of an echo request, or an error on timeout.
+func roundTrip(c net.Conn, within time.Duration) (time.Duration, error) {
 	began := time.Now()
 	word := []byte(strconv.FormatInt(began.UnixNano(), 10))
 	c.SetDeadline(began.Add(within))

@@ -12,11 +12,11 @@ import (
 // ports. The mirror acknowledges data immediately, so TCP sees no delay. The bytes are then
 // forwarded to the other node's mirror, which delivers them from the sender's address.
 type mirrors struct {
-	net   *namespaces
-	pipes *pipes
-	rooms map[int]*netns            // by the node that connects to the mirror
-	seen  map[path]struct{}         // addresses assigned to each mirror
-	ports map[endpoint]net.Listener // open listeners
+	net    *namespaces
+	pipes  *pipes
+	byNode map[int]*netns            // by the node that connects to the mirror
+	seen   map[path]struct{}         // addresses assigned to each mirror
+	ports  map[endpoint]net.Listener // open listeners
 }
 
 // endpoint is a port of the path's destination node, as seen from its source node.
@@ -27,8 +27,8 @@ type endpoint struct {
 
 func newMirrors(n *namespaces) *mirrors {
 	return &mirrors{
-		net: n, pipes: newPipes(n.links, &n.did, false),
-		rooms: make(map[int]*netns), seen: make(map[path]struct{}), ports: make(map[endpoint]net.Listener),
+		net: n, pipes: newPipes(n.links, &n.effects, false),
+		byNode: make(map[int]*netns), seen: make(map[path]struct{}), ports: make(map[endpoint]net.Listener),
 	}
 }
 
@@ -66,22 +66,22 @@ func (m *mirrors) show(p path) error {
 	if _, ok := m.seen[p]; ok {
 		return nil
 	}
-	r := m.rooms[p.from]
+	r := m.byNode[p.from]
 	if r == nil {
 		var err error
-		if r, err = newRoom(); err != nil {
+		if r, err = newNetns(); err != nil {
 			return err
 		}
 		name := "m" + strconv.Itoa(p.from)
-		err = errors.Join(m.net.plug(name, r, mirrorMAC(p.from)), r.furnish(), m.net.awaitUp(name),
-			lead(r.link, r.eth, p.from, nodeMAC(p.from)))
+		err = errors.Join(m.net.plug(name, r, mirrorMAC(p.from)), r.bringUp(), m.net.awaitUp(name),
+			setNeighbor(r.link, r.eth, p.from, nodeMAC(p.from)))
 		if err != nil {
 			return err
 		}
-		m.rooms[p.from] = r
+		m.byNode[p.from] = r
 	}
 	m.seen[p] = struct{}{}
-	return r.settle(p.to)
+	return r.assignAddress(p.to)
 }
 
 func (m *mirrors) listen(at endpoint) error {
@@ -89,7 +89,7 @@ func (m *mirrors) listen(at endpoint) error {
 		return nil
 	}
 	var l net.Listener
-	err := m.rooms[at.from].visit(func() (err error) {
+	err := m.byNode[at.from].runInside(func() (err error) {
 		l, err = net.ListenTCP("tcp4", &net.TCPAddr{IP: address(at.to), Port: at.port})
 		return err
 	})
@@ -97,7 +97,7 @@ func (m *mirrors) listen(at endpoint) error {
 		return err
 	}
 	m.ports[at] = l
-	beyond := m.rooms[at.to]
+	beyond := m.byNode[at.to]
 	go func() {
 		for {
 			c, err := l.Accept()
@@ -113,7 +113,7 @@ func (m *mirrors) listen(at endpoint) error {
 // connect forwards a connection to the real node.
 func (m *mirrors) connect(at endpoint, near *net.TCPConn, beyond *netns) {
 	var far *net.TCPConn
-	err := beyond.visit(func() (err error) {
+	err := beyond.runInside(func() (err error) {
 		me, to := &net.TCPAddr{IP: address(at.from)}, &net.TCPAddr{IP: address(at.to), Port: at.port}
 		far, err = net.DialTCP("tcp4", me, to)
 		return err
@@ -130,7 +130,7 @@ func (m *mirrors) close() {
 	for _, l := range m.ports {
 		l.Close()
 	}
-	for _, r := range m.rooms {
+	for _, r := range m.byNode {
 		r.close()
 	}
 }

@@ -17,7 +17,7 @@ import (
 const (
 	// clientsInterface is the name of the bridge, or of its substitute.
 	clientsInterface = "nodes"
-	roomInterface    = "eth0"
+	nodeInterface    = "eth0"
 	mtu              = 1500
 	// upMax is the timeout for an interface to come up, and upPause is the polling interval.
 	upMax   = 10 * time.Second
@@ -28,16 +28,16 @@ const (
 // entries are static, so there is no ARP. A faulty link uses a different MAC address, which routes
 // its packets through a switch in this process. Healthy links therefore have no overhead.
 type namespaces struct {
-	links *links
-	did   counters
-	sw    *faultySwitch
+	links   *links
+	effects counters
+	sw      *faultySwitch
 
 	mu     sync.Mutex
 	link   *netlink.Handle // for the sandbox's namespace, where clients run
 	bridge int             // bridge index, or 0 if unsupported
 	eth    int             // the index of the clients' interface
 	plugs  []netlink.Link  // interfaces to delete on Close
-	rooms  map[int]*netns
+	byNode map[int]*netns
 	late   *mirrors
 	ports  map[int]map[int]bool // requested ports of each node
 	failed error                // deferred error of Listen and Addr
@@ -47,7 +47,7 @@ func newNamespaces(nodes int, bridge bool) (*namespaces, error) {
 	if err := requireEmptyNetwork(); err != nil {
 		return nil, err
 	}
-	n := &namespaces{links: newLinks(), rooms: make(map[int]*netns), ports: make(map[int]map[int]bool)}
+	n := &namespaces{links: newLinks(), byNode: make(map[int]*netns), ports: make(map[int]map[int]bool)}
 	n.late = newMirrors(n)
 	if err := n.build(nodes, bridge); err != nil {
 		return nil, errors.Join(err, n.Close())
@@ -74,7 +74,7 @@ func (n *namespaces) build(nodes int, bridge bool) error {
 	if n.link, err = netlink.NewHandle(unix.NETLINK_ROUTE); err != nil {
 		return err
 	}
-	n.sw = newHurtSwitch(n)
+	n.sw = newFaultySwitch(n)
 	if bridge {
 		err = n.makeBridge()
 	}
@@ -88,7 +88,7 @@ func (n *namespaces) build(nodes int, bridge bool) error {
 	made, errs := make([]*netns, nodes+1), make([]error, nodes+1)
 	var wait sync.WaitGroup
 	for id := 1; id <= nodes; id++ {
-		wait.Go(func() { made[id], errs[id] = newRoom() })
+		wait.Go(func() { made[id], errs[id] = newNetns() })
 	}
 	wait.Wait()
 	for id := 1; id <= nodes; id++ {
@@ -121,7 +121,7 @@ func (n *namespaces) makeClientsEnd() error {
 	}
 	n.plugs = append(n.plugs, port)
 	return errors.Join(n.link.LinkSetUp(port), n.setUpClients(), n.awaitUp(attrs.Name),
-		n.sw.attend(port.Index, nodeMAC(Clients)))
+		n.sw.attach(port.Index, nodeMAC(Clients)))
 }
 
 func (n *namespaces) setUpClients() error {
@@ -134,15 +134,15 @@ func (n *namespaces) setUpClients() error {
 	return errors.Join(n.link.AddrAdd(eth, &netlink.Addr{IPNet: here}), n.link.LinkSetUp(eth))
 }
 
-// room returns the node's namespace, creating it if necessary. n.mu must be held.
-func (n *namespaces) room(node int) (*netns, error) {
-	if r := n.rooms[node]; r != nil {
+// netnsOf returns the node's namespace, creating it if necessary. n.mu must be held.
+func (n *namespaces) netnsOf(node int) (*netns, error) {
+	if r := n.byNode[node]; r != nil {
 		return r, nil
 	}
 	if node < 1 || node >= Clients {
 		panic("invalid node ID " + strconv.Itoa(node))
 	}
-	r, err := newRoom()
+	r, err := newNetns()
 	if err != nil {
 		return nil, err
 	}
@@ -154,12 +154,12 @@ func (n *namespaces) join(node int, r *netns) error {
 	if err := n.plug("n"+strconv.Itoa(node), r, nodeMAC(node)); err != nil {
 		return fmt.Errorf("connect node %d: %w", node, err)
 	}
-	if err := errors.Join(r.furnish(), r.settle(node)); err != nil {
+	if err := errors.Join(r.bringUp(), r.assignAddress(node)); err != nil {
 		return fmt.Errorf("set up the network of node %d: %w", node, err)
 	}
-	n.rooms[node] = r
+	n.byNode[node] = r
 	errs := []error{n.awaitUp("n" + strconv.Itoa(node)), n.direct(path{Clients, node}), n.direct(path{node, Clients})}
-	for other := range n.rooms {
+	for other := range n.byNode {
 		if other != node {
 			errs = append(errs, n.direct(path{other, node}), n.direct(path{node, other}))
 		}
@@ -172,7 +172,7 @@ func (n *namespaces) plug(name string, r *netns, mac net.HardwareAddr) error {
 	attrs := netlink.NewLinkAttrs()
 	attrs.Name, attrs.MTU, attrs.MasterIndex = name, mtu, n.bridge
 	port := &netlink.Veth{
-		LinkAttrs: attrs, PeerName: roomInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.space),
+		LinkAttrs: attrs, PeerName: nodeInterface, PeerHardwareAddr: mac, PeerNamespace: netlink.NsFd(r.space),
 	}
 	if err := n.link.LinkAdd(port); err != nil {
 		return err
@@ -182,7 +182,7 @@ func (n *namespaces) plug(name string, r *netns, mac net.HardwareAddr) error {
 		return err
 	}
 	if n.bridge == 0 {
-		return n.sw.attend(port.Index, mac)
+		return n.sw.attach(port.Index, mac)
 	}
 	return n.quiet(port, mac)
 }
@@ -215,12 +215,12 @@ func (n *namespaces) direct(p path) error {
 	l, _ := n.links.get(p)
 	mac := n.end(p)
 	if affectsPackets(l) {
-		mac = hurtMAC(p)
+		mac = faultyMAC(p)
 	}
 	if p.from == Clients {
-		return lead(n.link, n.eth, p.to, mac)
+		return setNeighbor(n.link, n.eth, p.to, mac)
 	}
-	return lead(n.rooms[p.from].link, n.rooms[p.from].eth, p.to, mac)
+	return setNeighbor(n.byNode[p.from].link, n.byNode[p.from].eth, p.to, mac)
 }
 
 // end returns the final destination MAC address of a link's packets.
@@ -234,7 +234,7 @@ func (n *namespaces) end(p path) net.HardwareAddr {
 func (n *namespaces) Listen(node, port int) string {
 	n.mu.Lock()
 	defer n.mu.Unlock()
-	if _, err := n.room(node); err != nil {
+	if _, err := n.netnsOf(node); err != nil {
 		n.failed = errors.Join(n.failed, err)
 	}
 	if n.ports[node] == nil {
@@ -255,7 +255,7 @@ func (n *namespaces) Addr(node, port int) string { return n.Listen(node, port) }
 
 func (n *namespaces) Start(node int, start func() (pid int, err error)) error {
 	n.mu.Lock()
-	r, err := n.room(node)
+	r, err := n.netnsOf(node)
 	err = errors.Join(n.failed, err)
 	n.mu.Unlock()
 	if err != nil {
@@ -273,7 +273,7 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 	p := path{from, to}
 	for _, id := range []int{from, to} {
 		if id != Clients {
-			if _, err := n.room(id); err != nil {
+			if _, err := n.netnsOf(id); err != nil {
 				return err
 			}
 		}
@@ -293,7 +293,7 @@ func (n *namespaces) Set(from, to int, l world.Link) error {
 	return err
 }
 
-func (n *namespaces) Done() world.LinkEffects { return n.did.done() }
+func (n *namespaces) Done() world.LinkEffects { return n.effects.done() }
 
 func (n *namespaces) Close() error {
 	n.mu.Lock()
@@ -308,10 +308,10 @@ func (n *namespaces) Close() error {
 		errs = append(errs, n.link.LinkDel(plug))
 	}
 	n.late.close()
-	for _, r := range n.rooms {
+	for _, r := range n.byNode {
 		r.close()
 	}
-	clear(n.rooms)
+	clear(n.byNode)
 	if n.link != nil {
 		n.link.Close()
 	}

@@ -21,7 +21,7 @@ func TestNodesReachEachOther(t *testing.T) {
 	at := n.serve(t, 1)
 	require.Equal(t, "10.9.0.1:7", at)
 	for _, from := range []int{Clients, 2, 1} {
-		took, err := ask(n.dial(t, from, at), 2*time.Second)
+		took, err := roundTrip(n.dial(t, from, at), 2*time.Second)
 		require.NoError(t, err)
 		t.Logf("round trip from %d: %v", from, took)
 	}
@@ -31,11 +31,11 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
 	c := n.dial(t, 4, n.serve(t, 3))
-	_, err := ask(c, 2*time.Second)
+	_, err := roundTrip(c, 2*time.Second)
 	require.NoError(t, err)
 	before := n.Done().Cut
 	require.NoError(t, n.Set(4, 3, world.Link{Cut: true}))
-	_, err = ask(c, 100*time.Millisecond)
+	_, err = roundTrip(c, 100*time.Millisecond)
 	require.Error(t, err)
 	require.Greater(t, n.Done().Cut, before)
 	require.NoError(t, n.Set(4, 3, world.Link{}))
@@ -44,14 +44,14 @@ func TestCutHoldsOpenConnections(t *testing.T) {
 	require.NoError(t, err, "TCP retransmits after the link heals")
 }
 
-func TestSlowLossAgainOvertake(t *testing.T) {
+func TestSlowAndLossyLinks(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
 	at := n.serve(t, 5)
 	c := n.dial(t, 6, at)
 	require.NoError(t, n.Set(6, 5, world.Link{LinkFault: world.LinkFault{Delay: 20 * time.Millisecond, Loss: 5, Duplicate: 20, Reorder: 20}}))
 	for range 50 {
-		_, err := ask(c, 5*time.Second)
+		_, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 	}
 	did := n.Done()
@@ -67,10 +67,10 @@ func TestLateMessages(t *testing.T) {
 	at := n.serve(t, 7)
 	for _, from := range []int{8, Clients} {
 		old := n.dial(t, from, at)
-		_, err := ask(old, 2*time.Second)
+		_, err := roundTrip(old, 2*time.Second)
 		require.NoError(t, err)
 		require.NoError(t, n.Set(from, 7, world.Link{Latency: 250 * time.Millisecond}))
-		_, err = ask(old, 2*time.Second)
+		_, err = roundTrip(old, 2*time.Second)
 		require.ErrorContains(t, err, "reset", "the connection must be reestablished")
 
 		c := n.dial(t, from, at)
@@ -86,12 +86,12 @@ func TestLateMessages(t *testing.T) {
 		require.InDelta(t, 0.25, time.Since(began).Seconds(), 0.1)
 
 		require.NoError(t, n.Set(from, 7, world.Link{Latency: 10 * time.Millisecond, Cut: true}))
-		_, err = ask(c, 100*time.Millisecond)
+		_, err = roundTrip(c, 100*time.Millisecond)
 		require.Error(t, err)
 		require.NoError(t, n.Set(from, 7, world.Link{}))
-		_, err = ask(c, 2*time.Second)
+		_, err = roundTrip(c, 2*time.Second)
 		require.Error(t, err)
-		_, err = ask(n.dial(t, from, at), 2*time.Second)
+		_, err = roundTrip(n.dial(t, from, at), 2*time.Second)
 		require.NoError(t, err)
 	}
 	require.Positive(t, n.Done().Late)
@@ -113,9 +113,9 @@ func TestWithoutBridge(t *testing.T) {
 	require.Equal(t, 4, strings.Count(string(output), "--- PASS"))
 }
 
-// TestMuchDataOverHurtLinks checks bulk transfers, for which the kernel offloads segmentation and
+// TestBulkDataOverFaultyLinks checks bulk transfers, for which the kernel offloads segmentation and
 // checksums to nonexistent hardware.
-func TestMuchDataOverHurtLinks(t *testing.T) {
+func TestBulkDataOverFaultyLinks(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
 	at := n.serve(t, 9)

@@ -16,7 +16,7 @@ type netns struct {
 	eth    int // the index of its interface
 }
 
-func newRoom() (*netns, error) {
+func newNetns() (*netns, error) {
 	r := &netns{inside: newThread(), space: -1}
 	err := r.inside.do(func() error {
 		if err := unix.Unshare(unix.CLONE_NEWNET); err != nil {
@@ -45,9 +45,9 @@ func (r *netns) open() (err error) {
 	return r.link.LinkSetUp(loopback)
 }
 
-// visit runs f on a new thread in the namespace, so that f does not block other callers. Sockets
+// runInside runs f on a new thread in the namespace, so that f does not block other callers. Sockets
 // that f opens belong to the namespace.
-func (r *netns) visit(f func() error) error {
+func (r *netns) runInside(f func() error) error {
 	guest := newThread()
 	defer guest.end()
 	return guest.do(func() error {
@@ -58,9 +58,9 @@ func (r *netns) visit(f func() error) error {
 	})
 }
 
-// furnish brings up the namespace's existing interface.
-func (r *netns) furnish() error {
-	eth, err := r.link.LinkByName(roomInterface)
+// bringUp brings up the namespace's existing interface.
+func (r *netns) bringUp() error {
+	eth, err := r.link.LinkByName(nodeInterface)
 	if err != nil {
 		return err
 	}
@@ -68,8 +68,8 @@ func (r *netns) furnish() error {
 	return r.link.LinkSetUp(eth)
 }
 
-// settle assigns a node's address to the namespace.
-func (r *netns) settle(node int) error {
+// assignAddress assigns a node's address to the namespace.
+func (r *netns) assignAddress(node int) error {
 	eth, err := r.link.LinkByIndex(r.eth)
 	if err != nil {
 		return err
@@ -85,9 +85,9 @@ func (r *netns) close() {
 	unix.Close(r.space) // fails harmlessly if never opened
 }
 
-// lead routes a node's packets to a MAC address. It takes effect immediately, including for open
+// setNeighbor routes a node's packets to a MAC address. It takes effect immediately, including for open
 // connections.
-func lead(link *netlink.Handle, eth, to int, mac net.HardwareAddr) error {
+func setNeighbor(link *netlink.Handle, eth, to int, mac net.HardwareAddr) error {
 	return link.NeighSet(&netlink.Neigh{
 		LinkIndex: eth, Family: unix.AF_INET, State: unix.NUD_PERMANENT, IP: address(to), HardwareAddr: mac,
 	})

@@ -55,7 +55,7 @@ func (n *namespaces) datagrams(t *testing.T, from, to int, l world.Link) (got []
 
 const packetsSent = 100
 
-func TestWhatHappensToPackets(t *testing.T) {
+func TestPacketFaults(t *testing.T) {
 	t.Parallel()
 	n := useNamespaces(t)
 	all := make([]int, packetsSent)

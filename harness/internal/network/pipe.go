@@ -28,8 +28,8 @@ const (
 // pipes forwards connections as byte streams where packet-level faults are impossible or unwanted.
 // Link faults apply to the bytes and to the end of the stream alike.
 type pipes struct {
-	links *links
-	did   *counters
+	links   *links
+	effects *counters
 	// alone is set if there are no packet-level faults, so pipes must emulate every link fault.
 	alone bool
 	// breaks is breaksAfter, except in tests.
@@ -41,7 +41,7 @@ type pipes struct {
 }
 
 func newPipes(links *links, did *counters, alone bool) *pipes {
-	return &pipes{links: links, did: did, alone: alone, breaks: breaksAfter, open: make(map[*pipe]struct{})}
+	return &pipes{links: links, effects: did, alone: alone, breaks: breaksAfter, open: make(map[*pipe]struct{})}
 }
 
 // pipe joins two connections. The stream there runs from the dialer to the server, and back is the
@@ -198,20 +198,20 @@ func (d *stream) delay() time.Duration {
 	l, _ := d.pipes.links.get(d.path)
 	wait := l.Latency
 	if l.Latency > 0 {
-		d.pipes.did.late.Add(1)
+		d.pipes.effects.late.Add(1)
 	}
 	if l.Cut {
-		d.pipes.did.cut.Add(1)
+		d.pipes.effects.cut.Add(1)
 	}
 	if !d.pipes.alone {
 		return wait
 	}
 	if l.Delay > 0 {
-		d.pipes.did.slowed.Add(1)
+		d.pipes.effects.slowed.Add(1)
 		wait += rand.N(l.Delay)
 	}
 	if percent(l.Loss) {
-		d.pipes.did.lost.Add(1)
+		d.pipes.effects.lost.Add(1)
 		wait += stallFor
 	}
 	return wait

@@ -24,10 +24,10 @@ const (
 // loopback address and advertises another, where this process accepts connections and forwards
 // them. The dialer is identified by the socket's owner, so links are directed for any protocol.
 type proxies struct {
-	links *links
-	did   counters
-	pipes *pipes
-	start thread
+	links   *links
+	effects counters
+	pipes   *pipes
+	start   thread
 	loopback
 
 	mu     sync.Mutex
@@ -49,7 +49,7 @@ func newProxies() (*proxies, error) {
 	x := &proxies{
 		links: newLinks(), start: newThread(), loopback: l, ports: make(map[endpoint]int), processes: make(map[int]int),
 	}
-	x.pipes = newPipes(x.links, &x.did, true)
+	x.pipes = newPipes(x.links, &x.effects, true)
 	return x, nil
 }
 
@@ -110,7 +110,7 @@ func (x *proxies) serve(l net.Listener, node int) {
 
 func (x *proxies) connect(near *net.TCPConn, node int) {
 	p := path{x.owner(near), node}
-	if !x.awaitWay(p, near) {
+	if !x.awaitConnectivity(p, near) {
 		abort(near)
 		return
 	}
@@ -125,9 +125,9 @@ func (x *proxies) connect(near *net.TCPConn, node int) {
 	x.pipes.carry(p, near, far)
 }
 
-// awaitWay blocks until neither direction is cut, as a TCP handshake would. It returns false if the
+// awaitConnectivity blocks until neither direction is cut, as a TCP handshake would. It returns false if the
 // dialer has closed the connection or would have timed out.
-func (x *proxies) awaitWay(p path, near *net.TCPConn) bool {
+func (x *proxies) awaitConnectivity(p path, near *net.TCPConn) bool {
 	gaveUp := time.After(x.pipes.breaks)
 	for waited := false; ; waited = true {
 		there, changed := x.links.get(p)
@@ -135,7 +135,7 @@ func (x *proxies) awaitWay(p path, near *net.TCPConn) bool {
 		if !there.Cut && !back.Cut {
 			return !waited || isOpen(near)
 		}
-		x.did.cut.Add(1)
+		x.effects.cut.Add(1)
 		select {
 		case <-changed:
 		case <-gaveUp:
@@ -186,7 +186,7 @@ func (x *proxies) Set(from, to int, l world.Link) error {
 	return nil
 }
 
-func (x *proxies) Done() world.LinkEffects { return x.did.done() }
+func (x *proxies) Done() world.LinkEffects { return x.effects.done() }
 
 func (x *proxies) Close() error {
 	x.mu.Lock()

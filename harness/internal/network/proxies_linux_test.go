@@ -94,13 +94,13 @@ func (x *proxies) dial(t *testing.T, from int, to string, helper string) net.Con
 	return c
 }
 
-func TestProxiesKnowWhoDials(t *testing.T) {
+func TestProxiesIdentifyDialer(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	at := x.serve7(t, 1)
 	all := map[int]net.Conn{2: x.dial(t, 2, at, ""), 3: x.dial(t, 3, at, "yes"), Clients: x.dial(t, Clients, at, "")}
 	for from, c := range all {
-		took, err := ask(c, 5*time.Second)
+		took, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 		t.Logf("first round trip from %d: %v", from, took)
 	}
@@ -108,11 +108,11 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 		require.NoError(t, x.Set(cut, 1, world.Link{Cut: true}))
 		for from, c := range all {
 			if from != cut {
-				_, err := ask(c, 5*time.Second)
+				_, err := roundTrip(c, 5*time.Second)
 				require.NoError(t, err, "only %d is cut, but %d is affected", cut, from)
 			}
 		}
-		_, err := ask(all[cut], 50*time.Millisecond)
+		_, err := roundTrip(all[cut], 50*time.Millisecond)
 		require.ErrorIs(t, err, os.ErrDeadlineExceeded, "%d is cut", cut)
 		require.NoError(t, x.Set(cut, 1, world.Link{}))
 		all[cut].SetDeadline(time.Now().Add(5 * time.Second))
@@ -122,32 +122,32 @@ func TestProxiesKnowWhoDials(t *testing.T) {
 	require.Positive(t, x.Done().Cut)
 }
 
-func TestProxiesAreLate(t *testing.T) {
+func TestProxyLatency(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	c := x.dial(t, Clients, x.serve7(t, 1), "")
 	for _, p := range []path{{Clients, 1}, {1, Clients}} { // either direction delays the round trip
 		require.NoError(t, x.Set(p.from, p.to, world.Link{Latency: 100 * time.Millisecond}))
-		took, err := ask(c, 5*time.Second)
+		took, err := roundTrip(c, 5*time.Second)
 		require.NoError(t, err)
 		require.Greater(t, took, 100*time.Millisecond)
 		require.NoError(t, x.Set(p.from, p.to, world.Link{}))
 	}
 	require.NoError(t, x.Set(Clients, 1, world.Link{LinkFault: world.LinkFault{Delay: time.Millisecond, Loss: 100}}))
-	took, err := ask(c, 5*time.Second)
+	took, err := roundTrip(c, 5*time.Second)
 	require.NoError(t, err)
 	require.Greater(t, took, stallFor)
 	did := x.Done()
 	require.Equal(t, world.LinkEffects{Lost: 1, Delayed: 1, Late: 2}, did)
 }
 
-func TestCutProxyLetsNobodyIn(t *testing.T) {
+func TestCutProxyBlocksConnections(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	at := x.serve7(t, 1)
 	require.NoError(t, x.Set(1, Clients, world.Link{Cut: true}))
 	gone, stays := x.dial(t, Clients, at, ""), x.dial(t, Clients, at, "")
-	_, err := ask(stays, 50*time.Millisecond)
+	_, err := roundTrip(stays, 50*time.Millisecond)
 	require.ErrorIs(t, err, os.ErrDeadlineExceeded)
 	require.NoError(t, gone.Close())
 	require.NoError(t, x.Set(1, Clients, world.Link{}))
@@ -156,13 +156,13 @@ func TestCutProxyLetsNobodyIn(t *testing.T) {
 	require.NoError(t, err)
 }
 
-func TestTwoTrialsDoNotMeet(t *testing.T) {
+func TestNetworksUseDistinctAddresses(t *testing.T) {
 	t.Parallel()
 	a, b := useProxies(t), useProxies(t)
 	require.NotEqual(t, a.Addr(1, 7007), b.Addr(1, 7007))
 }
 
-func TestPlainTakesAddressesOfItsOwn(t *testing.T) {
+func TestPlainUsesDistinctAddresses(t *testing.T) {
 	t.Parallel()
 	x := useProxies(t)
 	p, err := NewPlain()
@@ -177,11 +177,11 @@ func TestLongCutBreaksConnections(t *testing.T) {
 	x.pipes.breaks = 50 * time.Millisecond
 	at := x.serve7(t, 1)
 	open := x.dial(t, Clients, at, "")
-	_, err := ask(open, 5*time.Second)
+	_, err := roundTrip(open, 5*time.Second)
 	require.NoError(t, err)
 	require.NoError(t, x.Set(Clients, 1, world.Link{Cut: true}))
 	for _, c := range []net.Conn{open, x.dial(t, Clients, at, "")} {
-		_, err = ask(c, 20*time.Second)
+		_, err = roundTrip(c, 20*time.Second)
 		require.ErrorIs(t, err, syscall.ECONNRESET)
 	}
 }

@@ -21,8 +21,8 @@ const (
 	packetMax    = virtioHeader + 14 + 1<<16
 	// overtakeBy is the extra delay of a reordered packet.
 	overtakeBy = 3 * time.Millisecond
-	// underWayMax bounds the number of queued packets. Further packets are dropped, as in a router.
-	underWayMax   = 1 << 14
+	// inFlightMax bounds the number of queued packets. Further packets are dropped, as in a router.
+	inFlightMax   = 1 << 14
 	receiveBuffer = 8 << 20
 )
 
@@ -38,9 +38,9 @@ type faultySwitch struct {
 	ways  map[[6]byte]*os.File // by MAC address; used without a bridge
 }
 
-func newHurtSwitch(n *namespaces) *faultySwitch {
+func newFaultySwitch(n *namespaces) *faultySwitch {
 	s := &faultySwitch{net: n, ways: make(map[[6]byte]*os.File)}
-	s.wait = newWaiting(s.send)
+	s.wait = newDelayQueue(s.send)
 	return s
 }
 
@@ -64,12 +64,12 @@ func (s *faultySwitch) joinBridge(n *namespaces) error {
 	if err := errors.Join(n.link.LinkSetUp(port), n.link.LinkSetUp(inner)); err != nil {
 		return err
 	}
-	return s.attend(inner.Attrs().Index, nil)
+	return s.attach(inner.Attrs().Index, nil)
 }
 
-// attend starts reading packets from an interface, which leads to the given MAC address or, if mac
+// attach starts reading packets from an interface, which leads to the given MAC address or, if mac
 // is nil, to the bridge.
-func (s *faultySwitch) attend(index int, mac net.HardwareAddr) error {
+func (s *faultySwitch) attach(index int, mac net.HardwareAddr) error {
 	file, err := openPackets(index)
 	if err != nil {
 		return err
@@ -118,7 +118,7 @@ func (s *faultySwitch) read(file *os.File) {
 		if size < virtioHeader+14 {
 			continue
 		}
-		if mac := buffer[virtioHeader:][:6]; mac[0] == 2 && mac[1] == macHurt {
+		if mac := buffer[virtioHeader:][:6]; mac[0] == 2 && mac[1] == macFaulty {
 			s.carry(path{int(mac[4]), int(mac[5])}, buffer[:size])
 		} else if s.net.bridge == 0 {
 			s.send(buffer[:size])
@@ -129,7 +129,7 @@ func (s *faultySwitch) read(file *os.File) {
 // carry applies a link's faults to a packet.
 func (s *faultySwitch) carry(p path, packet []byte) {
 	l, _ := s.net.links.get(p)
-	did := &s.net.did
+	did := &s.net.effects
 	switch {
 	case l.Cut:
 		did.cut.Add(1)

@@ -13,8 +13,8 @@ import (
 const roleVariable = "ORDEAL_CELL"
 
 const (
-	keeperRole = "keeper"
-	trialRole  = "trial"
+	supervisorRole = "keeper"
+	workerRole     = "trial"
 )
 
 // Descriptors that the sandbox's processes inherit.
@@ -37,7 +37,7 @@ func Child() {
 		panic(err)
 	}
 	l := &list{file: inherited(listFile)}
-	if role == keeperRole {
+	if role == supervisorRole {
 		os.Exit(supervise(l, inherited(frontFile), refused))
 	}
 	here = &Sandbox{Allows: allows(refused), list: l}

@@ -10,11 +10,11 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// endAll kills all descendants of this process, except for the subtrees of the children in spare,
+// killAll kills all descendants of this process, except for the subtrees of the children in spare,
 // and waits until they are gone. This process must be a subreaper so that no orphan escapes.
-func endAll(spare []int) {
+func killAll(spare []int) {
 	for {
-		left := offspring(spare)
+		left := descendants(spare)
 		if len(left) == 0 {
 			return
 		}
@@ -28,9 +28,9 @@ func endAll(spare []int) {
 	}
 }
 
-// offspring returns the descendants of this process, except for the subtrees of the children in
+// descendants returns the descendants of this process, except for the subtrees of the children in
 // spare.
-func offspring(spare []int) []int {
+func descendants(spare []int) []int {
 	children := make(map[int][]int)
 	entries, err := os.ReadDir("/proc")
 	if err != nil {

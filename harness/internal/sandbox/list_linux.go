@@ -28,7 +28,7 @@ type list struct {
 // newList cleans up after stale sandboxes and creates a new list.
 func newList() (*list, error) {
 	var errs []error
-	for _, dir := range listFolders() {
+	for _, dir := range listDirs() {
 		if err := os.MkdirAll(dir, 0o700); err != nil {
 			errs = append(errs, err)
 			continue
@@ -52,8 +52,8 @@ func newList() (*list, error) {
 		errors.Join(errs...))
 }
 
-// listFolders returns the per-user directories for lists, in order of preference.
-func listFolders() []string {
+// listDirs returns the per-user directories for lists, in order of preference.
+func listDirs() []string {
 	folders := []string{filepath.Join(os.TempDir(), fmt.Sprintf("ordeal-%d", os.Getuid()), "cells")}
 	if cache, err := os.UserCacheDir(); err == nil {
 		folders = append([]string{filepath.Join(cache, "ordeal", "cells")}, folders...)
@@ -152,7 +152,7 @@ func (l *list) remove() error {
 	for line := range strings.Lines(string(text)) {
 		// An unterminated line is a partial write, so its directory was never created.
 		if dir, whole := strings.CutSuffix(line, "\n"); whole && !strings.HasPrefix(dir, forgotten) {
-			errs = append(errs, removeFolder(dir))
+			errs = append(errs, removeDir(dir))
 		}
 	}
 	if err := errors.Join(errs...); err != nil {
@@ -164,7 +164,7 @@ func (l *list) remove() error {
 	return os.Remove(l.file.Name())
 }
 
-func removeFolder(dir string) error {
+func removeDir(dir string) error {
 	unmountBelow(dir)
 	if os.RemoveAll(dir) == nil {
 		return nil

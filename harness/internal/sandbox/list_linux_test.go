@@ -8,9 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestListForgetsWhatOthersUse checks that a forgotten path is not removed, since another sandbox
+// TestListKeepsForgottenPaths checks that a forgotten path is not removed, since another sandbox
 // may have reused it.
-func TestListForgetsWhatOthersUse(t *testing.T) {
+func TestListKeepsForgottenPaths(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	file, err := os.CreateTemp(dir, "")

@@ -34,7 +34,7 @@ func Enter() (box *Sandbox, code int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return nil, 1, fmt.Errorf("become subreaper: %w", err)
 	}
-	others := offspring(nil)
+	others := descendants(nil)
 	signals := make(chan os.Signal, 2)
 	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
 	defer signal.Stop(signals)
@@ -43,18 +43,18 @@ func Enter() (box *Sandbox, code int, err error) {
 		return nil, 1, errors.Join(err, l.remove())
 	}
 	defer toSupervisor.Close()
-	go passOn(signals, toSupervisor)
+	go forwardSignals(signals, toSupervisor)
 	err = supervisor.Wait()
-	endAll(others)
+	killAll(others)
 	if err := l.remove(); err != nil {
 		return nil, 1, fmt.Errorf("clean up sandbox: %w", err)
 	}
 	return nil, exitCode(supervisor.ProcessState.Sys().(syscall.WaitStatus)), plainExit(err)
 }
 
-// passOn forwards the first two signals to the supervisor. A third terminates the front process, in
+// forwardSignals forwards the first two signals to the supervisor. A third terminates the front process, in
 // case the supervisor hangs.
-func passOn(signals chan os.Signal, supervisor io.Writer) {
+func forwardSignals(signals chan os.Signal, supervisor io.Writer) {
 	for range 2 {
 		if _, ok := <-signals; !ok {
 			return
@@ -77,18 +77,18 @@ func startSupervisor(l *list) (*exec.Cmd, *os.File, error) {
 	}
 	var refused refusal
 	for _, flags := range tries {
-		supervisor, conn, err := startKeeperIn(l, flags, "")
+		supervisor, conn, err := startSupervisorIn(l, flags, "")
 		if !errors.As(err, &refused) {
 			return supervisor, conn, err
 		}
 	}
-	return startKeeperIn(l, 0, whyNoNamespaces(refused))
+	return startSupervisorIn(l, 0, whyNoNamespaces(refused))
 }
 
 // refusal is the error for a supervisor that could not get the requested namespaces.
 type refusal struct{ error }
 
-func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
+func startSupervisorIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File, error) {
 	pair, err := unix.Socketpair(unix.AF_UNIX, unix.SOCK_STREAM|unix.SOCK_CLOEXEC, 0)
 	if err != nil {
 		return nil, nil, err
@@ -97,7 +97,7 @@ func startKeeperIn(l *list, flags uintptr, refused string) (*exec.Cmd, *os.File,
 	defer theirs.Close()
 	supervisor := exec.Command("/proc/self/exe")
 	supervisor.Args = os.Args
-	supervisor.Env = append(os.Environ(), roleVariable+"="+keeperRole+":"+refused)
+	supervisor.Env = append(os.Environ(), roleVariable+"="+supervisorRole+":"+refused)
 	supervisor.Stdin, supervisor.Stdout, supervisor.Stderr = os.Stdin, os.Stdout, os.Stderr
 	supervisor.ExtraFiles = []*os.File{l.file, theirs}
 	supervisor.SysProcAttr = &syscall.SysProcAttr{Setsid: true, Cloneflags: flags}

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPathLeadsToTheProcess(t *testing.T) {
+func TestProcPath(t *testing.T) {
 	t.Parallel()
 	comm, err := os.ReadFile(ProcPath(os.Getpid(), "comm"))
 	require.NoError(t, err)

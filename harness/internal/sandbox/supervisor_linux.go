@@ -17,7 +17,7 @@ const ready = "ready"
 // supervise is the supervisor's main function. It returns the worker's exit code.
 func supervise(l *list, front *os.File, refused string) int {
 	runtime.LockOSThread() // Pdeathsig kills the worker when this thread exits
-	worker, err := startTrial(l, refused)
+	worker, err := startWorker(l, refused)
 	if err != nil {
 		fmt.Fprintln(front, err)
 		return 1
@@ -25,29 +25,29 @@ func supervise(l *list, front *os.File, refused string) int {
 	fmt.Fprintln(front, ready)
 	go followParent(front, worker)
 	code := reapUntil(worker)
-	endAll(nil)
+	killAll(nil)
 	_ = l.remove() // the front process or the next sandbox removes files that are still in use
 	return code
 }
 
-func startTrial(l *list, refused string) (pid int, err error) {
+func startWorker(l *list, refused string) (pid int, err error) {
 	if err := adoptOrphans(); err != nil {
 		return 0, err
 	}
 	if refused == "" {
-		if err := furnish(); err != nil {
+		if err := setUpNamespaces(); err != nil {
 			return 0, err
 		}
 	}
 	return syscall.ForkExec("/proc/self/exe", os.Args, &syscall.ProcAttr{
-		Env:   append(os.Environ(), roleVariable+"="+trialRole+":"+refused),
+		Env:   append(os.Environ(), roleVariable+"="+workerRole+":"+refused),
 		Files: []uintptr{0, 1, 2, l.file.Fd()},
 		Sys:   &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL},
 	})
 }
 
-// furnish sets up the mounts and the loopback interface of new namespaces.
-func furnish() error {
+// setUpNamespaces sets up the mounts and the loopback interface of new namespaces.
+func setUpNamespaces() error {
 	if err := unix.Mount("", "/", "", unix.MS_REC|unix.MS_PRIVATE, ""); err != nil {
 		return fmt.Errorf("make mounts private: %w", err)
 	}

@@ -16,7 +16,7 @@ import (
 	"ordeal/internal/testutil"
 )
 
-func TestProgramLivesInSimulatedTime(t *testing.T) {
+func TestProgramRunsInSimulatedTime(t *testing.T) {
 	t.Parallel()
 	program := build(t, "echo")
 	simulate := func(seed int) string {
@@ -33,9 +33,9 @@ func TestProgramLivesInSimulatedTime(t *testing.T) {
 	require.NotEqual(t, first, simulate(2))
 }
 
-// TestEqualSeedsTakeEqualMemoryAndChance detects nondeterminism from a new Go version or a missing
+// TestAllocationsAndRandomnessAreDeterministic detects nondeterminism from a new Go version or a missing
 // edit, which may have no other symptom.
-func TestEqualSeedsTakeEqualMemoryAndChance(t *testing.T) {
+func TestAllocationsAndRandomnessAreDeterministic(t *testing.T) {
 	t.Parallel()
 	program := build(t, "busy")
 	for seed := range testutil.Size(2, 4) {
@@ -96,7 +96,7 @@ calls of C: [c] 1 1h0m0s
 `, p.out.String())
 }
 
-func TestPowerLossTakesOnlyWhatWasNotSynced(t *testing.T) {
+func TestPowerLossKeepsSyncedData(t *testing.T) {
 	t.Parallel()
 	program := build(t, "disk")
 	seen := make(map[string]map[string]bool)
@@ -120,7 +120,7 @@ func TestPowerLossTakesOnlyWhatWasNotSynced(t *testing.T) {
 	}, seen)
 }
 
-func TestWhatIsNotSimulatedIsNamed(t *testing.T) {
+func TestUnsupportedFeatureIsReported(t *testing.T) {
 	t.Parallel()
 	program := build(t, "refused")
 	for arg, name := range map[string]string{"exec": "os/exec", "epoll": "by epoll"} {
@@ -131,7 +131,7 @@ func TestWhatIsNotSimulatedIsNamed(t *testing.T) {
 	}
 }
 
-func TestPowerLossNeedsToKnowAllFiles(t *testing.T) {
+func TestPowerLossRejectsUntrackedFiles(t *testing.T) {
 	t.Parallel()
 	p := start(t, build(t, "refused"), 1, "file of C")
 	p.run(time.Second)

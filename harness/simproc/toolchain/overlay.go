@@ -58,8 +58,8 @@ func (g goInstallation) check() error {
 	return nil
 }
 
-// CacheFolder returns the named subdirectory of Ordeal's cache directory, creating it if necessary.
-func CacheFolder(names ...string) (string, error) {
+// CacheDir returns the named subdirectory of Ordeal's cache directory, creating it if necessary.
+func CacheDir(names ...string) (string, error) {
 	cache, err := os.UserCacheDir()
 	dir := filepath.Join(cache, "ordeal", filepath.Join(names...))
 	if err == nil {
@@ -77,7 +77,7 @@ func (g *goInstallation) outsideModuleCache() error {
 	if !strings.HasPrefix(g.GOROOT, g.GOMODCACHE+string(filepath.Separator)) {
 		return nil
 	}
-	cache, err := CacheFolder("simproc")
+	cache, err := CacheDir("simproc")
 	if err != nil {
 		return err
 	}
@@ -131,7 +131,7 @@ func (g goInstallation) writeOverlay() (string, error) {
 	for _, name := range names {
 		fmt.Fprintf(hash, "%s %d\n%s", name, len(sources[name]), sources[name])
 	}
-	cache, err := CacheFolder("simproc")
+	cache, err := CacheDir("simproc")
 	if err != nil {
 		return "", err
 	}

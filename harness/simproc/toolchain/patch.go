@@ -10,12 +10,12 @@ import (
 	"strings"
 )
 
-// place specifies where an edit inserts its code, relative to the matched statement.
-type place int
+// position specifies where an edit inserts its code, relative to the matched statement.
+type position int
 
 const (
 	// entry puts code before the first statement of a function.
-	entry place = iota
+	entry position = iota
 	before
 	after
 	// instead runs code in place of the statement when the simulation is on.
@@ -33,7 +33,7 @@ type edit struct {
 	file string
 	// in is the function ("rand", "netFD.Read") or the type.
 	in string
-	at place
+	at position
 	// near lists identifiers. The edit matches the innermost statement that contains all of them.
 	near string
 	code string

@@ -94,7 +94,7 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 			l.indexes[b.index] = append(l.indexes[b.index], binary.LittleEndian.Uint32(l.blocks[b.index][at:]))
 		}
 	}
-	if err := r.mendReferences(l); err != nil {
+	if err := r.fixReferences(l); err != nil {
 		return nil, err
 	}
 	hashes := l.blocks[blockHash]
@@ -115,11 +115,11 @@ func (r *relinker) rewrite(name string) ([]byte, error) {
 	return o.repack(l.join(r.ordinary[name].fingerprint()))
 }
 
-// mendReferences resolves all of a package's symbol references again.
-func (r *relinker) mendReferences(l *layout) error {
+// fixReferences resolves all of a package's symbol references again.
+func (r *relinker) fixReferences(l *layout) error {
 	var failed error
 	mend := func(b []byte) {
-		if err := r.mendReference(l, b); err != nil && failed == nil {
+		if err := r.fixReference(l, b); err != nil && failed == nil {
 			failed = err
 		}
 	}
@@ -155,9 +155,9 @@ func (r *relinker) mendReferences(l *layout) error {
 	return failed
 }
 
-// mendReference updates the symbol index of a reference. b holds the package index followed by the
+// fixReference updates the symbol index of a reference. b holds the package index followed by the
 // symbol index.
-func (r *relinker) mendReference(l *layout, b []byte) error {
+func (r *relinker) fixReference(l *layout, b []byte) error {
 	number, place := binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	name := l.name
 	if number != selfPackage {

@@ -10,8 +10,8 @@ import (
 )
 
 // written returns a closed log of several segments, written with one sync per ten records.
-func written(t testing.TB, records int) *memFolder {
-	dir := newFolder()
+func written(t testing.TB, records int) *memDir {
+	dir := newMemDir()
 	l, _ := open(t, dir)
 	for range records / 10 {
 		write(l, 10)
@@ -21,18 +21,18 @@ func written(t testing.TB, records int) *memFolder {
 	return dir
 }
 
-func refused(dir Folder) bool {
-	err := Look(dir, func(Record) error { return nil })
+func refused(dir Dir) bool {
+	err := Scan(dir, func(Record) error { return nil })
 	var bad *DamagedError
 	return errors.As(err, &bad)
 }
 
-// TestDamageIsRefused checks that recovery detects bit flips anywhere in records and headers.
-func TestDamageIsRefused(t *testing.T) {
+// TestCorruptionIsDetected checks that recovery detects bit flips anywhere in records and headers.
+func TestCorruptionIsDetected(t *testing.T) {
 	t.Parallel()
 	dir := written(t, 60)
 	var records []Record
-	require.NoError(t, Look(dir, func(r Record) error {
+	require.NoError(t, Scan(dir, func(r Record) error {
 		records = append(records, r)
 		return nil
 	}))
@@ -60,14 +60,14 @@ func TestDamageIsRefused(t *testing.T) {
 	require.Zero(t, dir.left())
 }
 
-// TestDamageWithoutMark checks that, if a power failure loses the mark, corruption before the last
+// TestCorruptionWithoutMark checks that, if a power failure loses the mark, corruption before the last
 // sync or the last segment is still detected.
-func TestDamageWithoutMark(t *testing.T) {
+func TestCorruptionWithoutMark(t *testing.T) {
 	t.Parallel()
 	dir := written(t, 60)
 	delete(dir.files, markName)
 	var records []Record
-	require.NoError(t, Look(dir, func(r Record) error {
+	require.NoError(t, Scan(dir, func(r Record) error {
 		records = append(records, r)
 		return nil
 	}))
@@ -105,18 +105,18 @@ func TestMark(t *testing.T) {
 	require.Equal(t, a, decodeMark(content), "the later mark is torn")
 	content[0] ^= 1
 	require.Zero(t, decodeMark(content))
-	require.Zero(t, decodeMark(make([]byte, markBytes*markPlaces)))
+	require.Zero(t, decodeMark(make([]byte, markBytes*markCopies)))
 }
 
-// FuzzTurnLog checks that recovery from arbitrary file contents yields consecutive records or an
+// FuzzRecovery checks that recovery from arbitrary file contents yields consecutive records or an
 // error. If only sectors of the last write are missing, it must recover all earlier records.
-func FuzzTurnLog(f *testing.F) {
+func FuzzRecovery(f *testing.F) {
 	f.Add(uint64(1), uint16(0), uint16(0), []byte{})
 	f.Add(uint64(2), uint16(1), uint16(70), []byte("turnlog1"))
 	f.Add(uint64(3), uint16(2), uint16(4000), []byte{1, 2, 3, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, seed uint64, file, at uint16, content []byte) {
 		r := rand.New(rand.NewPCG(seed, 1))
-		dir := newFolder()
+		dir := newMemDir()
 		l, _ := open(t, dir)
 		for range r.IntN(4) {
 			write(l, r.IntN(20))
@@ -139,7 +139,7 @@ func FuzzTurnLog(f *testing.F) {
 			g.data = slices.Concat(g.data[:min(int(at), len(g.data))], content, g.data[min(int(at)+len(content), len(g.data)):])
 		}
 		next := uint64(0)
-		_ = Look(dir, func(r Record) error {
+		_ = Scan(dir, func(r Record) error {
 			require.True(t, next == 0 || r.Seq == next)
 			next = r.Seq + 1
 			return nil

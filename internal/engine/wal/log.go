@@ -17,8 +17,8 @@ type Options struct {
 	FreeMax int
 }
 
-// Place is the address of a byte in the log.
-type Place struct {
+// Addr is the address of a byte in the log.
+type Addr struct {
 	Segment, Offset uint32
 }
 
@@ -42,7 +42,7 @@ type chunk struct {
 // Log is an open write-ahead log. Its methods are safe for concurrent use, except for Close and
 // Cut.
 type Log struct {
-	dir  Folder
+	dir  Dir
 	opts Options
 
 	mu sync.Mutex
@@ -85,7 +85,7 @@ func (l *Log) Next() uint64 {
 
 // Append adds a record whose body is the concatenation of parts. It returns the record's sequence
 // number and the address of its body. The record is durable after the next Sync.
-func (l *Log) Append(parts ...[]byte) (seq uint64, body Place) {
+func (l *Log) Append(parts ...[]byte) (seq uint64, body Addr) {
 	n := int64(recordHeader)
 	for _, p := range parts {
 		n += int64(len(p))
@@ -100,7 +100,7 @@ func (l *Log) Append(parts ...[]byte) (seq uint64, body Place) {
 		l.tail = append(l.tail, l.newChunk(s))
 	}
 	c := &l.tail[len(l.tail)-1]
-	seq, body = l.next, Place{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
+	seq, body = l.next, Addr{Segment: uint32(s.number), Offset: uint32(s.end + recordHeader)}
 	if cap(c.data)-len(c.data) < int(n) {
 		c.data = slices.Grow(c.data, len(c.data)+int(n)) // append grows large slices by only 25%
 	}
@@ -142,7 +142,7 @@ func (l *Log) Waiting() int {
 }
 
 // Read reads len(b) bytes of a record at the given address. It panics if the segment was released.
-func (l *Log) Read(at Place, b []byte) error {
+func (l *Log) Read(at Addr, b []byte) error {
 	l.mu.Lock()
 	s := l.segment(uint64(at.Segment))
 	if s == nil {
@@ -206,15 +206,15 @@ func (l *Log) Release(before uint32) {
 		l.releases = append(l.releases, release{before: uint64(before), after: l.next - 1})
 		l.roll = l.roll || uint64(before) > l.newest
 	}
-	l.letGo()
+	l.freeReleased()
 }
 
 // release frees the segments below before once record after is durable.
 type release struct{ before, after uint64 }
 
-// letGo frees the files of released segments whose superseding records are durable. The caller must
+// freeReleased frees the files of released segments whose superseding records are durable. The caller must
 // hold the lock.
-func (l *Log) letGo() {
+func (l *Log) freeReleased() {
 	for len(l.releases) > 0 && l.releases[0].after <= l.synced {
 		for len(l.segs) > 0 && l.segs[0].number < l.releases[0].before {
 			l.free = append(l.free, l.segs[0].slot)

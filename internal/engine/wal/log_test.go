@@ -28,7 +28,7 @@ func body(seq uint64) []byte {
 
 // open opens a log, checks that its records are consecutive and intact, and returns the first
 // sequence number.
-func open(t testing.TB, dir Folder) (l *Log, first uint64) {
+func open(t testing.TB, dir Dir) (l *Log, first uint64) {
 	t.Helper()
 	next := uint64(0)
 	l, err := Open(dir, small, func(r Record) error {
@@ -54,9 +54,9 @@ func write(l *Log, n int) {
 	}
 }
 
-func TestRecordsAreThereAgain(t *testing.T) {
+func TestReopen(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	for life := range uint64(5) {
 		l, first := open(t, dir)
 		require.Equal(t, life*100+1, l.Next())
@@ -69,9 +69,9 @@ func TestRecordsAreThereAgain(t *testing.T) {
 
 func TestRead(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	l, _ := open(t, dir)
-	places := map[uint64]Place{}
+	places := map[uint64]Addr{}
 	check := func() {
 		for seq, at := range places {
 			b := make([]byte, len(body(seq)))
@@ -96,7 +96,7 @@ func TestRead(t *testing.T) {
 	require.NoError(t, err)
 	check()
 	l.Release(5)
-	require.Panics(t, func() { _ = l.Read(Place{Segment: 4}, nil) })
+	require.Panics(t, func() { _ = l.Read(Addr{Segment: 4}, nil) })
 	require.NoError(t, l.Close())
 }
 
@@ -106,7 +106,7 @@ func TestPowerFailures(t *testing.T) {
 	t.Parallel()
 	for seed := range uint64(60) {
 		r := rand.New(rand.NewPCG(seed, 0))
-		dir, synced, needed := newFolder(), uint64(0), uint64(0)
+		dir, synced, needed := newMemDir(), uint64(0), uint64(0)
 		for range 30 {
 			l, first := open(t, dir)
 			require.GreaterOrEqual(t, l.Next()-1, synced, "seed %d", seed)
@@ -142,11 +142,11 @@ func TestPowerFailures(t *testing.T) {
 	}
 }
 
-// TestFilesAreUsedAgain checks that a log whose old segments are continually released uses a
+// TestFilesAreRecycled checks that a log whose old segments are continually released uses a
 // bounded number of files.
-func TestFilesAreUsedAgain(t *testing.T) {
+func TestFilesAreRecycled(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	l, _ := open(t, dir)
 	for range 500 {
 		write(l, 10)
@@ -164,7 +164,7 @@ func TestFilesAreUsedAgain(t *testing.T) {
 
 func TestSyncsAreShared(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	l, _ := open(t, dir)
 	var wg sync.WaitGroup
 	var one sync.Mutex
@@ -194,7 +194,7 @@ func TestSyncsAreShared(t *testing.T) {
 
 func TestFailedWrite(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	l, _ := open(t, dir)
 	write(l, 5)
 	require.NoError(t, l.Sync())
@@ -216,7 +216,7 @@ func TestFailedWrite(t *testing.T) {
 // would never reach the disk.
 func TestFailedSync(t *testing.T) {
 	t.Parallel()
-	dir := newFolder()
+	dir := newMemDir()
 	l, _ := open(t, dir)
 	write(l, 5)
 	require.NoError(t, l.Sync())
@@ -241,7 +241,7 @@ func TestCut(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []bool{false, true} {
 		for keep := uint64(10); keep <= 60; keep++ {
-			dir := newFolder()
+			dir := newMemDir()
 			l, _ := open(t, dir)
 			write(l, 10)
 			require.NoError(t, l.Sync())

@@ -22,7 +22,7 @@ type mark struct {
 // intact.
 const (
 	markBytes  = 20
-	markPlaces = 2
+	markCopies = 2
 )
 
 func (m mark) encode() []byte {
@@ -50,11 +50,11 @@ type marker struct {
 }
 
 // openMark opens the mark file in dir and reads the latest mark. The file stays open.
-func openMark(dir Folder) (m marker, err error) {
+func openMark(dir Dir) (m marker, err error) {
 	if m.file, err = dir.Open(markName); err != nil {
 		return m, err
 	}
-	content := make([]byte, markBytes*markPlaces)
+	content := make([]byte, markBytes*markCopies)
 	n, err := m.file.ReadAt(content, 0)
 	if err != nil && !errors.Is(err, io.EOF) {
 		return m, errors.Join(fmt.Errorf("wal: sync mark: %w", err), m.file.Close())
@@ -65,7 +65,7 @@ func openMark(dir Folder) (m marker, err error) {
 
 func (m *marker) write(synced uint64) error {
 	m.last = mark{synced: synced, count: m.last.count + 1}
-	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markPlaces*markBytes)); err != nil {
+	if _, err := m.file.WriteAt(m.last.encode(), int64(m.last.count%markCopies*markBytes)); err != nil {
 		return fmt.Errorf("wal: sync mark: %w", err)
 	}
 	return nil

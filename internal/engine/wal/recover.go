@@ -10,14 +10,14 @@ import (
 // DamagedError reports that a log has lost or corrupted synced records.
 type DamagedError struct {
 	// File is readable up to offset At. Reason is the evidence that more was synced.
-	File string
-	At   int64
-	Why  string
+	File   string
+	At     int64
+	Reason string
 }
 
 // Error implements error.
 func (e *DamagedError) Error() string {
-	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost", e.File, e.At, e.Why)
+	return fmt.Sprintf("log is corrupt: %s is readable up to byte %d, but %s; acknowledged writes were lost", e.File, e.At, e.Reason)
 }
 
 // Record is a record found by recovery. Its Body is valid only during the callback.
@@ -25,7 +25,7 @@ type Record struct {
 	Seq  uint64
 	Body []byte
 	// At is the address of Body. The whole record occupies the bytes [From, To) of File.
-	At       Place
+	At       Addr
 	File     string
 	From, To int64
 }
@@ -33,13 +33,13 @@ type Record struct {
 // Open opens the log in dir and calls fn, in order, for each record that may still be needed. It
 // returns a *DamagedError if synced records are missing, and discards unsynced data after the last
 // complete record.
-func Open(dir Folder, opts Options, fn func(Record) error) (*Log, error) {
-	return openWith(dir, opts, (*Log).writeAgain, fn)
+func Open(dir Dir, opts Options, fn func(Record) error) (*Log, error) {
+	return openWith(dir, opts, (*Log).rewrite, fn)
 }
 
 // openWith is like Open, but uses persist to make the recovered records durable before passing them
 // to fn.
-func openWith(dir Folder, opts Options, persist func(*Log, *slot) error, fn func(Record) error) (*Log, error) {
+func openWith(dir Dir, opts Options, persist func(*Log, *slot) error, fn func(Record) error) (*Log, error) {
 	l := &Log{dir: dir, opts: opts, roll: true, next: 1}
 	l.ended.L = &l.mu
 	var err error
@@ -52,8 +52,8 @@ func openWith(dir Folder, opts Options, persist func(*Log, *slot) error, fn func
 	return l, nil
 }
 
-// Look calls fn for the records of a closed log, like Open, but does not modify the log.
-func Look(dir Folder, fn func(Record) error) error {
+// Scan calls fn for the records of a closed log, like Open, but does not modify the log.
+func Scan(dir Dir, fn func(Record) error) error {
 	l, err := openWith(dir, Options{}, func(*Log, *slot) error { return nil }, fn)
 	if err != nil {
 		return err
@@ -73,7 +73,7 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	}
 	if newest == nil || newest.header.number == 0 {
 		if l.mark.last.synced > 0 {
-			return &DamagedError{File: slotName(1), Why: fmt.Sprintf("%d records were synced", l.mark.last.synced)}
+			return &DamagedError{File: slotName(1), Reason: fmt.Sprintf("%d records were synced", l.mark.last.synced)}
 		}
 		return nil
 	}
@@ -102,10 +102,10 @@ func (l *Log) recover(persist func(*Log, *slot) error, fn func(Record) error) er
 	return nil
 }
 
-// writeAgain makes a file's readable content durable. After a process crash, the content may exist
+// rewrite makes a file's readable content durable. After a process crash, the content may exist
 // only in the page cache. An fsync is not enough, because after a failed fsync Linux marks the
 // unwritten pages as clean.
-func (l *Log) writeAgain(s *slot) error {
+func (l *Log) rewrite(s *slot) error {
 	content := make([]byte, s.full)
 	if _, err := s.ReadAt(content, 0); err != nil && !errors.Is(err, io.EOF) {
 		return err
@@ -125,7 +125,7 @@ func (l *Log) needed(newest *slot) error {
 	for number := l.safe; number <= l.newest; number++ {
 		s := in[number]
 		if s == nil {
-			return &DamagedError{File: fmt.Sprintf("segment %d", number), Why: fmt.Sprintf("%s refers to it", newest.name)}
+			return &DamagedError{File: fmt.Sprintf("segment %d", number), Reason: fmt.Sprintf("%s refers to it", newest.name)}
 		}
 		l.segs = append(l.segs, &segment{number: number, first: s.header.first, salt: saltOf(number), end: headerBytes, slot: s})
 		l.free = slices.DeleteFunc(l.free, func(o *slot) bool { return o == s })
@@ -138,7 +138,7 @@ func (l *Log) needed(newest *slot) error {
 // for the last segment.
 func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) error) error {
 	damaged := func(why string, args ...any) error {
-		return &DamagedError{File: s.slot.name, At: s.end, Why: fmt.Sprintf(why, args...)}
+		return &DamagedError{File: s.slot.name, At: s.end, Reason: fmt.Sprintf(why, args...)}
 	}
 	if s.first != l.next {
 		return damaged("it starts with record %d instead of %d", s.first, l.next)
@@ -151,7 +151,7 @@ func (l *Log) read(s *segment, content []byte, until uint64, fn func(Record) err
 		from := s.end
 		s.end += recordHeader + int64(len(body))
 		err := fn(Record{
-			Seq: l.next, Body: body, At: Place{Segment: uint32(s.number), Offset: uint32(from + recordHeader)},
+			Seq: l.next, Body: body, At: Addr{Segment: uint32(s.number), Offset: uint32(from + recordHeader)},
 			File: s.slot.name, From: from, To: s.end,
 		})
 		if err != nil {

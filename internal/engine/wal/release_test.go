@@ -7,15 +7,15 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestReleaseWaitsForItsReason checks that a segment is not released before the records that
+// TestReleaseWaitsForDurability checks that a segment is not released before the records that
 // supersede it are durable. They may be written together with the first header that omits the
 // segment, and only part of that write may survive.
-func TestReleaseWaitsForItsReason(t *testing.T) {
+func TestReleaseWaitsForDurability(t *testing.T) {
 	t.Parallel()
 	let := 0
 	for seed := range uint64(100) {
 		r := rand.New(rand.NewPCG(seed, 3))
-		dir := newFolder()
+		dir := newMemDir()
 		l, _ := open(t, dir)
 		write(l, 60)
 		require.NoError(t, l.Sync())
@@ -24,7 +24,7 @@ func TestReleaseWaitsForItsReason(t *testing.T) {
 		segs := l.Segments()
 		l.Release(segs[len(segs)-1].Number)
 		write(l, r.IntN(40))
-		var failures []*memFolder
+		var failures []*memDir
 		dir.atSync = func() { failures = append(failures, dir.clone()) }
 		require.NoError(t, l.Sync())
 		write(l, 40)

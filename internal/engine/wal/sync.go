@@ -46,7 +46,7 @@ func (l *Log) writeTail() {
 			}
 		}
 		l.writing = nil
-		l.letGo()
+		l.freeReleased()
 	}
 	l.ended.Broadcast()
 }

@@ -46,9 +46,9 @@ func Joint(r *metapb.Region) bool {
 	}) != nil
 }
 
-// Votes reports whether p is a voter or, in a joint configuration, will be one after the
+// IsVoter reports whether p is a voter or, in a joint configuration, will be one after the
 // configuration is left.
-func Votes(p *metapb.Peer) bool {
+func IsVoter(p *metapb.Peer) bool {
 	return p.GetRole() == metapb.PeerRole_Voter || p.GetRole() == metapb.PeerRole_IncomingVoter
 }
 
@@ -56,7 +56,7 @@ func Votes(p *metapb.Peer) bool {
 func Voters(r *metapb.Region) int {
 	n := 0
 	for _, p := range r.GetPeers() {
-		if Votes(p) {
+		if IsVoter(p) {
 			n++
 		}
 	}

@@ -132,9 +132,9 @@ func TestWireBytes(t *testing.T) {
 	}
 }
 
-// TestLeftOutFieldsAreSkipped checks that fields which TiKV's clients send but our subset omits are
+// TestOmittedFieldsAreSkipped checks that fields which TiKV's clients send but our subset omits are
 // ignored rather than rejected.
-func TestLeftOutFieldsAreSkipped(t *testing.T) {
+func TestOmittedFieldsAreSkipped(t *testing.T) {
 	t.Parallel()
 	// priority = High, then resource_control_context, an empty message.
 	var got kvrpcpb.Context

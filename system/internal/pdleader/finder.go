@@ -16,8 +16,8 @@ type Finder struct {
 	changed *ordealpb.PDMembers
 	// at is the index of the presumed leader in members.
 	at int
-	// asked are the members that failed or were not the leader since the leader last responded.
-	asked []world.Addr
+	// tried are the members that failed or were not the leader since the leader last responded.
+	tried []world.Addr
 }
 
 // New returns a Finder that starts with the first of members, which must not be empty.
@@ -55,7 +55,7 @@ func (f *Finder) Learn(list *ordealpb.PDMembers) bool {
 }
 
 // Found records that the leader responded, so that the next search starts afresh.
-func (f *Finder) Found() { f.asked = nil }
+func (f *Finder) Found() { f.tried = nil }
 
 // Follow switches to the leader named in a redirect, and reports whether it is a known member.
 func (f *Finder) Follow(leader string) bool {
@@ -72,16 +72,16 @@ func (f *Finder) Follow(leader string) bool {
 func (f *Finder) Next(failed world.Addr) {
 	f.fail(failed)
 	for range f.members {
-		if !slices.Contains(f.asked, f.Leader()) {
+		if !slices.Contains(f.tried, f.Leader()) {
 			return
 		}
 		f.at = (f.at + 1) % len(f.members)
 	}
-	f.at, f.asked = (f.at+1)%len(f.members), nil
+	f.at, f.tried = (f.at+1)%len(f.members), nil
 }
 
 func (f *Finder) fail(member world.Addr) {
-	if !slices.Contains(f.asked, member) {
-		f.asked = append(f.asked, member)
+	if !slices.Contains(f.tried, member) {
+		f.tried = append(f.tried, member)
 	}
 }

@@ -29,7 +29,7 @@ func search(f *Finder, times int, names map[world.NodeID]string) (asked []world.
 	return asked
 }
 
-func TestFinderAsksAllMembers(t *testing.T) {
+func TestFinderTriesAllMembers(t *testing.T) {
 	t.Parallel()
 	f := New(at(1, 2, 3, 4))
 	require.Equal(t, []world.NodeID{1, 2, 3, 4, 1, 2, 3, 4, 1}, search(&f, 9, nil), "no member responds")
@@ -43,7 +43,7 @@ func TestFinderAsksAllMembers(t *testing.T) {
 		"two members redirect to a failed leader; both must be retried, since either may learn the next leader first")
 }
 
-func TestFinderBeginsAnew(t *testing.T) {
+func TestFoundResetsSearch(t *testing.T) {
 	t.Parallel()
 	f := New(at(1, 2, 3))
 	require.True(t, f.Follow("3/0"))

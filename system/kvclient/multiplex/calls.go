@@ -38,8 +38,8 @@ type Calls struct {
 
 // Caller receives the result of a call.
 type Caller interface {
-	// Answered is called exactly once and must not block. Its errors are those of package world.
-	Answered(resp proto.Message, err error)
+	// Complete is called exactly once and must not block. Its errors are those of package world.
+	Complete(resp proto.Message, err error)
 }
 
 // waiter is a pending call. The call has been sent once Calls.rounds exceeds round.
@@ -88,12 +88,12 @@ func (c *Calls) Take() [][]byte {
 func (c *Calls) Receive(batch *tikvpb.BatchCommandsResponse) {
 	ids, answers := batch.GetRequestIds(), batch.GetResponses()
 	for i := range min(len(ids), len(answers)) {
-		c.answer(ids[i], wire.Inner(answers[i]), nil)
+		c.complete(ids[i], wire.Inner(answers[i]), nil)
 	}
 }
 
 // GiveUp fails a call with world.ErrTimeout, unless it has already completed.
-func (c *Calls) GiveUp(id uint64) { c.answer(id, nil, world.ErrTimeout) }
+func (c *Calls) GiveUp(id uint64) { c.complete(id, nil, world.ErrTimeout) }
 
 // End fails all pending calls. Unsent calls had no effect and fail with world.ErrRefused, as do all
 // calls if notStarted is set. The others fail with world.ErrReset.
@@ -104,17 +104,17 @@ func (c *Calls) End(err error, notStarted bool) {
 		if c.waiting[id].round == c.rounds || notStarted {
 			as = world.ErrRefused
 		}
-		c.answer(id, nil, fmt.Errorf("%w: %w", as, err))
+		c.complete(id, nil, fmt.Errorf("%w: %w", as, err))
 	}
 }
 
 // Ended reports whether End has been called.
 func (c *Calls) Ended() bool { return c.err != nil }
 
-// answer completes a call, unless it has already completed.
-func (c *Calls) answer(id uint64, resp proto.Message, err error) {
+// complete completes a call, unless it has already completed.
+func (c *Calls) complete(id uint64, resp proto.Message, err error) {
 	if w, ok := c.waiting[id]; ok {
 		delete(c.waiting, id)
-		w.Answered(resp, err)
+		w.Complete(resp, err)
 	}
 }

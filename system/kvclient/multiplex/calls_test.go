@@ -12,10 +12,10 @@ import (
 	"ordeal/world"
 )
 
-// ends records the results delivered for a call.
-type ends []error
+// results records the results delivered for a call.
+type results []error
 
-func (e *ends) Answered(_ proto.Message, err error) { *e = append(*e, err) }
+func (e *results) Complete(_ proto.Message, err error) { *e = append(*e, err) }
 
 // TestEndOfStream checks that each call completes once, and fails with ErrRefused only if the store
 // cannot have started it.
@@ -23,8 +23,8 @@ func TestEndOfStream(t *testing.T) {
 	t.Parallel()
 	for notStarted, want := range map[bool]error{false: world.ErrReset, true: world.ErrRefused} {
 		var c Calls
-		var answered, givenUp, sent, unsent ends
-		add := func(e *ends) uint64 {
+		var answered, givenUp, sent, unsent results
+		add := func(e *results) uint64 {
 			id, err := c.Add(&kvrpcpb.RawPutRequest{}, e)
 			require.NoError(t, err)
 			return id
@@ -37,8 +37,8 @@ func TestEndOfStream(t *testing.T) {
 		c.Receive(&tikvpb.BatchCommandsResponse{RequestIds: ids, Responses: make([]*tikvpb.BatchCommandsResponse_Response, 2)})
 		c.End(io.EOF, notStarted)
 
-		require.Equal(t, ends{nil}, answered)
-		require.Equal(t, ends{world.ErrTimeout}, givenUp)
+		require.Equal(t, results{nil}, answered)
+		require.Equal(t, results{world.ErrTimeout}, givenUp)
 		require.ErrorIs(t, sent[0], want)
 		require.ErrorIs(t, unsent[0], world.ErrRefused)
 		require.Empty(t, c.Take())

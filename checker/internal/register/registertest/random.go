@@ -28,8 +28,8 @@ type Shape struct {
 	Mix []int
 }
 
-// usual is the default Shape.Mix.
-var usual = []int{3, 2, 1, 2, 1}
+// defaultMix is the default Shape.Mix.
+var defaultMix = []int{3, 2, 1, 2, 1}
 
 // Steps is a history of one key, sorted by call.
 type Steps struct {
@@ -45,7 +45,7 @@ func Small(r *rand.Rand, opsMax int) Shape {
 		Unknown: []float64{0, 0.1, 0.3, 0.6}[r.IntN(4)],
 	}
 	if r.IntN(3) == 0 { // vary which kinds are rare and which are common
-		s.Mix = make([]int, len(usual))
+		s.Mix = make([]int, len(defaultMix))
 		for k := range s.Mix {
 			s.Mix[k] = r.IntN(4)
 		}
@@ -66,7 +66,7 @@ type act struct {
 func Random(r *rand.Rand, s Shape) Steps {
 	mix, sum := s.Mix, 0
 	if mix == nil {
-		mix = usual
+		mix = defaultMix
 	}
 	for _, w := range mix {
 		sum += w
@@ -78,7 +78,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 	for i := range steps {
 		st := &steps[i]
 		c := r.IntN(s.Clients)
-		st.Op, st.Sure = int32(i), true
+		st.Op, st.Certain = int32(i), true
 		st.Call = free[c]
 		if !s.Busy {
 			st.Call += world.Time(r.IntN(s.Span))
@@ -90,7 +90,7 @@ func Random(r *rand.Rand, s Shape) Steps {
 		}
 		at := st.Call + world.Time(r.Int64N(int64(st.Ret-st.Call)+1))
 		if kinds[i] > 0 && r.Float64() < s.Unknown {
-			st.Sure, st.Ret = false, register.Never
+			st.Certain, st.Ret = false, register.Never
 			switch r.IntN(4) {
 			case 0, 1:
 				at = st.Call + world.Time(r.IntN(3*s.Span))
@@ -125,13 +125,13 @@ func play(r *rand.Rand, st *register.Step, kind int, a act, state, last *registe
 		return
 	case kind == 2:
 		st.Value = register.Absent
-	case kind == 4 && expect == register.Absent && !st.Sure:
+	case kind == 4 && expect == register.Absent && !st.Certain:
 		st.Kind = 0
 		return
 	case kind == 4 && expect == register.Absent && *state == register.Absent:
 		st.Kind, st.Value = register.Read, register.Absent
 		return
-	case kind >= 3 && expect != *state && st.Sure:
+	case kind >= 3 && expect != *state && st.Certain:
 		st.Kind, st.Value, st.Expect = register.Read, *state, expect
 		return
 	case kind >= 3:
@@ -169,8 +169,8 @@ func (h Steps) Mutate(r *rand.Rand) {
 			s.Kind, s.Expect = register.Write, register.Anything
 		}
 	case s.Kind != register.Read && n == 3:
-		s.Sure, s.Ret = !s.Sure, register.Never
-		if s.Sure {
+		s.Certain, s.Ret = !s.Certain, register.Never
+		if s.Certain {
 			s.Ret = s.Call + world.Time(r.IntN(20))
 		}
 	case s.Ret != register.Never && n == 5:
@@ -178,7 +178,7 @@ func (h Steps) Mutate(r *rand.Rand) {
 	default:
 		moved := min(s.Call, world.Time(r.IntN(20)))
 		s.Call -= moved
-		if s.Sure {
+		if s.Certain {
 			s.Ret -= moved
 		}
 	}
@@ -211,15 +211,15 @@ func (h Steps) String() string {
 	for i := range h.Steps {
 		s := &h.Steps[i]
 		ret := fmt.Sprint(int64(s.Ret))
-		if !s.Sure {
+		if !s.Certain {
 			ret = "?"
 		}
-		fmt.Fprintf(&b, "%s %d-%s\n", deed(s), int64(s.Call), ret)
+		fmt.Fprintf(&b, "%s %d-%s\n", describeStep(s), int64(s.Call), ret)
 	}
 	return b.String()
 }
 
-func deed(s *register.Step) string {
+func describeStep(s *register.Step) string {
 	name := func(v register.Value) string {
 		if v == register.Absent {
 			return "absent"
@@ -229,7 +229,7 @@ func deed(s *register.Step) string {
 	switch {
 	case s.Kind == register.Read && s.Expect == register.Anything:
 		return "get " + name(s.Value)
-	case s.Untold():
+	case s.ValueUnknown():
 		return "refused " + name(s.Expect)
 	case s.Kind == register.Read:
 		return "refused " + name(s.Expect) + " saw " + name(s.Value)

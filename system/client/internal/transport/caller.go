@@ -29,12 +29,12 @@ type Caller struct {
 	net  *Network
 	rand *rand.Rand
 	ctx  context.Context
-	// over is set once the operation's context has been observed to be done. Now then returns a
+	// expired is set once the operation's context has been observed to be done. Now then returns a
 	// time past the deadline.
-	over bool
+	expired bool
 	// timer and answer are reused by successive stream calls.
-	timer  *time.Timer
-	answer answers
+	timer    *time.Timer
+	response responseChan
 }
 
 var _ kvclient.Caller = (*Caller)(nil)
@@ -42,26 +42,26 @@ var _ kvclient.Caller = (*Caller)(nil)
 // NewCaller returns a Caller that uses the connections of n.
 func (n *Network) NewCaller() *Caller {
 	return &Caller{net: n, rand: rand.New(rand.NewPCG(rand.Uint64(), rand.Uint64())), timer: time.NewTimer(Forever),
-		answer: make(answers, 1)}
+		response: make(responseChan, 1)}
 }
 
 // Begin starts an operation that is limited by ctx, which must have a deadline.
-func (p *Caller) Begin(ctx context.Context) { p.ctx, p.over = ctx, false }
+func (p *Caller) Begin(ctx context.Context) { p.ctx, p.expired = ctx, false }
 
 const (
 	// Forever is longer than any call's timeout.
 	Forever = 1000 * time.Hour
-	// overBy is the minimum time by which Now exceeds the deadline of an expired call.
-	overBy = 10 * time.Millisecond
+	// expiredBy is the minimum time by which Now exceeds the deadline of an expired call.
+	expiredBy = 10 * time.Millisecond
 )
 
 // Now implements kvclient.Caller.
 func (p *Caller) Now() world.Time {
 	now := world.Time(time.Since(p.net.begin))
 	switch end, _ := p.ctx.Deadline(); {
-	case p.over && errors.Is(p.ctx.Err(), context.DeadlineExceeded):
-		return max(now, world.Time(end.Sub(p.net.begin)).Add(overBy))
-	case p.over:
+	case p.expired && errors.Is(p.ctx.Err(), context.DeadlineExceeded):
+		return max(now, world.Time(end.Sub(p.net.begin)).Add(expiredBy))
+	case p.expired:
 		return now.Add(Forever)
 	}
 	return now
@@ -77,7 +77,7 @@ func (p *Caller) Sleep(d time.Duration) {
 	select {
 	case <-t.C:
 	case <-p.ctx.Done():
-		p.over = true
+		p.expired = true
 	}
 }
 
@@ -90,11 +90,11 @@ func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Con
 	if err == nil {
 		err = ask(context.WithValue(ctx, sentKey{}, &sent), conn)
 	}
-	p.over = p.ctx.Err() != nil
+	p.expired = p.ctx.Err() != nil
 	switch {
 	case err == nil:
 		return nil
-	case !sent.Load() || refuses(err):
+	case !sent.Load() || isRejection(err):
 		return fmt.Errorf("%w: %w", world.ErrRefused, err)
 	case status.Code(err) == codes.DeadlineExceeded || status.Code(err) == codes.Canceled:
 		return fmt.Errorf("%w: %w", world.ErrTimeout, err)
@@ -102,8 +102,8 @@ func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Con
 	return fmt.Errorf("%w: %w", world.ErrReset, err)
 }
 
-// refuses reports whether the gRPC status of err shows that the server did not start the call.
-func refuses(err error) bool {
+// isRejection reports whether the gRPC status of err shows that the server did not start the call.
+func isRejection(err error) bool {
 	switch status.Code(err) {
 	case codes.Unauthenticated, codes.PermissionDenied, codes.Unimplemented, codes.InvalidArgument:
 		return true
@@ -128,7 +128,7 @@ func (p *Caller) CallStore(to world.Addr, call wire.Call, timeout time.Duration)
 	body := kind.Response.New().Interface()
 	err := p.call(to, timeout, func(ctx context.Context, conn *grpc.ClientConn) error {
 		err := conn.Invoke(ctx, "/tikvpb.Tikv/"+kind.Method, call, body)
-		if refuses(err) { // no store would accept the call, so it must not be retried
+		if isRejection(err) { // no store would accept the call, so it must not be retried
 			body = wire.Reject(call, nil, cmp.Or(status.Convert(err).Message(), err.Error()))
 			return nil
 		}
@@ -158,7 +158,7 @@ func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 		default:
 			panic(fmt.Sprintf("client: unsupported placement driver request %T", b))
 		}
-		if refuses(err) || refusesCertificate(err) {
+		if isRejection(err) || isCertificateError(err) {
 			*answered = &pdpb.ResponseHeader{Error: &pdpb.Error{Type: pdpb.ErrorType_INVALID_VALUE, Message: status.Convert(err).Message()}}
 			return nil
 		}
@@ -168,13 +168,13 @@ func (p *Caller) CallPD(to world.Addr, req *ordealpb.PDRequest, timeout time.Dur
 	if err != nil {
 		return nil, err
 	}
-	p.net.place(resp.GetGetStore().GetStore())
+	p.net.registerStore(resp.GetGetStore().GetStore())
 	return resp, nil
 }
 
-// refusesCertificate reports whether either side rejected the other's TLS certificate. gRPC
+// isCertificateError reports whether either side rejected the other's TLS certificate. gRPC
 // preserves only the text of that error.
-func refusesCertificate(err error) bool {
+func isCertificateError(err error) bool {
 	return err != nil && (strings.Contains(err.Error(), "x509: ") || strings.Contains(err.Error(), "remote error: tls: "))
 }
 

@@ -24,30 +24,30 @@ const (
 
 // members is a Network's view of the PD members.
 type members struct {
-	// given are the members that the client was created with.
-	given []world.Addr
+	// configured are the members that the client was created with.
+	configured []world.Addr
 	// finder holds the members to call. version increases when they change.
 	finder  pdleader.Finder
 	version int
-	// asked is the time of the last refresh, in nanoseconds since Network.begin.
-	asked atomic.Int64
+	// lastRefresh is the time of the last refresh, in nanoseconds since Network.begin.
+	lastRefresh atomic.Int64
 }
 
 // RefreshMembers queries the list of PD members in the background, unless it did so recently.
 func (n *Network) RefreshMembers() {
-	now, last := int64(time.Since(n.begin)), n.members.asked.Load()
-	if last != 0 && time.Duration(now-last) < membersEvery || !n.members.asked.CompareAndSwap(last, now) {
+	now, last := int64(time.Since(n.begin)), n.members.lastRefresh.Load()
+	if last != 0 && time.Duration(now-last) < membersEvery || !n.members.lastRefresh.CompareAndSwap(last, now) {
 		return
 	}
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if !n.closed {
-		n.looks.Go(n.ask)
+		n.refreshes.Go(n.queryMembers)
 	}
 }
 
-// ask queries the members in order until one responds.
-func (n *Network) ask() {
+// queryMembers queries the members in order until one responds.
+func (n *Network) queryMembers() {
 	n.mu.Lock()
 	finder := n.members.finder
 	n.mu.Unlock()
@@ -83,7 +83,7 @@ func (n *Network) learn(answered world.Addr, got *pdpb.GetMembersResponse) {
 		}
 	}
 	seen := map[world.Addr]bool{}
-	next = slices.DeleteFunc(append(next, n.members.given...), func(a world.Addr) bool {
+	next = slices.DeleteFunc(append(next, n.members.configured...), func(a world.Addr) bool {
 		was := seen[a]
 		seen[a] = true
 		return was

@@ -33,8 +33,8 @@ const (
 type Network struct {
 	begin   time.Time
 	options []grpc.DialOption
-	// looks tracks the member list refreshes in progress.
-	looks sync.WaitGroup
+	// refreshes tracks the member list refreshes in progress.
+	refreshes sync.WaitGroup
 	// clusterID is sent with each request. Unless configured, it is 0 until PD first responds.
 	clusterID atomic.Uint64
 
@@ -66,9 +66,9 @@ func New(pdMembers []string, clusterID uint64, secure *tls.Config) *Network {
 	}
 	n.clusterID.Store(clusterID)
 	for _, at := range pdMembers {
-		n.members.given = append(n.members.given, n.pdMember(at))
+		n.members.configured = append(n.members.configured, n.pdMember(at))
 	}
-	n.members.finder = pdleader.New(n.members.given)
+	n.members.finder = pdleader.New(n.members.configured)
 	return n
 }
 
@@ -122,9 +122,9 @@ func (n *Network) timestampsOf(id world.NodeID) *timestamps {
 	return n.timestamps[id]
 }
 
-// place records a store's client address, and replaces it in s with the node address format that
+// registerStore records a store's client address, and replaces it in s with the node address format that
 // package kvclient expects.
-func (n *Network) place(s *metapb.Store) {
+func (n *Network) registerStore(s *metapb.Store) {
 	if s == nil {
 		return
 	}
@@ -137,7 +137,7 @@ func (n *Network) place(s *metapb.Store) {
 
 // Close closes all connections, which aborts their calls.
 func (n *Network) Close() error {
-	defer n.looks.Wait() // closing the connections ends the refreshes
+	defer n.refreshes.Wait() // closing the connections ends the refreshes
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	n.closed = true

@@ -28,15 +28,15 @@ type stream struct {
 	calls multiplex.Calls
 }
 
-// answers is the channel on which a caller waits. It buffers the single response.
-type answers chan batchAnswer
+// responseChan is the channel on which a caller waits. It buffers the single response.
+type responseChan chan batchResponse
 
-// Answered implements multiplex.Caller.
-func (a answers) Answered(resp proto.Message, err error) {
-	a <- batchAnswer{resp, err}
+// Complete implements multiplex.Caller.
+func (a responseChan) Complete(resp proto.Message, err error) {
+	a <- batchResponse{resp, err}
 }
 
-type batchAnswer struct {
+type batchResponse struct {
 	resp proto.Message
 	err  error
 }
@@ -61,30 +61,30 @@ func (p *Caller) callBatched(to world.Addr, call wire.Call, timeout time.Duratio
 		case <-p.timer.C:
 			return nil, fmt.Errorf("%w: no connection after %v", world.ErrRefused, timeout)
 		case <-p.ctx.Done():
-			p.over = true
+			p.expired = true
 			return nil, fmt.Errorf("%w: no connection", world.ErrRefused)
 		}
 	}
-	id, err := s.add(call, p.answer)
+	id, err := s.add(call, p.response)
 	if err != nil {
 		return nil, err
 	}
 	select {
-	case got := <-p.answer:
+	case got := <-p.response:
 		return got.resp, got.err
 	case <-p.timer.C:
 	case <-p.ctx.Done():
 	}
-	p.over = p.ctx.Err() != nil
+	p.expired = p.ctx.Err() != nil
 	s.mu.Lock()
 	s.calls.GiveUp(id)
 	s.mu.Unlock()
-	got := <-p.answer
+	got := <-p.response
 	return got.resp, got.err
 }
 
 // add queues a call.
-func (s *stream) add(call wire.Call, answer answers) (id uint64, err error) {
+func (s *stream) add(call wire.Call, answer responseChan) (id uint64, err error) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	id, err = s.calls.Add(call, answer)

@@ -12,8 +12,8 @@ import (
 
 // timestamps requests timestamps from one PD member, one batch at a time.
 type timestamps struct {
-	// asking is held during a request.
-	asking sync.Mutex
+	// requestMu is held during a request.
+	requestMu sync.Mutex
 
 	mu     sync.Mutex
 	rounds multiplex.Timestamps[chan struct{}]
@@ -25,7 +25,7 @@ func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pd
 	r, before := t.rounds.Join()
 	if before == 0 {
 		r.Waiting = make(chan struct{})
-		go t.ask(conn, header)
+		go t.request(conn, header)
 	}
 	t.mu.Unlock()
 	select {
@@ -36,9 +36,9 @@ func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pd
 	}
 }
 
-func (t *timestamps) ask(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
-	t.asking.Lock()
-	defer t.asking.Unlock()
+func (t *timestamps) request(conn *grpc.ClientConn, header *pdpb.RequestHeader) {
+	t.requestMu.Lock()
+	defer t.requestMu.Unlock()
 	t.mu.Lock()
 	r, req := t.rounds.Begin(header)
 	t.mu.Unlock()

@@ -1,0 +1,86 @@
+package formats
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/checker"
+)
+
+// locate annotates violations with the positions of their operations in the file.
+func (f *File) locate(r *checker.Result) {
+	for i := range r.Violations {
+		v := &r.Violations[i]
+		reason := slices.Index(r.Reasons, v.Message)
+		v.Notes = append(v.Notes, make([]string, max(0, len(v.Ops)-len(v.Notes)))...)
+		for n, o := range v.Ops {
+			if o.Client == checker.Start {
+				continue
+			}
+			places, end := f.positions(&o)
+			if o.Outcome != checker.Ok && o.Err != "" {
+				places = join("; ", places, "error: "+o.Err)
+			}
+			if v.Notes[n] = join("; ", v.Notes[n], places); v.Wrong == o.ID && o.ID != 0 && end != "" {
+				v.Message += ". The first invalid result is in " + end
+			}
+		}
+		if v.Count > 1 {
+			v.Message += fmt.Sprintf("; %d results are invalid", v.Count)
+		}
+		if reason >= 0 {
+			r.Reasons[reason] = v.Message
+		}
+	}
+}
+
+// join joins the parts that are not empty.
+func join(separator string, parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), separator)
+}
+
+// positions describes the position of both events of an operation, and that of its completion alone.
+// Both are "" if the position is unknown.
+func (f *File) positions(o *checker.Op) (both, end string) {
+	if f.ops != nil {
+		return f.lineOf(o), f.lineOf(o)
+	}
+	c := &f.calls[o.ID-1]
+	span := func(name string, began, ended int32) string {
+		if c.ended.line == 0 {
+			return fmt.Sprintf("%s %d, never completed", name, began)
+		}
+		return fmt.Sprintf("%s %d and %d", name, began, ended)
+	}
+	end = fmt.Sprintf("line %d", c.ended.line)
+	// then the operation already shows its lines or indexes
+	_, timeless := checker.FilePosition(c.invoke())
+	byLine := c.invoke() == checker.AtLine(int(c.began.line))
+	if !byLine {
+		both = map[bool]string{true: end, false: span("lines", c.began.line, c.ended.line)}[c.ended.line == c.began.line]
+	}
+	if c.began.index != none && (byLine || !timeless) {
+		both = join(", ", both, span(":index", c.began.index, c.ended.index))
+	}
+	if len(f.files) > 1 {
+		both, end = join(", ", both, f.files[c.began.file]), end+" of "+f.files[c.ended.file]
+	}
+	if c.ended.index != none {
+		end += fmt.Sprintf(" (:index %d)", c.ended.index)
+	}
+	return both, end
+}
+
+// lineOf returns the line of an operation in a JSONL file, or "".
+func (f *File) lineOf(o *checker.Op) string {
+	var buf checker.OpBuffer
+	for i := range f.lines {
+		at := (max(o.ID-1, 0) + i) % len(f.lines) // IDs usually number the lines
+		got := f.ops.At(at, &buf)
+		if got.ID == o.ID && got.Client == o.Client && got.Invoke == o.Invoke && got.Kind == o.Kind && got.Key == o.Key {
+			return fmt.Sprintf("line %d", f.lines[at])
+		}
+	}
+	return ""
+}

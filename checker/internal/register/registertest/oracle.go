@@ -1,0 +1,43 @@
+package registertest
+
+import (
+	"time"
+
+	"github.com/anishathalye/porcupine"
+
+	"ordeal/checker/internal/register"
+)
+
+// Porcupine checks the unmodified steps with porcupine and an independent model. The second result
+// is false if the check exceeded limit; 0 means no limit.
+func Porcupine(steps []register.Step, limit time.Duration) (explained, checked bool) {
+	ops := make([]porcupine.Operation, len(steps))
+	for i := range steps {
+		ops[i] = porcupine.Operation{Input: &steps[i], Call: int64(steps[i].Call), Return: int64(steps[i].Ret)}
+	}
+	switch porcupine.CheckOperationsTimeout(oracleModel, ops, limit) {
+	case porcupine.Ok:
+		return true, true
+	case porcupine.Illegal:
+		return false, true
+	default:
+		return false, false
+	}
+}
+
+// oracleModel is a register model written independently of Step.Act, so that a bug in either is detected.
+var oracleModel = porcupine.Model{
+	Init: func() any { return register.Value(0) },
+	Step: func(state, input, _ any) (bool, any) {
+		s, holds := input.(*register.Step), state.(register.Value)
+		matches := s.Expect == holds
+		switch {
+		case s.Kind == register.Read:
+			return (holds == s.Value || s.Value == register.Anything) && !matches, holds
+		case s.Kind == register.Write, matches:
+			return true, s.Value
+		default:
+			return !s.Certain, holds
+		}
+	},
+}

@@ -1,0 +1,268 @@
+package checker
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"ordeal/checker/anomaly"
+)
+
+// This file formats the messages for violations on single keys. Its input is a diagnosis
+// (diagnose.go).
+
+// The store guarantees that a history with log positions can show to be violated.
+const (
+	leaderReads    = "A leader serves reads only after a majority has confirmed its leadership, or while its lease is valid."
+	followerReads  = "A follower serves a read only after it has applied all entries that its leader had committed when the read arrived."
+	appliedReads   = "A store serves a read only after it has applied all entries that were committed when the read arrived."
+	regionHandover = "When a key moves to another region, the former region stops serving it, and no write is lost."
+	durability     = "An acknowledged write is on a majority of the replicas, and remains until it is overwritten."
+	completeScans  = "A scan returns every key that was in its range when it took effect."
+	atomicCompare  = "A conditional write compares with the result of all earlier log entries, and is applied once."
+	atMostOnce     = "A write that is reported as failed has no effect, and no write is applied twice."
+)
+
+// linearizable is the guarantee that a history without log positions can show to be violated.
+const linearizable = "Every operation takes effect at one instant between its invocation and its response (linearizability)."
+
+// Explain sets the anomaly, headline, events and guarantee of a violation in the history h, and
+// keeps its message. It does nothing if v has a headline, as those of [Check] do, or no operations.
+func Explain(v *Violation, h Operations) {
+	if len(v.Ops) > 0 && v.Headline == "" {
+		c := newDiagnoser(v, h)
+		c.annotate(c.diagnose())
+	}
+}
+
+// describe sets the message of a violation that Check found at the given read level. The names of
+// anomalies presume linearizable reads, so they are not set for a weaker level.
+func describe(v *Violation, h Operations, level Reads) {
+	c := newDiagnoser(v, h)
+	c.shrunk = true
+	diagnose := c.diagnose
+	if v.Check != checkLinear && v.Check != ScanForm {
+		diagnose = c.diagnoseSession
+	}
+	d := diagnose()
+	if v.Message = c.sentence(d, true); level == "" {
+		c.annotate(d)
+	}
+}
+
+// noLinearization is the message of a violation without a more specific diagnosis.
+func noLinearization(key string, ops int) string {
+	return fmt.Sprintf("%d operations on %s have no linearization", ops, object(key))
+}
+
+// annotate stores d in the violation.
+func (c *diagnoser) annotate(d diagnosis) {
+	c.Anomaly, c.Headline = d.anomaly, Capitalize(d.anomaly)+": "+c.headline(d)
+	if c.Guarantee = linearizable; c.positioned {
+		c.Guarantee = d.guarantee
+	}
+	if d.wrong == nil {
+		return
+	}
+	ops := []*Op{d.wrong}
+	if d.other != nil && d.anomaly != anomaly.FromNowhere && d.anomaly != anomaly.FromFuture {
+		ops = []*Op{d.other, d.wrong}
+		v := c.saw(d.wrong)
+		if w := c.writers(v); v.found && len(w) == 1 && w[0].Outcome == Ok && w[0].Return < d.other.Return {
+			ops = slices.Insert(ops, 0, w[0])
+		}
+	}
+	var events []Event
+	for _, o := range ops {
+		events = append(events, Event{At: o.Return, Text: c.event(o) + servedBy(o)})
+		c.show(o)
+	}
+	c.Wrong = d.wrong.ID
+	c.SetEvents(events...)
+}
+
+// shows reports whether o is among the operations of the violation.
+func (v *Violation) shows(o *Op) bool {
+	return slices.ContainsFunc(v.Ops, func(shown Op) bool { return shown.ID == o.ID })
+}
+
+// show adds o to the operations of the violation, unless it is there or arrows refer to indexes.
+func (v *Violation) show(o *Op) {
+	if len(v.Arrows) > 0 || v.shows(o) {
+		return
+	}
+	at, _ := slices.BinarySearchFunc(v.Ops, *o, byInvocation)
+	if v.Ops = slices.Insert(v.Ops, at, *o); len(v.Notes) > 0 && at <= len(v.Notes) {
+		v.Notes = slices.Insert(v.Notes, at, "")
+	}
+}
+
+// sentence states the wrong response and why it is wrong, with times and log positions if detailed.
+func (c *diagnoser) sentence(d diagnosis, detailed bool) string {
+	describe := func(o *Op) string {
+		if !detailed || o.Client == Start {
+			return c.event(o)
+		}
+		return c.event(o) + " " + o.span() + servedBy(o)
+	}
+	var why string
+	switch d.anomaly {
+	case anomaly.Contradiction, anomaly.MalformedScan:
+		return c.Message
+	case anomaly.FromNowhere:
+		if why = "but that value was never written to the key"; d.other != nil {
+			why += fmt.Sprintf(": %s wrote it to %s", d.other.ClientName(), KeyName(d.other.Key))
+		}
+	case anomaly.FromFuture:
+		why = fmt.Sprintf("before %s was invoked at %s", d.other.subject(), Clock(d.other.Invoke))
+	case anomaly.WrongRefusal:
+		why = "which is the expected value, but did not swap"
+	case anomaly.LostUpdate:
+		why = fmt.Sprintf("and %s: both replaced %s, which was written once", describe(d.other), c.state(c.saw(d.wrong)))
+	case anomaly.AbortedRead:
+		if why = "although " + describe(d.other); d.other.refused() {
+			why = fmt.Sprintf("although %s did not swap", d.other.subject())
+		}
+	case divergentOrder:
+		why = fmt.Sprintf("which contradicts the order in which %s observed the writes", d.other.ClientName())
+	case nonMonotonicRead:
+		why = "which is older than the same client's earlier read: " + describe(d.other)
+	case missedOwnWrite:
+		why = "which is older than the same client's earlier write: " + describe(d.other)
+	default:
+		if why = "although " + describe(d.other); !c.positioned && c.saw(d.wrong).found && !d.other.wrote() {
+			why += fmt.Sprintf(", after %s had been written", quote(c.saw(d.wrong).value))
+		}
+	}
+	return describe(d.wrong) + ", " + why
+}
+
+// headline is like sentence, but without detail. If a response misses an earlier operation, it
+// names the servers and their log positions, if those are known.
+func (c *diagnoser) headline(d diagnosis) string {
+	earlier, o := d.other, d.wrong
+	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
+		return c.sentence(d, false)
+	}
+	kind, verb := "a "+earlier.Kind.String(), "answered"
+	if strings.ContainsAny(kind[2:3], "aeiou") {
+		kind = "an" + kind[1:]
+	}
+	if earlier.wrote() {
+		verb = "acknowledged"
+	}
+	in, from := logPositions(earlier, o)
+	after := fmt.Sprintf("after %s had been %s", kind, verb)
+	if by := server(earlier); by != "" {
+		after = fmt.Sprintf("after %s had %s %s%s", by, verb, kind, in)
+	}
+	who := cmp.Or(server(o), o.ClientName())
+	switch {
+	case d.anomaly == anomaly.StaleRead && server(o) != "":
+		return fmt.Sprintf("%s answered%s %s", who, from, after)
+	case d.anomaly == anomaly.StaleRead:
+		return fmt.Sprintf("%s found %s %s", who, c.state(c.saw(o)), after)
+	case d.anomaly == anomaly.IncompleteScan:
+		return fmt.Sprintf("%s left out %s, %s", cmp.Or(server(o), who+"'s scan"), object(c.Key), after)
+	case len(o.Items) > 0 || o.Kind.OfObject():
+		return fmt.Sprintf("%s answered without %s, %s", who, earlier.subject(), after)
+	}
+	return fmt.Sprintf("%s found %s%s, %s", who, c.state(c.saw(o)), from, after)
+}
+
+// event states the outcome of o, for example `c3's get found x = "7"`.
+func (c *diagnoser) event(o *Op) string {
+	switch {
+	case o.Client == Start:
+		return o.String()
+	case o.Outcome == Failed:
+		return o.subject() + " failed"
+	case o.observes() && (c.object || !o.covers(c.Key)):
+		return o.subject() + " returned " + o.Response()
+	case o.ReadUnknown:
+		return o.subject() + " was refused"
+	case o.observes() && !o.wrote():
+		return fmt.Sprintf("%s's %s found %s", o.ClientName(), o.Kind, c.state(c.saw(o)))
+	}
+	return o.subject() + " was acknowledged"
+}
+
+func (o *Op) subject() string { return o.ClientName() + "'s " + o.Call() }
+
+func (c *diagnoser) state(v content) string { return v.of(c.Key) }
+
+// of returns `x = "7"` or `x absent`.
+func (v content) of(key string) string {
+	if v.found {
+		return object(key) + " = " + quote(v.value)
+	}
+	return object(key) + " absent"
+}
+
+// server names the store or the region that responded, or returns "" if neither is known.
+func server(o *Op) string {
+	if o.Store != 0 {
+		return fmt.Sprintf("store %d", o.Store)
+	} else if o.Region != 0 {
+		return fmt.Sprintf("region %d", o.Region)
+	}
+	return ""
+}
+
+// servedBy returns the server and log position of o as a suffix for event, or "".
+func servedBy(o *Op) (s string) {
+	if o.Store != 0 && o.observes() && !o.wrote() {
+		s = " at " + server(o)
+	} else if o.Store != 0 {
+		s = " by " + server(o)
+	}
+	if o.Region != 0 {
+		s += fmt.Sprintf(" (region %d, term %d, index %d)", o.Region, o.Term, o.ApplyIndex)
+	}
+	return s
+}
+
+// logPositions describes the positions of two responses by the first part in which they differ.
+func logPositions(earlier, later *Op) (in, from string) {
+	switch {
+	case earlier.Region == 0 || later.Region == 0:
+		return "", ""
+	case earlier.Region != later.Region:
+		return fmt.Sprintf(" in region %d", earlier.Region), fmt.Sprintf(" from region %d", later.Region)
+	case earlier.Term != later.Term:
+		return fmt.Sprintf(" in term %d", earlier.Term), fmt.Sprintf(" from term %d", later.Term)
+	}
+	return fmt.Sprintf(" at index %d", earlier.ApplyIndex), fmt.Sprintf(" as of index %d", later.ApplyIndex)
+}
+
+// note returns which part of o matters in a counterexample, or "" if all of it does.
+func (k *keyHistory) note(st *step, o *Op) string {
+	switch {
+	case o.Kind == Scan:
+		return "found " + content{st.Value != absent, k.values[st.Value]}.of(k.key)
+	case st.Weak:
+		return "its condition does not matter"
+	case st.Open && o.Outcome == Ok:
+		return "still in progress when the violation occurred"
+	}
+	return ""
+}
+
+// scanForm returns how the result of a scan violates ScanForm, or "".
+func scanForm(o *Op) string {
+	if o.Limit > 0 && len(o.Pairs) > o.Limit {
+		return fmt.Sprintf("returned %d pairs, more than its limit", len(o.Pairs))
+	}
+	for i, kv := range o.Pairs {
+		switch {
+		case kv.Key < o.Start || (o.End != "" && kv.Key >= o.End):
+			return fmt.Sprintf("returned %s, which is outside its range", KeyName(kv.Key))
+		case i > 0 && kv.Key == o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s twice", KeyName(kv.Key))
+		case i > 0 && kv.Key < o.Pairs[i-1].Key:
+			return fmt.Sprintf("returned %s after %s", KeyName(kv.Key), KeyName(o.Pairs[i-1].Key))
+		}
+	}
+	return ""
+}

@@ -1,0 +1,81 @@
+package daemon
+
+import (
+	"context"
+	"flag"
+	"slices"
+	"time"
+
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/pd"
+	"ordeal/pd/core"
+	"ordeal/system/kvclient"
+	"ordeal/system/store"
+	"ordeal/world"
+)
+
+const (
+	// defaultGCLifeTime is how long old versions are retained. The value is TiDB's default.
+	defaultGCLifeTime = 10 * time.Minute
+	// The interval between garbage collections is the GC life time, clamped to [gcPauseMin,
+	// gcPauseMax]. The first collection starts after at most gcPauseFirst.
+	gcPauseMin, gcPauseMax, gcPauseFirst = time.Second, 10 * time.Minute, 10 * time.Second
+	// gcPauseClients is the interval at which PD polls the safe point when only clients advance it.
+	gcPauseClients = time.Minute
+	// gcCallMax bounds one GC request, and gcOpMax bounds a request including its retries.
+	gcCallMax, gcOpMax = 5 * time.Second, 30 * time.Second
+)
+
+// RegisterGC adds the -gc-life-time flag to fs.
+func RegisterGC(fs *flag.FlagSet, life *time.Duration) {
+	fs.DurationVar(life, "gc-life-time", defaultGCLifeTime, "how long a transactional cluster retains old versions; transactions "+
+		"that run longer are rolled back (0: only clients advance the safe point)")
+}
+
+// collectGarbage periodically removes old versions from a transactional cluster while this member
+// is the PD leader.
+func (n *node) collectGarbage(p world.Proc) {
+	c, done := n.client(p, kvclient.Options{CallTimeout: gcCallMax, OpTimeout: gcOpMax}), uint64(0)
+	pause := min(max(n.GCLifeTime, gcPauseMin), gcPauseMax)
+	if n.GCLifeTime == 0 {
+		pause = gcPauseClients
+	}
+	for next := min(pause, gcPauseFirst); ; next = pause {
+		p.Sleep(next)
+		if !n.leadsTxn() {
+			continue
+		}
+		points, err := c.SafePoints(nil, nil)
+		if err == nil && n.GCLifeTime == 0 && points.GetGcSafePoint() == done {
+			continue
+		}
+		if err == nil {
+			err = c.CollectGarbage(n.GCLifeTime)
+		}
+		if err != nil {
+			n.log.Warn("garbage collection failed; will retry", "after", pause, "error", err)
+			continue
+		}
+		done = points.GetGcSafePoint()
+	}
+}
+
+// leadsTxn reports whether this member is the PD leader of a transactional cluster.
+func (n *node) leadsTxn() (leads bool) {
+	ctx, cancel := context.WithTimeout(context.Background(), inspectTimeout)
+	defer cancel()
+	_ = n.part.Inspect(ctx, func(_ *store.Store, m *pd.Member) {
+		leads = m != nil && m.Term() > 0 &&
+			slices.ContainsFunc(m.Stores(), func(s core.StoreInfo) bool { return ServesTxn(s.Meta) })
+	})
+	return leads
+}
+
+// ServesTxn reports whether a store serves the transactional API. All stores of a cluster serve the
+// same API.
+func ServesTxn(s *metapb.Store) bool {
+	return slices.ContainsFunc(s.GetLabels(), func(l *metapb.StoreLabel) bool {
+		return l.GetKey() == region.APILabel && l.GetValue() == region.APITxn
+	})
+}

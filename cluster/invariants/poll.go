@@ -1,0 +1,161 @@
+package invariants
+
+import (
+	"cmp"
+	"maps"
+	"slices"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/region"
+	"ordeal/world"
+)
+
+// Liveness failures produce no event: a region stays frozen, or has no leader. To detect them, the
+// whole cluster is polled every 100 ms of simulated time.
+
+// Limits holds the liveness bounds that follow from a cluster's configuration.
+type Limits struct {
+	// Election is the election timeout.
+	Election time.Duration
+	// Isolated is the number of ticks that a leader may remain leader without contact with a
+	// majority.
+	Isolated uint64
+	// WakeUp is how long a peer may keep hibernating while a store that it relies on is down.
+	WakeUp time.Duration
+	// PDView is how long PD may list a region that no longer exists, and StalePeer is how long a
+	// store may keep a peer of such a region.
+	PDView, StalePeer time.Duration
+	// LogEntries is the configured maximum number of entries in a log.
+	LogEntries uint64
+}
+
+// pollState is the state of the cluster at one poll. The before field is the time of the previous poll.
+type pollState struct {
+	event.View
+	at, before world.Time
+	peers      []event.Peer
+	groups     []group
+}
+
+// group holds a region's peers on the stores that are up.
+type group struct {
+	region uint64
+	peers  []event.Peer
+}
+
+// Poll polls the current state of the cluster. If many is true, the cluster has so many regions
+// that a full poll would dominate the run time, and only the cheap invariants are checked.
+func (v *Observer) Poll(many bool) {
+	c := &v.lastPoll
+	c.View, c.before, c.at = v.View, c.at, v.clock()
+	v.anyPolled.Publish(c)
+	if !many {
+		c.peers = c.Peers(c.peers[:0])
+		c.groups = groupsOf(c.peers, c.groups)
+		v.polled.Publish(c)
+	}
+}
+
+// groupsOf groups peers by region, sorted by ID, and omits regions that are known to be merged. It
+// reuses the memory of earlier.
+func groupsOf(peers []event.Peer, earlier []group) []group {
+	all, merged := earlier[:0], map[uint64]bool{}
+	for i := range peers {
+		for _, id := range peers[i].Merged {
+			merged[id] = true
+		}
+	}
+	for _, p := range peers {
+		id := p.Region.GetId()
+		if merged[id] {
+			continue
+		}
+		i, known := slices.BinarySearchFunc(all, id, func(g group, id uint64) int { return cmp.Compare(g.region, id) })
+		if !known {
+			spare := slices.Grow(all, 1)[:len(all)+1][len(all)].peers[:0]
+			all = slices.Insert(all, i, group{region: id, peers: spare})
+		}
+		all[i].peers = append(all[i].peers, p)
+	}
+	return all
+}
+
+// durationTracker tracks, for each key, the span of consecutive polls in which it was seen.
+type durationTracker[K comparable] map[K]seen
+
+type seen struct{ first, last world.Time }
+
+// see records that k is present at this poll and returns how long it has been continuously present.
+func (l durationTracker[K]) see(c *pollState, k K) time.Duration {
+	s, known := l[k]
+	if !known || s.last < c.before {
+		maps.DeleteFunc(l, func(_ K, s seen) bool { return s.last < c.before })
+		s.first = c.at
+	}
+	s.last = c.at
+	l[k] = s
+	return c.at.Sub(s.first)
+}
+
+// leader returns the leader with the highest term. A deposed leader may still consider itself
+// leader.
+func (g *group) leader() (top event.Peer, ok bool) {
+	for _, p := range g.peers {
+		if p.Leader && p.Term > top.Term {
+			top = p
+		}
+	}
+	return top, top.Leader
+}
+
+// roundTrip reports whether a message about a region can get from one node to another, and the
+// response back.
+func (c *pollState) roundTrip(from, to world.NodeID, region uint64, kind event.MessageKind) bool {
+	return c.Delivers(from, to, event.Message{Region: region, Kind: kind}) &&
+		c.Delivers(to, from, event.Message{Region: region})
+}
+
+// working returns a region's leader, and reports whether it can exchange messages with a majority
+// of voters that need no snapshot.
+func (c *pollState) working(g group) (leader event.Peer, ok bool) {
+	if leader, ok = g.leader(); !ok || region.Joint(leader.Region) {
+		return leader, false
+	}
+	there := 0
+	for _, p := range g.peers {
+		m := region.FindPeerByID(leader.Region, p.Peer)
+		if m == nil || !region.IsVoter(m) || !p.Initialized || p.Last < leader.Truncated {
+			continue
+		}
+		on := c.Machine(p.Store)
+		if on.Healthy && !on.Blocked && c.roundTrip(leader.Store, p.Store, g.region, event.MessageLog) {
+			there++
+		}
+	}
+	return leader, there > region.Voters(leader.Region)/2
+}
+
+// wouldWin reports whether p would win an election: a majority of the voters that it knows may
+// vote, are reachable, and have logs that are no more up to date than its own.
+func (c *pollState) wouldWin(p event.Peer, all []event.Peer, may func(event.Peer, *metapb.Peer) bool) bool {
+	self := region.FindPeerByID(p.Region, p.Peer)
+	if self == nil || !region.IsVoter(self) || region.Joint(p.Region) || !may(p, self) {
+		return false
+	}
+	votes := 0
+	for _, q := range all {
+		m := region.FindPeerByID(p.Region, q.Peer)
+		if m != nil && region.IsVoter(m) && may(q, m) && c.roundTrip(p.Store, q.Store, p.Region.GetId(), event.MessageVote) &&
+			cmp.Or(cmp.Compare(q.LastTerm, p.LastTerm), cmp.Compare(q.Last, p.Last)) <= 0 {
+			votes++
+		}
+	}
+	return votes > region.Voters(p.Region)/2
+}
+
+// mayVote reports whether peer p, described by m, is awake and not bound by a promise to a leader.
+func (c *pollState) mayVote(p event.Peer, m *metapb.Peer) bool {
+	return p.Initialized && !p.Hibernating && !c.Machine(p.Store).Blocked && c.MayElect(p.Region.GetId(), m)
+}

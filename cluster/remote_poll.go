@@ -1,0 +1,140 @@
+package cluster
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/metapb"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/pdpb"
+	"ordeal/internal/proto/region"
+	"ordeal/nemesis"
+	"ordeal/system/kvclient"
+	"ordeal/world"
+)
+
+// statusTimeout bounds the status request to one peer.
+const statusTimeout = 300 * time.Millisecond
+
+// poll fetches the regions from PD and then queries each peer for its state. If PD is unreachable,
+// it returns the result of the last poll and an error.
+func (c *Remote) poll(p world.Proc) ([]storeView, error) {
+	cl := newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
+	regions, err := []*pdpb.Region(nil), errors.New("PD is down")
+	if slices.ContainsFunc(c.cfg.pdNodes(), c.up) {
+		regions, err = cl.Regions()
+	}
+	if err != nil {
+		c.mu.Lock()
+		defer c.mu.Unlock()
+		return c.seen, err
+	}
+	all := make([]storeView, c.cfg.Stores)
+	for i, id := range c.cfg.storeNodes() {
+		all[i] = storeView{store: id, up: c.up(id)}
+	}
+	cl = newClient(p, c.cfg.pdMembers(), kvclient.Options{CallTimeout: statusTimeout, OpTimeout: statusTimeout})
+	// Locate the PD leader first, because Status tries each node only once.
+	if _, err := cl.Stores(); err != nil {
+		return nil, err
+	}
+	silent := map[uint64]bool{}
+	for _, info := range regions {
+		r := info.GetRegion()
+		for _, m := range r.GetPeers() {
+			if m.GetStoreId() < 1 || m.GetStoreId() > uint64(c.cfg.Stores) {
+				return nil, fmt.Errorf("%s has a peer on store %d, which is not part of this cluster", region.Format(r),
+					m.GetStoreId())
+			}
+			k := &all[m.GetStoreId()-1]
+			if !k.up || silent[m.GetStoreId()] {
+				continue
+			}
+			// A peer that does not respond is omitted. After a timeout, the store's other peers are
+			// skipped, because a stalled store would time out once per region.
+			began := p.Now()
+			status, its, err := cl.Status(r, m)
+			if err == nil && its != nil {
+				k.peers = append(k.peers, viewOf(m, its, status))
+			}
+			silent[m.GetStoreId()] = err != nil && p.Now().Sub(began) >= statusTimeout
+		}
+	}
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.seen = all
+	return all, nil
+}
+
+// viewOf converts a peer's status response to an event.Peer.
+func viewOf(m *metapb.Peer, r *metapb.Region, st *ordealpb.RegionStatus) event.Peer {
+	v := event.Peer{
+		Region: r, Peer: m.GetId(), Initialized: true,
+		Leader: st.GetLeader().GetId() == m.GetId(), Term: st.GetTerm(), Truncated: st.GetTruncatedIndex(),
+	}
+	v.Applied = st.GetAppliedIndex()
+	return v
+}
+
+// quiescenceBlocker returns the reason why the polled cluster is not quiescent, or "" if it is.
+func (c *Remote) quiescenceBlocker(all []storeView) string {
+	// PD may not know yet of a region that was just split off.
+	regions := currentOf(all)
+	next := []byte{}
+	for i, r := range regions {
+		if string(r.region.GetStartKey()) != string(next) {
+			return "no known region starts at key " + region.FormatKey(next)
+		}
+		next = r.region.GetEndKey()
+		if len(next) == 0 && i < len(regions)-1 {
+			return region.Format(r.region) + " is unbounded but is not the last region"
+		}
+	}
+	if len(regions) == 0 || len(next) > 0 {
+		return "no known region starts at key " + region.FormatKey(next)
+	}
+	return quiescenceBlocker(all, c.cfg.Replicas)
+}
+
+// region returns the current descriptor of a region, or nil.
+func (c *Remote) region(p world.Proc, id uint64) *metapb.Region {
+	all, _ := c.poll(p)
+	return findRegion(currentOf(all), id)
+}
+
+// Regions implements nemesis.RegionMap. It queries the cluster, so it blocks, especially when nodes
+// are unresponsive. While PD is unreachable, it returns the previous result.
+func (c *Remote) Regions() []nemesis.Region {
+	var all []storeView
+	err := c.Do(ProbeNode, "look", func(p world.Proc) error {
+		all, _ = c.poll(p)
+		return nil
+	})
+	if err != nil {
+		return nil
+	}
+	return regionsOf(currentOf(all), c.kept)
+}
+
+// PDLeader implements nemesis.PDMembers. It blocks while it queries the members in turn, until one
+// names a leader.
+func (c *Remote) PDLeader() world.NodeID {
+	var leader world.NodeID
+	_ = c.Do(ProbeNode, "look", func(p world.Proc) error {
+		for i, at := range c.cfg.pdMembers() {
+			if leader != 0 || !c.up(c.cfg.pdNodes()[i]) {
+				continue
+			}
+			cl := newClient(p, []world.Addr{at},
+				kvclient.Options{CallTimeout: realAdminTimeout, OpTimeout: realAdminTimeout})
+			if _, id, err := cl.PDMembers(); err == nil {
+				leader = world.NodeID(id)
+			}
+		}
+		return nil
+	})
+	return leader
+}

@@ -1,0 +1,41 @@
+package runner
+
+import (
+	"fmt"
+	"runtime/debug"
+	"time"
+
+	"ordeal/world/sim"
+)
+
+// stepSeconds is the wall-clock limit for one step of a simulated node. Most steps take
+// microseconds.
+const stepSeconds = 30
+
+// watchSteps crashes this process if a node's step does not finish, because nothing in the
+// simulation can interrupt an infinite loop. The run then fails, and the stack traces show the
+// loop.
+func watchSteps() {
+	for stuck := (stuckStep{}); ; time.Sleep(time.Second) {
+		if stuck.see(sim.Turns()) {
+			debug.SetTraceback("all")
+			panic(fmt.Sprintf("infinite loop in a node: its step has not finished for %d s", stepSeconds))
+		}
+	}
+}
+
+// stuckStep detects a stuck step from the step counter, which is sampled once per second.
+type stuckStep struct {
+	last  uint64
+	times int
+}
+
+// see records a sample and reports whether the same step has been running for too long.
+func (s *stuckStep) see(turns uint64) bool {
+	if turns%2 == 0 || turns != s.last {
+		s.last, s.times = turns, 0
+		return false
+	}
+	s.times++
+	return s.times >= stepSeconds
+}

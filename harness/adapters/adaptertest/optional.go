@@ -1,0 +1,121 @@
+package adaptertest
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness/process"
+	"ordeal/workloads"
+)
+
+// checkOptionalInterfaces tests the optional workload interfaces, using clients of two different nodes. After an
+// error it retries with a new name.
+func checkOptionalInterfaces(t *testing.T, c, other process.Client) {
+	if r, ok := c.(workloads.Ranges); ok {
+		retryWithNewName(t, "ranges-%d", func(ctx context.Context, name string) error { return checkScans(ctx, t, c, r, name) })
+	}
+	if q, ok := c.(workloads.Queues); ok {
+		retryWithNewName(t, "queue-%d", func(ctx context.Context, name string) error { return checkRedelivery(ctx, t, q, name) })
+	}
+	if s, ok := c.(workloads.Streams); ok {
+		retryWithNewName(t, "stream-%d", func(ctx context.Context, name string) error {
+			return checkDelivery(ctx, t, s.Append, other.(workloads.Streams).Read, name)
+		})
+	}
+	if w, ok := c.(workloads.Watches); ok {
+		retryWithNewName(t, "watch-%d", func(ctx context.Context, name string) error {
+			return checkDelivery(ctx, t, w.Change, other.(workloads.Watches).Watch, name)
+		})
+	}
+	if l, ok := c.(workloads.Locks); ok {
+		retryWithNewName(t, "lock-%d", func(ctx context.Context, name string) error {
+			return checkMutualExclusion(ctx, t, l, other.(workloads.Locks), name)
+		})
+	}
+}
+
+func checkScans(ctx context.Context, t *testing.T, c process.Client, r workloads.Ranges, name string) error {
+	var pairs []checker.KV
+	for _, suffix := range []string{"/a", "/b", "/c", "/d"} {
+		pairs = append(pairs, checker.KV{Key: name + suffix, Value: suffix})
+		if err := c.Put(ctx, name+suffix, suffix); err != nil {
+			return err
+		}
+	}
+	if _, err := r.DeleteRange(ctx, name+"/b", name+"/c"); err != nil {
+		return err
+	}
+	up, err := r.Scan(ctx, name+"/", name+"/d", 4, false)
+	down, errDown := r.Scan(ctx, name+"/", name+"/~", 2, true)
+	if err = errors.Join(err, errDown); err == nil {
+		require.Equal(t, []checker.KV{pairs[0], pairs[2]}, up)
+		require.Equal(t, []checker.KV{pairs[3], pairs[2]}, down)
+	}
+	return err
+}
+
+// checkRedelivery checks that a message is delivered again if it is not acknowledged.
+func checkRedelivery(ctx context.Context, t *testing.T, q workloads.Queues, name string) error {
+	err := q.Enqueue(ctx, name, "job")
+	var m workloads.Message
+	for taken := 0; err == nil && taken < 2; time.Sleep(pollEvery) {
+		if m, err = q.Take(ctx, name, time.Second); m.Found {
+			require.Equal(t, "job", m.Value)
+			taken++
+		}
+	}
+	if err == nil {
+		err = q.Acknowledge(ctx, name, m)
+	}
+	for left := 1; err == nil && left > 0; time.Sleep(pollEvery) {
+		left, err = q.Backlog(ctx, name)
+	}
+	return err
+}
+
+// checkDelivery sends records one at a time and checks that the reader receives each of them.
+func checkDelivery(ctx context.Context, t *testing.T, send func(context.Context, string, string) (int64, error),
+	poll func(context.Context, string, int64, int) ([]workloads.Record, error), name string) error {
+	after := int64(0)
+	for _, value := range trickyValues {
+		offset, err := send(ctx, name, value)
+		var got []workloads.Record
+		for err == nil && len(got) == 0 && ctx.Err() == nil {
+			got, err = poll(ctx, name, after, 2)
+		}
+		if err != nil {
+			return err
+		}
+		require.Equal(t, []workloads.Record{{Offset: offset, Value: value}}, got)
+		require.Greater(t, offset, after)
+		after = offset
+	}
+	return nil
+}
+
+// checkMutualExclusion checks that a lock is exclusive and can pass from one client to another.
+func checkMutualExclusion(ctx context.Context, t *testing.T, first, second workloads.Locks, name string) error {
+	const ttl = 3 * time.Second
+	began := time.Now()
+	fence, err := first.Lock(ctx, name, ttl)
+	if err != nil {
+		return err
+	}
+	if _, err := second.Lock(ctx, name, ttl); time.Since(began) < ttl {
+		require.Error(t, err, "the lock is held")
+	}
+	if err := errors.Join(first.Renew(ctx, name, ttl), first.Unlock(ctx, name)); err != nil {
+		return err
+	}
+	require.Error(t, first.Renew(ctx, name, ttl), "the lock was released")
+	next, err := second.Lock(ctx, name, ttl)
+	if err == nil && fence != 0 {
+		require.Greater(t, next, fence)
+	}
+	return err
+}

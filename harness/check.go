@@ -1,0 +1,116 @@
+package harness
+
+import (
+	"errors"
+	"fmt"
+	"runtime/debug"
+	"slices"
+
+	"ordeal/checker"
+	"ordeal/checker/objects"
+	"ordeal/checker/revision"
+	"ordeal/checker/txn"
+	"ordeal/world/sim"
+)
+
+// RecordPanic records the panic that ended the run, given the result of recover, and returns its
+// message and stack. A panic of the system under test makes the run FAIL. A panic of the harness
+// proves nothing about the system: it makes the run UNKNOWN, unless a violation was found before.
+func (s *Session) RecordPanic(recovered any) (evidence string) {
+	message, stack := fmt.Sprint(recovered), string(debug.Stack())
+	var in sim.ProcPanic
+	if err, ok := recovered.(error); ok && errors.As(err, &in) {
+		message, stack = fmt.Sprintf("%s: %v", in.Proc, in.Value), in.Stack
+	}
+	s.panicked, s.stack = true, stack
+	if systemPanicked(stack) {
+		s.Violate(NoPanic, "%s", message)
+	} else {
+		s.kind = KindInternal
+		s.Add(checker.Result{Verdict: checker.UNKNOWN, Reasons: []string{
+			fmt.Sprintf("%v: panic: %s (%s has the stack)", ErrInternal, message, CrashFile)}})
+	}
+	return fmt.Sprintf("panic: %s\n%s", message, stack)
+}
+
+// CheckHistory checks the history of the clients, which must have stopped. The result is cached,
+// and affects the verdict only once it is passed to Add.
+func (s *Session) CheckHistory() (checker.Result, error) {
+	if s.history != nil {
+		return s.checked, s.checkErr
+	}
+	s.checkErr = s.checkHistory()
+	for i := range s.checked.Violations {
+		if s.Reads != "" || s.Load.Transactions {
+			break // anomalies depend on the consistency model, and package txn names its own
+		}
+		v := &s.checked.Violations[i]
+		was := v.Message
+		checker.Explain(v, s.history)
+		if at := slices.Index(s.checked.Reasons, was); at >= 0 {
+			s.checked.Reasons[at] = v.Title()
+		}
+	}
+	return s.checked, s.checkErr
+}
+
+func (s *Session) checkHistory() (err error) {
+	s.history = checker.Merge(s.recs...)
+	s.counts = s.history.Count()
+	opts := checker.Options{Engine: s.Engine}
+	if s.Load.Transactions {
+		s.checked = txn.Check(txn.FromOperations(s.history), txn.Options{Level: s.Level, Rewrites: true}).Result
+		return nil
+	}
+	if m := objects.ByName(s.Load.Model); m != nil {
+		s.checked, err = m.Check(s.history, "", opts)
+		return err
+	}
+	opts.Reads = s.Reads
+	s.checked = checker.Check(s.history, opts)
+	if ops := revision.FromHistory(s.history); ops != nil && s.Reads == "" && s.checked.Verdict == checker.OK {
+		s.checked = revision.Check(ops, revision.Store, opts)
+	}
+	return nil
+}
+
+// Add merges results into the run's verdict, keeping the worst, and appends their reasons.
+func (s *Session) Add(results ...checker.Result) {
+	for _, r := range results {
+		s.verdict = checker.Worst(s.verdict, r.Verdict)
+		s.reasons = append(s.reasons, r.Reasons...)
+	}
+}
+
+// Conclude is the last phase. It makes the run INCONCLUSIVE if no operation succeeded or no fault
+// took effect. cut indicates that the run was stopped at its first violation.
+func (s *Session) Conclude(cut bool) {
+	if cut {
+		s.reasons = append(s.reasons,
+			fmt.Sprintf("the run was stopped at %s, at the first violation", checker.Clock(s.Runtime.Now())))
+	}
+	if s.panicked || cut {
+		return // the run was incomplete
+	}
+	if s.counts.Ok == 0 {
+		s.inconclusive(KindNoOperations, nil)
+	}
+	tookEffect := slices.ContainsFunc(s.faults(), func(f Fault) bool { return f.TookEffect })
+	if (s.Config.Schedule != "" || s.Nemesis != noFaults) && !tookEffect {
+		s.inconclusive(KindNoFaults, nil)
+	}
+}
+
+// Panicked reports whether a panic ended the run.
+func (s *Session) Panicked() bool { return s.panicked }
+
+// inconclusive makes the verdict at best INCONCLUSIVE. cause, if not nil, is added to the reason.
+func (s *Session) inconclusive(kind string, cause error) {
+	if s.verdict == checker.OK {
+		s.verdict, s.kind = checker.INCONCLUSIVE, kind
+	}
+	if cause != nil {
+		kind += ": " + cause.Error()
+	}
+	s.reasons = append(s.reasons, kind)
+}

@@ -1,0 +1,41 @@
+package harness_test
+
+import (
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/checker"
+	"ordeal/harness"
+	"ordeal/workloads"
+	"ordeal/world"
+)
+
+// nonblocking is a client that returns immediately and never yields to other procs.
+type nonblocking struct{ err error }
+
+func (h nonblocking) Get(context.Context, string) (workloads.Value, error) {
+	return workloads.Value{}, h.err
+}
+func (h nonblocking) Put(context.Context, string, string) error { return workloads.NoEffect(h.err) }
+func (h nonblocking) Delete(context.Context, string) error      { return workloads.NoEffect(h.err) }
+func (h nonblocking) CompareAndSwap(context.Context, string, workloads.Value, string) (workloads.Swap, error) {
+	return workloads.Swap{}, workloads.NoEffect(h.err)
+}
+
+// TestNonblockingClientsStop checks that clients that never block still stop.
+func TestNonblockingClientsStop(t *testing.T) {
+	t.Parallel()
+	system := configurable{client: func(world.Proc) workloads.KV { return nonblocking{errors.New("out of order")} }}
+	for _, wall := range []bool{false, true} {
+		cfg := system.config(wall, 100*time.Millisecond)
+		cfg.Knobs.FinalWithin = 100 * time.Millisecond
+		r, err := harness.Run(cfg)
+		require.NoError(t, err)
+		require.Equal(t, checker.FAIL, r.Verdict)
+		require.Contains(t, r.Err().Error(), "cannot be read")
+	}
+}

@@ -1,0 +1,66 @@
+package process
+
+import (
+	"bytes"
+	"io"
+	"io/fs"
+	"os"
+	"path/filepath"
+	"regexp"
+	"strings"
+)
+
+// logName matches the names of server log files. It also matches write-ahead logs, which are
+// excluded for being binary.
+var logName = regexp.MustCompile(`\.(log|err|out)$|^LOG$`)
+
+const (
+	// ownLogsMax is the number of log files kept per node, and ownLogBytesMax is the number of
+	// trailing bytes kept of each.
+	ownLogsMax     = 16
+	ownLogBytesMax = 4 << 20
+)
+
+// serverLogs returns the last n bytes of each log file in a server's directory, by relative path.
+func serverLogs(dir string, n int64) map[string][]byte {
+	logs := map[string][]byte{}
+	_ = filepath.WalkDir(dir, func(path string, e fs.DirEntry, err error) error { // unreadable files are skipped
+		if err != nil || !e.Type().IsRegular() || !logName.MatchString(e.Name()) || len(logs) == ownLogsMax {
+			return nil
+		}
+		if text := fileEnd(path, n); len(text) > 0 && bytes.IndexByte(text, 0) < 0 {
+			logs[strings.TrimPrefix(path, dir+"/")] = text
+		}
+		return nil
+	})
+	return logs
+}
+
+// fileEnd returns up to the last n bytes of a file, ignoring errors.
+func fileEnd(path string, n int64) []byte {
+	f, err := os.Open(path)
+	if err != nil {
+		return nil
+	}
+	defer f.Close()
+	_, _ = f.Seek(-n, io.SeekEnd) // fails for a shorter file, which is read in full
+	text, _ := io.ReadAll(io.LimitReader(f, n))
+	return text
+}
+
+// copyServerLogs copies a server's log files to a directory, replacing those of an earlier run.
+func copyServerLogs(dir, to string) error {
+	if err := os.RemoveAll(to); err != nil {
+		return err
+	}
+	for name, text := range serverLogs(dir, ownLogBytesMax) {
+		path := filepath.Join(to, name)
+		if err := os.MkdirAll(filepath.Dir(path), 0o755); err != nil {
+			return err
+		}
+		if err := os.WriteFile(path, text, 0o644); err != nil {
+			return err
+		}
+	}
+	return nil
+}

@@ -1,0 +1,54 @@
+package process
+
+import (
+	"context"
+	"encoding/json"
+	"os"
+	"time"
+
+	"ordeal/harness"
+	"ordeal/harness/internal/network"
+)
+
+// simulatedVariable is set if this program runs as the harness process of a simulation.
+const simulatedVariable = "ORDEAL_SIMULATED"
+
+// runPlan is the configuration passed to a simulated run. Equal plans produce identical runs.
+type runPlan struct {
+	harness.Config
+	Settings Settings
+	Nodes    int
+	Timeout  time.Duration
+	Pauses   int
+}
+
+// worldSeed returns the seed for all randomness except the fault schedule.
+func (p runPlan) worldSeed() uint64 { return harness.WorldSeed(p.Seed, p.SecondSeed) }
+
+func (s *simulator) plan(t harness.Config) runPlan {
+	t.Options = nil // the other fields hold the parsed values
+	return runPlan{Config: t, Settings: s.Settings, Nodes: s.Nodes, Timeout: s.Timeout, Pauses: s.pauses}
+}
+
+// runSimulated performs the run that this process was started for, in simulated time.
+func runSimulated(a Adapter) error {
+	b, err := os.ReadFile(planFile)
+	if err != nil {
+		return err
+	}
+	var p runPlan
+	if err := json.Unmarshal(b, &p); err != nil {
+		return err
+	}
+	host, err := joinSimulation()
+	if err != nil {
+		return err
+	}
+	host.reseed()
+	cfg := Config{Adapter: a, Settings: p.Settings, Nodes: p.Nodes, Timeout: p.Timeout, simulation: host, Disks: true, Clocks: true,
+		Network: func() (network.Network, error) { return simulatedNetwork{host}, nil }}
+	t := p.Config
+	t.System, t.Wall, t.Out, t.Replay = New(cfg), true, reportDir, replayPlaceholder
+	_, err = new(harness.Driver).Run(context.Background(), t)
+	return err
+}

@@ -1,0 +1,49 @@
+package wal
+
+import "io"
+
+// Dir is the directory that holds a log. It may also contain other files.
+type Dir interface {
+	// List returns the names of all files.
+	List() ([]string, error)
+	// Open opens a file for reading and writing, creating it if necessary.
+	Open(name string) (File, error)
+	Remove(name string) error
+	// Sync makes the directory entries durable.
+	Sync() error
+}
+
+// File is a log file. Writing past its end extends it.
+type File interface {
+	io.ReaderAt
+	io.WriterAt
+	io.Closer
+	Size() (int64, error)
+	// Sync makes all previous writes durable.
+	Sync() error
+}
+
+// slot is a file that holds one segment at a time and is recycled.
+type slot struct {
+	File
+	name string
+	// header is the header of the file's current segment, or the zero value if it has none.
+	header header
+	// full is the size of the file: the highest offset ever written.
+	full int64
+}
+
+// zeros is used to preallocate files.
+var zeros [64 << 10]byte
+
+// fill extends the file with zeros up to offset upTo.
+func (s *slot) fill(upTo int64) error {
+	for s.full < upTo {
+		n := min(upTo-s.full, int64(len(zeros)))
+		if _, err := s.WriteAt(zeros[:n], s.full); err != nil {
+			return err
+		}
+		s.full += n
+	}
+	return nil
+}

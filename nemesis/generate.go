@@ -1,0 +1,389 @@
+package nemesis
+
+import (
+	"cmp"
+	"math"
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"ordeal/world"
+)
+
+// Parameters of schedule generation. Rates and durations are log-uniform, so that every order of
+// magnitude is equally likely.
+const (
+	holdMin = 50 * time.Millisecond // duration of a fault
+	holdMax = 3 * time.Second
+	// patienceMin and patienceMax bound faults that must outlast timeouts, such as a disk stall or
+	// the loss of a leader.
+	patienceMin, patienceMax = 500 * time.Millisecond, 6 * time.Second
+	// mean gap between faults, chosen once per run
+	gapMin               = 100 * time.Millisecond
+	gapMax               = 1500 * time.Millisecond
+	ownGapMin, ownGapMax = 60 * time.Millisecond, time.Second // mean gap for Ordeal's own store
+	// lightGap is the factor by which gaps are longer in a light schedule.
+	lightGap = 4
+	// entriesUsual bounds the expected number of faults in a schedule. Long runs get larger gaps,
+	// so that faults continue to the end.
+	entriesUsual = generatedMax * 3 / 4
+	// entriesAtOnce is the maximum number of entries generated together: a conditional fault, the
+	// fault that causes its condition, and a fallback in case all others have no effect.
+	entriesAtOnce = 3
+	skew          = 2 // a seed scales each family's weight by up to 2^skew in either direction
+
+	overlapOdds = 4 // one in n faults may overlap another of its family
+
+	// The chaos phase ends with a quiet period, so that recovery is also tested under load.
+	quietShare = 5 // 1/n of the phase
+	quietMax   = 2 * time.Second
+
+	// exclusive bound on generated ordinals; they wrap around, so any value works
+	ordinalEnd     = 64
+	clientsDefault = 8
+
+	// lastOrdinal selects the last of up to 22 items: ordinals wrap around, and it is one less than
+	// the least common multiple of 1 to 22.
+	lastOrdinal = 232792560 - 1
+	// In half of the runs of Ordeal's own store, all but one in unfocusedOdds faults target the
+	// first or the last region. These stay first and last across splits and merges, so faults also
+	// interact more often.
+	unfocusedOdds = 4
+)
+
+// generator holds the state of schedule generation.
+type generator struct {
+	rng     *rand.Rand
+	stores  int
+	opts    Options
+	pace    timeScale     // the target's time scale
+	end     time.Duration // all faults end by this time
+	quiet   time.Duration // remainder of the phase after end
+	alone   bool          // only one family was requested
+	focus   end           // the region that most faults target
+	lasting []Entry       // the entries so far that have a duration
+}
+
+// Plan is a schedule together with the parameters from which it was generated.
+type Plan struct {
+	Schedule Schedule
+	// Gap is the mean time between two faults.
+	Gap time.Duration
+	// Shares lists the participating families and their expected shares of the faults.
+	Shares []Share
+}
+
+// Share is a family's expected fraction of the faults, from 0 to 1.
+type Share struct {
+	Family string
+	Of     float64
+}
+
+// Generate generates a schedule for a chaos phase of the given duration on a cluster with the given
+// number of stores. rng determines which families participate, how frequent each is, and how long
+// faults last. Every fault ends before the phase does. Unavailable families are omitted;
+// [Family.Unavailable] gives the reason. The same rng state yields the same schedule.
+func Generate(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) Schedule {
+	return GeneratePlan(rng, families, duration, stores, opts).Schedule
+}
+
+// GeneratePlan is like Generate, but also returns the parameters of the schedule.
+func GeneratePlan(rng *rand.Rand, families []Family, duration time.Duration, stores int, opts Options) (plan Plan) {
+	opts.CrashPoints = slices.Sorted(slices.Values(opts.CrashPoints))
+	opts.Clients = cmp.Or(opts.Clients, clientsDefault)
+	families = slices.DeleteFunc(slices.Clone(families), func(f Family) bool {
+		return f.Unavailable(stores, opts) != ""
+	})
+	d := newGenerator(rng, duration, stores, opts)
+	if len(families) == 0 || d.end < time.Millisecond {
+		return plan
+	}
+	enabled := families
+	families = slices.DeleteFunc(slices.Clone(enabled), scenarioOnly)
+	if len(families) == 0 {
+		plan.Schedule = d.addScenarios(enabled, 0)
+		return plan
+	}
+	all := families
+	d.alone = len(all) == 1
+	if opts.Target == nil && len(opts.Busy) == 0 {
+		d.focus = d.aim()
+	}
+	families = d.swarm(families)
+	rates := make([]float64, len(families))
+	sum := 0.0
+	for i, f := range families {
+		rates[i] = float64(f.Weight) * math.Exp2((2*rng.Float64()-1)*skew)
+		sum += rates[i]
+	}
+	for i, f := range families {
+		plan.Shares = append(plan.Shares, Share{f.Name, rates[i] / sum})
+	}
+	if plan.Schedule = d.killLoop(families); plan.Schedule != nil {
+		plan.Gap, plan.Shares = killLoopGap, []Share{{kills.Name, 1}}
+		return plan
+	}
+	if d.alone && families[0].Name == aimedCrashes.Name {
+		plan.Schedule, plan.Gap = d.crashesOnly(), crashOnSyncs
+		return plan
+	}
+	plan.Gap = d.logUniform(d.gaps())
+	if opts.Light {
+		plan.Gap *= lightGap
+	}
+	plan.Gap = max(plan.Gap, d.end/entriesUsual)
+	plan.Schedule = append(d.schedule(families, all, rates, plan.Gap), d.blackout(families)...)
+	plan.Schedule = append(plan.Schedule, d.addScenarios(enabled, len(plan.Schedule))...)
+	plan.Schedule = append(plan.Schedule, d.pdRemovals(enabled, len(plan.Schedule))...)
+	plan.Schedule = d.withLeaseFaults(all, plan.Schedule)
+	return plan
+}
+
+func newGenerator(rng *rand.Rand, duration time.Duration, stores int, opts Options) *generator {
+	pace := timeScaleOf(opts.Target)
+	quiet := min(duration/quietShare, pace.of(quietMax))
+	return &generator{rng: rng, stores: stores, opts: opts, pace: pace, end: duration - quiet, quiet: quiet}
+}
+
+// schedule generates faults of the participating families at the given rates. all lists every
+// available family.
+func (d *generator) schedule(families, all []Family, rates []float64, gap time.Duration) (s Schedule) {
+	for at := d.gap(gap); at < d.end && len(s)+entriesAtOnce <= generatedMax; at += d.gap(gap) {
+		if e, ok := d.entry(families[d.weighted(rates)], at, d.randomLength); ok {
+			s = append(append(s, e), d.withCause(e)...)
+		}
+	}
+	for i := 0; len(s) == 0 && i < len(families); i++ {
+		// A run that is too short for its rate still gets one fault.
+		if e, ok := d.entry(families[i], 0, d.randomLength); ok {
+			s = append(append(s, e), d.withCause(e)...)
+		}
+	}
+	hits := func(f Fault) bool { return takesOf(f)&hitsAlways != 0 }
+	if len(s) < fewFaults && !slices.ContainsFunc(s, func(e Entry) bool { return hits(e.Fault) }) {
+		// With so few faults, all of them might have no effect, and the run would test nothing.
+		if e, ok := d.oneThat(hits, all); ok {
+			return append(s, e)
+		}
+	}
+	needsNone := func(f Fault) bool { return takesOf(f)&needsSpareStore == 0 }
+	if d.opts.Full && !slices.ContainsFunc(s, func(e Entry) bool { return needsNone(e.Fault) }) {
+		// All of these faults might have no effect, so add one that will.
+		if e, ok := d.oneThat(needsNone, all); ok {
+			return append(s, e)
+		}
+	}
+	return s
+}
+
+// oneThat generates a fault that satisfies want for the middle of the phase, from the first family
+// that yields one.
+func (d *generator) oneThat(want func(Fault) bool, families []Family) (Entry, bool) {
+	for range oneThatTries {
+		for _, f := range families {
+			lasting := d.lasting
+			if e, ok := d.entry(f, d.end/2, d.randomLength); ok && want(e.Fault) {
+				return e, true
+			}
+			d.lasting = lasting // a discarded fault must not constrain later ones
+		}
+	}
+	return Entry{}, false
+}
+
+// oneThatTries is the number of attempts per family.
+const oneThatTries = 8
+
+// fewFaults is the schedule length below which one fault must be guaranteed to take effect.
+const fewFaults = 8
+
+// swarm chooses the participating families (swarm testing, Groce et al. 2012): all of them in a
+// third of the runs, and otherwise each with probability 1/2. A bug that needs two particular
+// faults to coincide is masked in runs where ten others interfere.
+//
+// Real systems get few, long runs, so all families participate in each.
+func (d *generator) swarm(families []Family) []Family {
+	if d.pace != simTimeScale || d.rng.IntN(3) == 0 {
+		return families
+	}
+	sure := d.rng.IntN(len(families))
+	var in []Family
+	for i, f := range families {
+		if flip := d.rng.IntN(2) == 0; flip || i == sure {
+			in = append(in, f)
+		}
+	}
+	return in
+}
+
+// entry generates a fault of a family at the given time. ok is false if it does not fit there.
+// length chooses the duration, given the fault's usual range and the time available.
+func (d *generator) entry(
+	f Family, at time.Duration, length func(low, high, room time.Duration) time.Duration,
+) (e Entry, ok bool) {
+	e = Entry{At: at, Fault: d.fault(f)}
+	if e.Fault == nil {
+		return e, false
+	}
+	room := d.end - at
+	if w, waits := e.Fault.(delayedFault); waits {
+		if e.Fault, ok = w.fit(d, room); !ok {
+			return e, false
+		}
+		room -= waitOf(e.Fault)
+	}
+	if !lasts(e.Fault) {
+		return e, true
+	}
+	if room < time.Millisecond {
+		return e, false
+	}
+	low, high := d.holds(e.Fault)
+	e.For = length(low, high, room)
+	if !d.fits(e) {
+		return e, false
+	}
+	d.lasting = append(d.lasting, e)
+	return e, true
+}
+
+// randomLength returns a log-uniform duration in [low, high], capped at room.
+func (d *generator) randomLength(low, high, room time.Duration) time.Duration {
+	return d.logUniform(min(low, room), min(high, room))
+}
+
+// faultTries is the number of attempts to generate a fault that the target supports.
+const faultTries = 32
+
+// fault generates a fault of a family that the target supports, or returns nil.
+func (d *generator) fault(f Family) Fault {
+	for range faultTries {
+		if fault := f.generate(d); d.opts.missing(fault) == "" {
+			return fault
+		}
+	}
+	return nil
+}
+
+// holds returns the range of durations for a fault.
+func (d *generator) holds(f Fault) (low, high time.Duration) {
+	switch takes := takesOf(f); {
+	case takes&takesAll != 0:
+		return lateRound, lateRound
+	case takes&waitsLong != 0:
+		return d.spread(patienceMin, patienceMax)
+	case takes&takesStores != 0:
+		// not scaled: a short outage exercises as much recovery, and clients are blocked meanwhile
+		return holdMin, holdMax
+	}
+	return d.spread(holdMin, holdMax)
+}
+
+// gap returns an exponentially distributed time to the next fault, truncated to milliseconds and at
+// least 1 ms.
+func (d *generator) gap(mean time.Duration) time.Duration {
+	return max(time.Millisecond, time.Duration(d.rng.ExpFloat64()*float64(mean)).Truncate(time.Millisecond))
+}
+
+// logUniform returns a log-uniform duration in [lo, hi], truncated to milliseconds.
+func (d *generator) logUniform(lo, hi time.Duration) time.Duration {
+	x := float64(lo) * math.Pow(float64(hi)/float64(lo), d.rng.Float64())
+	return max(time.Millisecond, time.Duration(x).Truncate(time.Millisecond))
+}
+
+// weighted returns a random index with probability proportional to its rate.
+func (d *generator) weighted(rates []float64) int {
+	sum := 0.0
+	for _, r := range rates {
+		sum += r
+	}
+	x := d.rng.Float64() * sum
+	for i, r := range rates {
+		if x -= r; x < 0 {
+			return i
+		}
+	}
+	return len(rates) - 1
+}
+
+func (d *generator) ordinal() uint64 { return d.rng.Uint64N(ordinalEnd) }
+
+// end selects the first or last item of a sequence, or neither.
+type end uint8
+
+const (
+	noEnd end = iota
+	firstEnd
+	lastEnd
+)
+
+// aim returns firstEnd and lastEnd with probability 1/4 each.
+func (d *generator) aim() end { return []end{noEnd, noEnd, firstEnd, lastEnd}[d.rng.IntN(4)] }
+
+// region returns a random region ordinal.
+func (d *generator) region() uint64 {
+	switch {
+	case d.focus != noEnd && d.rng.IntN(unfocusedOdds) > 0:
+		if d.focus == firstEnd {
+			return 0
+		}
+		return lastOrdinal
+	case len(d.opts.Busy) == 0:
+		return d.ordinal()
+	case d.rng.IntN(2) == 0:
+		return d.opts.Busy[d.rng.IntN(len(d.opts.Busy))]
+	default:
+		return d.rng.Uint64N(d.opts.Regions)
+	}
+}
+
+// store returns a selector for a random store.
+func (d *generator) store() Selector {
+	i := d.rng.IntN(d.stores)
+	if d.opts.Target != nil {
+		return Store(storesOf(d.opts.Target)[i])
+	}
+	return Store(world.NodeID(1 + i))
+}
+
+// leader returns a selector for a random region's leader, or for any store if the target cannot
+// identify leaders.
+func (d *generator) leader() Selector {
+	k := d.region()
+	if d.opts.Target != nil && !knowsLeaders(d.opts.Target) {
+		return Selector{Kind: SelectAny, N: k}
+	}
+	return Leader(k)
+}
+
+// mask returns a random non-empty subset of n nodes, which is a proper subset if n > 1.
+func (d *generator) mask(n int) uint64 {
+	all := ^uint64(0) >> (64 - min(max(n, 1), 64))
+	for all > 1 {
+		// Only two of the 2^n values are rejected, so this terminates quickly.
+		if m := d.rng.Uint64() & all; m != 0 && m != all {
+			return m
+		}
+	}
+	return all
+}
+
+// withCause generates a second fault right after e that causes the state or failpoint e waits for,
+// or makes stale messages dangerous. Without it that would rarely happen in time, especially in
+// schedules with few faults.
+func (d *generator) withCause(e Entry) []Entry {
+	cause := formOf(e.Fault).family.cause
+	if cause == nil {
+		return nil
+	}
+	by := cause(d, e.Fault)
+	for _, f := range allFamilies {
+		if f.Name != by || f.Unavailable(d.stores, d.opts) != "" {
+			continue
+		}
+		if cause, ok := d.entry(f, e.At+time.Millisecond, d.randomLength); ok {
+			return []Entry{cause}
+		}
+	}
+	return nil
+}

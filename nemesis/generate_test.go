@@ -1,0 +1,260 @@
+package nemesis
+
+import (
+	"math/rand/v2"
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/testutil"
+)
+
+func generateSeed(seed uint64, stores int, points ...string) Schedule {
+	rng := rand.New(rand.NewPCG(seed, 1))
+	return Generate(rng, Families(), 20*time.Second, stores, Options{CrashPoints: points, ErrorPoints: []string{"errorA"}, States: []Awaited{{"merging", "merge"}, {State: "hibernating"}}, PDs: 3})
+}
+
+func TestGenerateIsDeterministic(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(20) {
+		s := generateSeed(seed, 5, "crashB", "crashA")
+		require.Equal(t, s.String(), generateSeed(seed, 5, "crashA", "crashB").String())
+		back, err := ParseSchedule(s.String())
+		require.NoError(t, err)
+		require.Equal(t, s, back)
+	}
+	require.NotEqual(t, generateSeed(1, 5).String(), generateSeed(2, 5).String())
+}
+
+func TestGenerateIsVariedAndBounded(t *testing.T) {
+	t.Parallel()
+	const seeds = 200
+	runsWith := map[string]int{}
+	several, isolated, leaders, pdOut, clientsCut := 0, 0, 0, 0, 0
+	for seed := range uint64(seeds) {
+		s := generateSeed(seed, 5, "crashA", "crashInSnapshot")
+		require.NotEmpty(t, s)
+		in := map[string]bool{}
+		for _, e := range s {
+			in[FamilyOf(e.Fault)] = true
+			require.LessOrEqual(t, e.end(), 18*time.Second, "the end must be quiet")
+			require.Equal(t, lasts(e.Fault), e.For > 0)
+			if p, ok := e.Fault.(Partition); ok && !p.OneWay && p.First.Kind != SelectStores {
+				isolated++
+				if p.First.Kind == SelectLeader {
+					leaders++
+				}
+				if p.PD == SideOut {
+					pdOut++
+				}
+				if p.Clients != SideBoth {
+					clientsCut++
+				}
+			}
+		}
+		for name := range in {
+			runsWith[name]++
+		}
+		if len(in) > 2 {
+			several++
+		}
+	}
+	for _, f := range simulated() {
+		require.Greater(t, runsWith[f.Name], seeds/5, f.Name)
+		require.Less(t, runsWith[f.Name], seeds, "swarm: %s must be missing in some runs", f.Name)
+	}
+	require.Greater(t, several, seeds*3/4)
+	require.InDelta(t, 0.5, float64(leaders)/float64(isolated), 0.1)
+	require.InDelta(t, 0.5, float64(pdOut)/float64(isolated), 0.1)
+	require.InDelta(t, 0.25, float64(clientsCut)/float64(isolated), 0.1)
+}
+
+// TestGenerateKeepsAMajorityUp checks, at the start of each fault, that the active faults cannot take
+// down a majority.
+func TestGenerateKeepsAMajorityUp(t *testing.T) {
+	t.Parallel()
+	for _, stores := range []int{3, 4, 5, 9} {
+		for seed := range testutil.Size[uint64](15, 300) {
+			s := generateSeed(seed, stores, "crashA", "crashInSnapshot")
+			for _, e := range s {
+				down, armed := 0, 0
+				for _, o := range s {
+					single := slices.Contains([]string{"kill", "crash-at", "snapshot-crash"}, kindOf(o.Fault)) && Text(inner(o.Fault)) != "kill all"
+					if single && o.At <= e.At && e.At <= o.end() {
+						down++
+						if arms(o.Fault) {
+							armed++
+						}
+					}
+				}
+				require.LessOrEqual(t, down, (stores-1)/2, "seed %d\n%s", seed, s)
+				require.LessOrEqual(t, armed, 1)
+			}
+		}
+	}
+}
+
+func TestGenerateForSmallClusters(t *testing.T) {
+	t.Parallel()
+	for seed := range uint64(50) {
+		for _, e := range generateSeed(seed, 1, "crashA") {
+			ofOne := []string{"kill", "split", "batch-split", "merge", "pd-kill", "pd-partition", "pd-leader-transfer", "pd-replay", "pause", "net", "disk", "clock", "other-cluster"}
+			require.Contains(t, ofOne, FamilyOf(e.Fault))
+		}
+		for _, e := range generateSeed(seed, 2, "crashA") {
+			require.NotEqual(t, "crash-at", FamilyOf(e.Fault))
+			if k, ok := e.Fault.(Kill); ok {
+				require.Equal(t, SelectAll, k.Nodes.Kind)
+			}
+		}
+	}
+}
+
+func TestGenerateForShortRuns(t *testing.T) {
+	t.Parallel()
+	families := simulated()
+	for _, f := range families {
+		for seed := range uint64(20) {
+			rng := rand.New(rand.NewPCG(seed, 2))
+			s := Generate(rng, []Family{f}, 20*time.Millisecond, 3, Options{CrashPoints: []string{"crashA", "crashInSnapshot"}, States: []Awaited{{"merging", "merge"}}, PDs: 3})
+			require.NotEmpty(t, s, "%s seed %d", f.Name, seed)
+			require.LessOrEqual(t, s.Duration(), 20*time.Millisecond)
+		}
+	}
+	rng := rand.New(rand.NewPCG(1, 2))
+	require.Nil(t, Generate(rng, families, 0, 3, Options{}))
+	require.Nil(t, Generate(rng, nil, time.Minute, 3, Options{}))
+	crashes, err := ParseFamilies("crash-at")
+	require.NoError(t, err)
+	lags, err := ParseFamilies("snapshot-crash")
+	require.NoError(t, err)
+	require.Nil(t, Generate(rng, crashes, time.Minute, 3, Options{}), "crash-at without crash points")
+	for _, f := range append(lags, crashes...) {
+		require.Contains(t, f.Unavailable(3, Options{}), "needs crash points")
+	}
+}
+
+// TestGenerateForSinglePD checks that faults on a single-member PD target all of it, and never
+// partition it internally.
+func TestGenerateForSinglePD(t *testing.T) {
+	t.Parallel()
+	families, err := ParseFamilies("pd-kill,pd-partition,pd-leader-transfer")
+	require.NoError(t, err)
+	require.Contains(t, families[2].Unavailable(3, Options{PDs: 1}), "needs 2 members")
+	for _, pds := range []int{1, 3} {
+		seen := map[string]bool{}
+		for seed := range uint64(50) {
+			for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), families, 20*time.Second, 3, Options{PDs: pds}) {
+				seen[FamilyOf(e.Fault)] = true
+				if k, ok := e.Fault.(KillPD); ok {
+					seen[Text(k)] = true
+				}
+				if p, ok := e.Fault.(PDPartition); ok {
+					seen["members"] = seen["members"] || p.Members
+					require.True(t, p.Members || p.Stores != 0)
+				}
+			}
+		}
+		require.Equal(t, pds > 1, seen["pd-leader-transfer"])
+		require.Equal(t, pds > 1, seen["members"])
+		require.Equal(t, pds > 1, seen["kill pd leader"])
+		require.True(t, seen["kill pd"] && seen["pd-partition"])
+	}
+}
+
+// TestGenerateTargetsBusyRegions checks that, among thousands of regions, faults hit both those that
+// clients use and others.
+func TestGenerateTargetsBusyRegions(t *testing.T) {
+	t.Parallel()
+	busy, others, far := 0, 0, 0
+	opts := Options{Busy: []uint64{17, 4711}, Regions: 10_000}
+	family, err := ParseFamilies("transfer-leader")
+	require.NoError(t, err)
+	for seed := range uint64(50) {
+		for _, e := range Generate(rand.New(rand.NewPCG(seed, 1)), family, 20*time.Second, 3, opts) {
+			switch r := e.Fault.(TransferLeader).Region; {
+			case r == 17 || r == 4711:
+				busy++
+			case r >= opts.Regions:
+				t.Fatalf("region(%d) of %d", r, opts.Regions)
+			default:
+				others++
+				if r >= opts.Regions/2 {
+					far++
+				}
+			}
+		}
+	}
+	require.InDelta(t, busy, others, float64(busy+others)/5)
+	require.InDelta(t, others-far, far, float64(others)/2)
+}
+
+// TestGenerateWithoutSpareStores checks that, if every store holds every region, a schedule includes a
+// fault that needs no spare store.
+func TestGenerateWithoutSpareStores(t *testing.T) {
+	t.Parallel()
+	changed := 0
+	families, err := ParseFamilies("partition,joint,learner,replace,crash-at,bit-rot")
+	require.NoError(t, err)
+	for seed := range uint64(300) {
+		draw := func(full bool) Schedule {
+			opts := Options{Full: full, CrashPoints: []string{"crashA"}}
+			return Generate(rand.New(rand.NewPCG(seed, 1)), families, 5*time.Second, 3, opts)
+		}
+		room := slices.ContainsFunc(draw(false), func(e Entry) bool { return takesOf(e.Fault)&needsSpareStore == 0 })
+		s := draw(true)
+		require.True(t, slices.ContainsFunc(s, func(e Entry) bool { return takesOf(e.Fault)&needsSpareStore == 0 }), "seed %d: %v", seed, s)
+		if room {
+			require.Equal(t, draw(false), s, "nothing else changes")
+			continue
+		}
+		changed++
+		for _, e := range s {
+			require.LessOrEqual(t, e.At+e.For, 4*time.Second)
+		}
+	}
+	require.Positive(t, changed)
+}
+
+// TestShortSchedulesTakeEffect checks that a short schedule includes a fault that takes effect in any
+// cluster state.
+func TestShortSchedulesTakeEffect(t *testing.T) {
+	t.Parallel()
+	few := 0
+	for seed := range uint64(300) {
+		s := Generate(rand.New(rand.NewPCG(seed, 3)), Families(), 5*time.Second, 5, Options{})
+		if len(s) > fewFaults {
+			continue
+		}
+		few++
+		require.True(t, len(s) == fewFaults || slices.ContainsFunc(s, func(e Entry) bool { return takesOf(e.Fault)&hitsAlways != 0 }), "seed %d: %v", seed, s)
+		require.LessOrEqual(t, s[len(s)-1].At+s[len(s)-1].For, 4*time.Second)
+	}
+	require.Positive(t, few)
+	some := []Family{}
+	for _, f := range Families() {
+		if f.Name == "transfer-leader" {
+			some = append(some, f)
+		}
+	}
+	s := Generate(rand.New(rand.NewPCG(1, 3)), some, time.Second, 5, Options{})
+	require.NotEmpty(t, s)
+	for _, e := range s {
+		require.IsType(t, TransferLeader{}, e.Fault, "only the requested family is used")
+	}
+}
+
+// TestGenerateForLongRuns checks that faults continue to the end of a long run without exceeding the
+// schedule's size limit.
+func TestGenerateForLongRuns(t *testing.T) {
+	t.Parallel()
+	for _, d := range []time.Duration{time.Hour, 24 * time.Hour} {
+		for seed := range uint64(2) {
+			s := Generate(rand.New(rand.NewPCG(seed, 0)), Families(), d, 5, Options{})
+			require.LessOrEqual(t, len(s), generatedMax)
+			require.Greater(t, s[len(s)-1].At, d*98/100)
+		}
+	}
+}

@@ -1,0 +1,62 @@
+package pd
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/proto/ordealpb"
+)
+
+// TestDiffWithDisk checks that a member's in-memory state matches its disk after crashes and membership
+// changes, and that DiffWithDisk detects a difference.
+func TestDiffWithDisk(t *testing.T) {
+	t.Parallel()
+	d := newPDGroup(t, 3, func(c *Config) { c.LogEntriesMax = 4 })
+	defer d.close()
+	alike := func() {
+		d.runFor(time.Second)
+		for _, m := range d.members {
+			require.Empty(t, m.DiffWithDisk())
+		}
+	}
+	alike()
+	down := (d.awaitLeader(-1) + 1) % 3
+	d.crash(down)
+	d.mustCall(bootstrap(1))
+	d.start(true)
+	d.change(addMember(3))
+	for id := range uint64(10) {
+		d.mustCall(putStore(id + 1))
+	}
+	d.restart(down)
+	d.runFor(3 * time.Second)
+	alike() // the restarted member received a snapshot with a different member list
+
+	leader := d.members[d.awaitLeader(-1)]
+	leader.ids.bound++
+	require.Contains(t, leader.DiffWithDisk(), "ID limit in memory and on disk disagree")
+	m := d.members[down].rep
+	m.members = proto.CloneOf(m.members)
+	m.members.Members[0].Learner = true
+	require.Contains(t, d.members[down].DiffWithDisk(), "membership in memory and on disk disagree")
+	m.members = &ordealpb.PDMembers{}
+	require.Contains(t, d.members[down].DiffWithDisk(), "membership in memory and on disk disagree")
+}
+
+// TestRemovedBeforeItHasJoined checks that a member learns of its removal even if it never received
+// any state.
+func TestRemovedBeforeItHasJoined(t *testing.T) {
+	t.Parallel()
+	d := newPDGroup(t, 3)
+	defer d.close()
+	d.start(true)
+	d.crash(3)
+	d.change(addMember(3))
+	d.change(removeMember(3))
+	d.restart(3)
+	d.runFor(5 * time.Second)
+	require.True(t, d.members[3].Removed())
+}

@@ -1,0 +1,134 @@
+package backup
+
+import (
+	"bytes"
+	"fmt"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"ordeal/internal/proto/kvrpcpb"
+)
+
+// writeTestBackup writes a backup with two files to a new directory and returns its path.
+func writeTestBackup(t testing.TB, value string) string {
+	dir := t.TempDir()
+	m := Manifest{Kind: kind, Version: version, To: []byte("z")}
+	for i := range 2 {
+		w, err := create(dir, i)
+		require.NoError(t, err)
+		for j := range 100 {
+			require.NoError(t, w.write([]*kvrpcpb.KvPair{{Key: fmt.Appendf(nil, "%d%02d", i, j), Value: []byte(value)}}))
+		}
+		f, err := w.finish()
+		require.NoError(t, err)
+		m.Files = append(m.Files, f)
+		m.add(f.Total)
+	}
+	require.NoError(t, m.write(dir))
+	return dir
+}
+
+// TestCorruptBackupIsRejected checks that a corrupt backup is rejected before any write. The job has no client, so a
+// write would panic.
+func TestCorruptBackupIsRejected(t *testing.T) {
+	t.Parallel()
+	_, err := Verify(writeTestBackup(t, "x"))
+	require.NoError(t, err)
+	second := fileName(1)
+	change := func(name string, f func([]byte) []byte) func(*testing.T, string) {
+		return func(t *testing.T, dir string) {
+			old, err := os.ReadFile(filepath.Join(dir, name))
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(filepath.Join(dir, name), f(old), 0o644))
+		}
+	}
+	replace := func(old, by string) func([]byte) []byte {
+		return func(text []byte) []byte { return bytes.Replace(text, []byte(old), []byte(by), 1) }
+	}
+	for name, c := range map[string]struct {
+		hurt func(t *testing.T, dir string)
+		want string
+	}{
+		"missing file":   {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, second))) }, "read backup file"},
+		"truncated file": {change(second, func(b []byte) []byte { return b[:len(b)-5] }), "is corrupt"},
+		"empty file":     {change(second, func([]byte) []byte { return nil }), "is corrupt"},
+		"trailing data":  {change(second, func(b []byte) []byte { return append(b, 0) }), "is corrupt"},
+		"flipped bit":    {change(second, func(b []byte) []byte { b[len(b)/2] ^= 4; return b }), "is corrupt"},
+		"file from another backup": {func(t *testing.T, dir string) {
+			other, err := os.ReadFile(filepath.Join(writeTestBackup(t, "y"), second))
+			require.NoError(t, err)
+			require.NoError(t, os.WriteFile(filepath.Join(dir, second), other, 0o644))
+		}, "belongs to another backup"},
+		"extra file": {func(t *testing.T, dir string) {
+			require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(2)), nil, 0o644))
+		}, "unexpected file"},
+		"missing manifest":         {func(t *testing.T, dir string) { require.NoError(t, os.Remove(filepath.Join(dir, manifestFile))) }, "no backup found"},
+		"modified manifest":        {change(manifestFile, replace(`"to": "eg=="`, `"to": "eQ=="`)), "checksum mismatch"},
+		"truncated manifest":       {change(manifestFile, func(b []byte) []byte { return b[:len(b)/2] }), "is corrupt"},
+		"manifest of another kind": {change(manifestFile, replace(kind, "other")), "is not a backup manifest"},
+		"newer version":            {change(manifestFile, replace(`"version": 2`, `"version": 3`)), "unsupported version 3"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			dir := writeTestBackup(t, "x")
+			c.hurt(t, dir)
+			_, err := (&Job{Dir: dir}).Restore(t.Context(), true)
+			require.ErrorContains(t, err, c.want)
+		})
+	}
+}
+
+// FuzzPairs checks that any input yields either an error or pairs that a store accepts, and that
+// the pairs survive a round trip.
+func FuzzPairs(f *testing.F) {
+	f.Add([]byte(`{"key":"YQ==","value":"MQ=="}` + "\n"))
+	f.Add([]byte(`{"key":"YQ==","value":null} {}`))
+	f.Fuzz(func(t *testing.T, text []byte) {
+		var pairs []*kvrpcpb.KvPair
+		got, err := readPairs(bytes.NewReader(text), func(p pair) error {
+			pairs = append(pairs, &kvrpcpb.KvPair{Key: p.Key, Value: p.Value})
+			return nil
+		})
+		if err != nil || len(pairs) == 0 {
+			return
+		}
+		dir := t.TempDir()
+		w, err := create(dir, 0)
+		require.NoError(t, err)
+		require.NoError(t, w.write(pairs))
+		file, err := w.finish()
+		require.NoError(t, err)
+		require.Equal(t, got, file.Total)
+		require.NoError(t, file.read(dir, func(p pair) error {
+			require.Equal(t, string(pairs[0].GetKey()), string(p.Key))
+			require.Equal(t, string(pairs[0].GetValue()), string(p.Value))
+			pairs = pairs[1:]
+			return nil
+		}))
+	})
+}
+
+// FuzzFile checks that an arbitrary data file and manifest never cause a panic.
+func FuzzFile(f *testing.F) {
+	dir := writeTestBackup(f, "x")
+	packed, err := os.ReadFile(filepath.Join(dir, fileName(0)))
+	require.NoError(f, err)
+	manifest, err := os.ReadFile(filepath.Join(dir, manifestFile))
+	require.NoError(f, err)
+	f.Add(packed, manifest)
+	f.Fuzz(func(t *testing.T, packed, manifest []byte) {
+		dir := t.TempDir()
+		require.NoError(t, os.WriteFile(filepath.Join(dir, fileName(0)), packed, 0o644))
+		if (File{Name: fileName(0)}).read(dir, func(pair) error { return nil }) == nil && len(packed) > 0 {
+			t.Fatal("accepted a file without a checksum")
+		}
+		if m, err := parse(manifest); err == nil {
+			for _, f := range m.Files {
+				require.Equal(t, f.Name, filepath.Base(f.Name), "file outside the backup directory")
+			}
+		}
+	})
+}

@@ -1,0 +1,191 @@
+package store
+
+import (
+	"bytes"
+	"fmt"
+
+	"github.com/cespare/xxhash/v2"
+	"google.golang.org/protobuf/proto"
+
+	"ordeal/internal/event"
+	"ordeal/internal/proto/ordealpb"
+	"ordeal/internal/proto/region"
+	"ordeal/raft"
+	"ordeal/world"
+)
+
+// This file publishes the events that are expensive to build, and builds them only if they have
+// subscribers.
+
+// id returns the store ID in the type that events use.
+func (s *Store) id() world.NodeID { return world.NodeID(s.cfg.StoreID) }
+
+// publishPersisting publishes the entries and hard state that a group is writing.
+func (s *Store) publishPersisting(p *peer, rd *raft.Ready) {
+	id, all := p.region.GetId(), s.cfg.Events
+	if all.Appended.HasSubscribers() {
+		for _, e := range rd.Appended {
+			all.Appended.Publish(event.Appended{
+				Store: s.id(), Region: id, Index: e.GetIndex(), Term: e.GetTerm(), Hash: xxhash.Sum64(e.GetData()),
+			})
+		}
+	}
+	s.publishConfChanges(p, rd)
+	if !rd.HardStateChanged {
+		return
+	}
+	hard := p.group.HardState()
+	if hard.Vote == p.meta.GetId() {
+		all.Campaigned.Publish(event.Campaigned{Store: s.id(), Region: id, Term: hard.Term})
+	}
+	now := event.HardState{Store: s.id(), Region: id, Term: hard.Term, Vote: hard.Vote, Commit: hard.Commit}
+	all.HardState.Publish(now)
+	if all.HardStateDurable.HasSubscribers() && rd.Persisted != nil {
+		// The term and vote may have been written earlier, but the messages after this barrier
+		// still depend on them.
+		if !rd.HardStateWritten {
+			now.Commit = 0
+		}
+		s.turn.whenDurable(func() {
+			if !p.destroyed {
+				all.HardStateDurable.Publish(event.HardStateDurable(now))
+			}
+		})
+	}
+}
+
+// publishReads publishes the reads that the group confirmed and the read indexes that it served.
+func (s *Store) publishReads(p *peer, rd *raft.Ready) {
+	id := p.region.GetId()
+	served := func(term, index uint64) {
+		s.cfg.Events.ReadIndexServed.Publish(event.ReadIndexServed{Store: s.id(), Region: id, Term: term, Index: index})
+	}
+	for _, c := range rd.Reads {
+		s.cfg.Events.ReadConfirmed.Publish(event.ReadConfirmed{Store: s.id(), Region: id, Token: c.Token, Index: c.Index})
+		if p.group.IsLeader() {
+			served(p.group.Term(), c.Index)
+		}
+	}
+	for _, m := range rd.Send {
+		if raft.IsReadIndexResp(m) {
+			served(m.GetTerm(), m.GetIndex())
+		}
+	}
+}
+
+// publishConfChanges publishes the membership changes appended to the log, with more detail on the
+// leader.
+func (s *Store) publishConfChanges(p *peer, rd *raft.Ready) {
+	for _, e := range rd.Appended {
+		if !raft.IsConfChange(e) {
+			continue
+		}
+		kept := event.ConfChangePersisted{Store: s.id(), Region: p.region.GetId(), Index: e.GetIndex()}
+		if rd.HardStateWritten {
+			kept.Commit = p.group.CommitIndex()
+		}
+		s.cfg.Events.ConfChangePersisted.Publish(kept)
+		if s.cfg.Events.ConfChangeProposed.HasSubscribers() && p.group.IsLeader() {
+			_, c, _ := s.membership.decodeChange(p, e)
+			s.cfg.Events.ConfChangeProposed.Publish(event.ConfChangeProposed{
+				Store: s.id(), Before: p.region, After: regionAfterChange(p.region, c),
+				Index: e.GetIndex(), Term: e.GetTerm(), Applied: p.applied.Index, PromoteLagMax: s.cfg.PromoteLagMax,
+			})
+		}
+	}
+}
+
+// publishApplied publishes an entry that is about to be applied.
+func (s *Store) publishApplied(p *peer, e *raft.Entry, cmd *ordealpb.Command) {
+	if s.cfg.Events.Applied.HasSubscribers() {
+		s.cfg.Events.Applied.Publish(event.Applied{
+			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Term: p.applied.Term,
+			Hash: xxhash.Sum64(e.GetData()),
+		})
+	}
+	if !s.cfg.Events.EntryEpoch.HasSubscribers() {
+		return
+	}
+	if raft.IsConfChange(e) {
+		cmd = &ordealpb.Command{}
+		if cc, err := raft.DecodeConfChange(e); err != nil || proto.Unmarshal(cc.Context, cmd) != nil {
+			return // the apply path reports the error
+		}
+	}
+	if epoch := cmd.GetEpoch(); epoch != nil {
+		s.cfg.Events.EntryEpoch.Publish(event.EntryEpoch{
+			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Epoch: epoch,
+		})
+	}
+}
+
+// publishWrites publishes the writes and deletions of an operation.
+func (s *Store) publishWrites(p *peer, op *ordealpb.Op) {
+	wrote := func(key, value []byte) {
+		s.cfg.Events.Wrote.Publish(event.Wrote{
+			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Key: key, Value: value,
+		})
+	}
+	deleted := func(start, end []byte) {
+		s.cfg.Events.Deleted.Publish(event.Deleted{
+			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Start: start, End: end,
+		})
+	}
+	switch op.GetKind() {
+	case ordealpb.Op_PUT, ordealpb.Op_COMPARE_AND_SWAP:
+		wrote(op.GetKey(), op.GetValue())
+	case ordealpb.Op_BATCH_PUT:
+		for _, kv := range op.GetPairs() {
+			wrote(kv.GetKey(), kv.GetValue())
+		}
+	case ordealpb.Op_DELETE, ordealpb.Op_COMPARE_AND_DELETE:
+		if s.cfg.Events.Deleted.HasSubscribers() {
+			deleted(op.GetKey(), append(bytes.Clone(op.GetKey()), 0))
+		}
+	case ordealpb.Op_DELETE_RANGE:
+		deleted(op.GetKey(), clipEnd(op.GetValue(), p.region.GetEndKey()))
+	}
+}
+
+// publishStateHash publishes the hash of a peer's data at its applied index. The batch must have been
+// committed.
+func (s *Store) publishStateHash(p *peer) {
+	if s.cfg.Events.StateHash.HasSubscribers() {
+		hash, pairs, err := s.HashRegion(p.region)
+		if err != nil {
+			s.quarantines.readFailed(p, err)
+			return
+		}
+		s.cfg.Events.StateHash.Publish(event.StateHash{
+			Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Hash: hash, Pairs: pairs,
+		})
+	}
+}
+
+// publishRegionState publishes a peer's replicated state other than its data.
+func (s *Store) publishRegionState(p *peer, changed bool) {
+	if !p.initialized() {
+		return
+	}
+	s.cfg.Events.MergeHistory.Publish(event.MergeHistory{Store: s.id(), Region: p.region, Merged: p.merge.history})
+	if !s.cfg.Events.RegionState.HasSubscribers() {
+		return
+	}
+	state := region.Format(p.region)
+	if p.group.AutoLeave() {
+		state += ", joint with auto-leave"
+	}
+	if m := p.merge.prepared; m != nil {
+		state += fmt.Sprintf(", merging since %d/%d with %s, from %d",
+			m.GetCommitTerm(), m.GetCommitIndex(), region.Format(m.GetTarget()), m.GetMinIndex())
+	}
+	for _, m := range p.merge.history.GetRegions() {
+		state += fmt.Sprintf(", r%d into r%d at v%d", m.GetId(), m.GetInto(), m.GetVersion())
+	}
+	if v := p.merge.history.GetForgotten(); v > 0 {
+		state += fmt.Sprintf(", history evicted up to v%d", v)
+	}
+	s.cfg.Events.RegionState.Publish(event.RegionState{
+		Store: s.id(), Region: p.region.GetId(), Index: p.applied.Index, Changed: changed, State: state,
+	})
+}

@@ -1,0 +1,369 @@
+// Package workloads implements the client side of a test: workloads whose recorded histories expose
+// a system's bugs.
+//
+// A workload is blocking code that uses a world.Proc, a client and a recorder. The same code runs
+// in the simulated and the real world, against any system whose client implements KV. Five rules
+// determine how much a checker can detect in a history, and how long that takes:
+//
+//   - No value is written twice, so each read identifies its write.
+//   - Most deletes are conditional, because an indeterminate unconditional delete can explain any
+//     later absence.
+//   - Failed conditional writes are recorded with the value that they observed.
+//   - A hot key is retired and replaced after a few hundred operations, because checking time grows
+//     superlinearly with the history of one key.
+//   - Retired keys are read occasionally and at the end, to detect deleted or old values that
+//     reappear.
+package workloads
+
+import (
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"time"
+
+	"ordeal/checker"
+	"ordeal/world"
+)
+
+// Workload is one kind of client traffic.
+type Workload struct {
+	Name string
+	// About is a one-line description.
+	About string
+	// Setup, if not nil, writes the initial data. One client runs it before the others start.
+	// Failed writes are recorded and not retried.
+	Setup func(*Ctx)
+	// Client runs one client until Ctx.Stop returns true.
+	Client func(*Ctx)
+	// Final checks a key after all faults have healed, and returns false if it must be retried. If
+	// Final is nil, the key is read.
+	Final func(c *Ctx, key string) bool
+	// Model is the name of the keys' model in package checker/objects, or "" for registers.
+	Model string
+	// Transactions is true if clients run multi-operation transactions.
+	Transactions bool
+	// Lease is the duration of the leases that clients hold, or 0. A fault must last longer to have
+	// an effect.
+	Lease time.Duration
+	// busy returns the buckets that clients use first.
+	busy func(Knobs) []int
+	// needs lists the interfaces that the client must implement in addition to KV.
+	needs []capability
+}
+
+// Busy returns the indexes, in key order, of the regions that clients use first, given k.Regions
+// initial regions.
+func (w Workload) Busy(k Knobs) []uint64 {
+	k = k.withDefaults()
+	var places []uint64
+	for _, bucket := range w.busy(k) {
+		place, _ := slices.BinarySearch(boundaries(k.Regions),
+			bucket%int(gridFor(k.Regions))+1) // a boundary belongs to the region after it
+		places = append(places, uint64(place))
+	}
+	return places
+}
+
+// All returns all workloads.
+func All() []Workload { return append(onKeys(), onServices()...) }
+
+// onKeys returns the workloads of a key-value store.
+func onKeys() []Workload {
+	return []Workload{
+		{
+			Name:   "register",
+			About:  "get, put, compare-and-swap and delete on a few hot keys, spread over all regions",
+			Client: register,
+			busy:   hotBuckets,
+		},
+		{
+			Name:   "scan",
+			About:  "writes on both sides of region boundaries, and scans across them",
+			Setup:  scanSetup,
+			Client: scan,
+			busy:   windowBuckets,
+			needs:  []capability{canRanges},
+		},
+		{
+			Name:   "churn",
+			About:  "inserts of large values until regions split, with reads, updates and deletes of old keys",
+			Client: churn,
+			busy:   churnBuckets,
+		},
+		{
+			Name:   "batch",
+			About:  "atomic writes, deletes and reads of groups of keys: no batch may be torn",
+			Client: batch,
+			busy:   hotBuckets,
+			needs:  []capability{canRanges, canBatches},
+		},
+		{
+			Name:   "append",
+			About:  "reads of lists, and appends implemented with compare-and-swap",
+			Client: lists,
+			Model:  modelAppend,
+			busy:   hotBuckets,
+		},
+		{
+			Name:   "set",
+			About:  "reads of sets, and adds implemented with compare-and-swap",
+			Client: sets,
+			Model:  modelSet,
+			busy:   hotBuckets,
+		},
+		{
+			Name:   "counter",
+			About:  "reads of counters, and increments implemented with compare-and-swap",
+			Client: counters,
+			Model:  modelCounter,
+			busy:   hotBuckets,
+		},
+		{
+			Name:         "txn",
+			About:        "transactions on lists: transfers that append to two lists, and multi-key reads",
+			Client:       accounts,
+			Model:        modelAppend,
+			Transactions: true,
+			busy:         hotBuckets,
+			needs:        []capability{canTransactions},
+		},
+	}
+}
+
+// onServices returns the workloads of queues, streams, watches and locks.
+func onServices() []Workload {
+	return []Workload{
+		{Name: "queue", About: "enqueue, take and acknowledge: no message is lost, or redelivered after its acknowledgment",
+			Client: queues, Final: finalQueue, Model: "work-queue", needs: []capability{canQueues}},
+		{Name: "stream", About: "append records and read from an offset: no record is lost, duplicated or reordered",
+			Client: streams, Final: finalStream, Model: "stream", needs: []capability{canStreams}},
+		{Name: "watch", About: "change keys and watch them, sometimes slowly: each change is delivered once, in order",
+			Client: watches, Final: finalWatch, Model: "stream", needs: []capability{canWatches}},
+		{Name: "lock", About: "acquire, renew and release leased locks: mutual exclusion holds and fencing tokens increase",
+			Client: locks, Final: finalLock, Model: "mutex", Lease: lockTTL, needs: []capability{canLocks}},
+	}
+}
+
+// Names returns the names of the workloads.
+func Names() []string { return namesOf(func(Workload) bool { return true }) }
+
+// ForStore returns the names of the workloads that Ordeal's own store can run.
+func ForStore() []string { return namesOf(func(w Workload) bool { return w.Final == nil }) }
+
+// Defaults returns the names of the default workloads. They exercise all operations of the store,
+// whereas lists, sets and counters use only two.
+func Defaults() []string {
+	return namesOf(func(w Workload) bool { return w.Model == "" || w.Transactions })
+}
+
+// Select returns the workload names in a comma-separated flag value. "all" selects the workloads
+// that need only KV.
+func Select(flag string) []string {
+	if flag == "all" {
+		return namesOf(func(w Workload) bool { return len(w.needs) == 0 })
+	}
+	return strings.Split(flag, ",")
+}
+
+func namesOf(which func(Workload) bool) []string {
+	var names []string
+	for _, w := range All() {
+		if which(w) {
+			names = append(names, w.Name)
+		}
+	}
+	return names
+}
+
+// ByName returns the named workload, or an error that lists the valid names.
+func ByName(name string) (Workload, error) {
+	for _, w := range All() {
+		if w.Name == name {
+			return w, nil
+		}
+	}
+	return Workload{}, fmt.Errorf("unknown workload %q (valid: %s)", name, strings.Join(Names(), ", "))
+}
+
+// Knobs tune workloads. A zero field selects the default.
+type Knobs struct {
+	// Idle makes clients perform no operations.
+	Idle bool
+	// Rate is the total number of operations per second of clients that share a RateLimiter, from
+	// RateMin to RateMax, or 0 for unlimited. It determines the defaults of HotKeys and
+	// RotateAfter.
+	Rate int
+	// ThinkMax is the longest pause between two operations of a client. Pauses are uniformly
+	// distributed from 0 to ThinkMax.
+	ThinkMax time.Duration
+	// PauseEvery and PauseFor make all clients pause for the last PauseFor of every PauseEvery. A
+	// zero PauseEvery disables the pauses.
+	PauseEvery, PauseFor time.Duration
+	// Regions is the initial number of regions, split at SplitKeys(Regions). The scan workload
+	// targets their boundaries. The default is 1.
+	Regions int
+	// HotKeys is the number of keys in use at a time. The default is 16, or derived from Rate.
+	HotKeys int
+	// RotateAfter is the number of operations after which a hot key is retired. The default is 500,
+	// or derived from Rate. If clients do not share a KeySet, each counts only its own operations,
+	// so divide it by the number of clients.
+	RotateAfter int
+	// ValueMin and ValueMax bound the size of values in bytes. Unpadded values take about 8 bytes.
+	// The defaults are 100 and 1000 for churn, and 0 otherwise.
+	ValueMin, ValueMax int
+	// Readers is the number of read-only clients, which have the lowest IDs. A writer soon blocks
+	// on a partitioned leader, whereas a reader keeps querying it. Where 0 selects a default, a
+	// negative value means no readers.
+	Readers int
+	// KeysMax is the maximum number of keys that one churn client creates. The default is 4000.
+	KeysMax int
+	// FinalWithin is the time limit of FinalReads. The default is 60 s.
+	FinalWithin time.Duration
+	// PageBytes is the minimum size, in bytes of keys and values, of a scan response that a region
+	// has truncated. 0 means unknown, in which case scans may observe several states of one region.
+	PageBytes int
+}
+
+func (k Knobs) withDefaults() Knobs {
+	or := func(v *int, def int) {
+		if *v <= 0 {
+			*v = def
+		}
+	}
+	or(&k.Regions, 1)
+	or(&k.HotKeys, hotKeys(k.Rate))
+	or(&k.RotateAfter, rotateAfter(k.Rate, k.HotKeys))
+	or(&k.KeysMax, 4000)
+	if k.FinalWithin <= 0 {
+		k.FinalWithin = time.Minute
+	}
+	return k
+}
+
+// Ctx holds the state of one client of a workload.
+type Ctx struct {
+	Proc   world.Proc
+	Client KV
+	// Rec records this client's operations. Each ID must have one recorder, since the two together
+	// make values unique.
+	Rec *checker.Recorder
+	// ID is the client's zero-based index, and Clients is the number of clients.
+	ID, Clients int
+	Rand        *rand.Rand
+	// Stop reports whether the client should return after its current operation.
+	Stop  func() bool
+	Keys  *KeySet
+	Knobs Knobs
+	// Pace, Burst and Hold are shared by all clients. Each may be nil.
+	Pace  *RateLimiter
+	Burst *Burst
+	Hold  *Hold
+	// Model and Final are copied from the workload.
+	Model string
+	Final func(c *Ctx, key string) bool
+	// Fail reports a violation that the history cannot show.
+	Fail func(p checker.Property, format string, args ...any)
+
+	// timeout limits each request of a Wrapper; 0 selects its default.
+	timeout time.Duration
+}
+
+// reads reports whether this client is read-only.
+func (c *Ctx) reads() bool { return c.ID < c.Knobs.Readers }
+
+const (
+	// idlePause is the interval at which an idle client checks whether to stop.
+	idlePause = 500 * time.Millisecond
+	// instantPause is the pause after a step that took no time, so that virtual time advances.
+	instantPause = time.Millisecond
+)
+
+// loop repeats step until Stop returns true.
+func (c *Ctx) loop(step func()) {
+	for !c.Stop() {
+		if c.Knobs.Idle {
+			c.Proc.Sleep(idlePause)
+			continue
+		}
+		c.sharedPause()
+		c.idle()
+		if c.isHeld() {
+			continue
+		}
+		if c.await(); c.Pace != nil && c.Stop() {
+			return
+		}
+		began := c.Proc.Now()
+		step()
+		if c.Knobs.ThinkMax > 0 {
+			c.Proc.Sleep(c.upTo(c.Knobs.ThinkMax))
+		}
+		if c.Proc.Now() == began {
+			c.Proc.Sleep(instantPause)
+		}
+	}
+}
+
+// upTo returns a random duration in [0, limit].
+func (c *Ctx) upTo(limit time.Duration) time.Duration {
+	return time.Duration(c.Rand.Int64N(int64(limit) + 1))
+}
+
+// sharedPause sleeps until the end of the current shared pause, if there is one.
+func (c *Ctx) sharedPause() {
+	if c.Knobs.PauseEvery <= 0 {
+		return
+	}
+	since := time.Duration(c.Proc.Now()) % c.Knobs.PauseEvery
+	if left := c.Knobs.PauseEvery - since; left <= c.Knobs.PauseFor {
+		c.Proc.Sleep(left)
+	}
+}
+
+// opMix is a random roll that selects one of several operations by their percentages.
+type opMix int
+
+func (c *Ctx) roll() *opMix {
+	d := opMix(c.Rand.IntN(100))
+	return &d
+}
+
+// in reports whether the roll falls into the next pct percent. It returns true for at most one
+// call. If the selected operation is not possible, the caller performs its default.
+func (d *opMix) in(pct int) bool {
+	hit := *d >= 0 && *d < opMix(pct)
+	*d -= opMix(pct)
+	return hit
+}
+
+// FinalReads reads keys one by one, retrying each until it succeeds, for at most Knobs.FinalWithin
+// in total. It returns the keys that it could not read. Call it at the end of a run after all
+// faults have healed, when an unreadable key is a failure.
+func FinalReads(c *Ctx, keys []string) (unread []string) {
+	deadline := c.Proc.Now().Add(c.Knobs.withDefaults().FinalWithin)
+	final := c.Final
+	if final == nil {
+		final = func(c *Ctx, key string) bool { return c.get(key).known }
+	}
+	for i, key := range keys {
+		for began := c.Proc.Now(); !final(c, key); began = c.Proc.Now() {
+			if c.Proc.Now() >= deadline {
+				return keys[i:]
+			}
+			if c.Proc.Now().Sub(began) < instantPause {
+				c.Proc.Sleep(instantPause)
+			}
+		}
+	}
+	return nil
+}
+
+// Share returns the keys assigned to client id when keys are distributed round-robin among clients.
+func Share(keys []string, id, clients int) []string {
+	var mine []string
+	for i := id; i < len(keys); i += clients {
+		mine = append(mine, keys[i])
+	}
+	return mine
+}
