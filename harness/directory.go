@@ -14,6 +14,7 @@ import (
 	"time"
 
 	"ordeal/checker"
+	"ordeal/checker/objects"
 	"ordeal/checker/report"
 	"ordeal/nemesis"
 )
@@ -146,6 +147,7 @@ func (s *Session) Page() report.Data {
 	d := report.Data{
 		Workload: s.Load.Name, Verdict: s.verdict, Reasons: s.reasons, Violations: s.Failures(), Checked: s.CheckCounts(),
 		Virtual: s.Runtime.Now().Sub(0), History: s.history,
+		Linearizable: !s.Load.Transactions && s.Reads == "" && objects.ByName(s.Load.Model) == nil,
 	}
 	if len(d.Violations) > 0 {
 		d.Cause, d.DetectedBy = s.cause(d.Violations), s.detectedBy(&d.Violations[0])

@@ -8,7 +8,10 @@ import (
 )
 
 // RateMin and RateMax bound Knobs.Rate, in operations per second.
-const RateMin, RateMax = 10, 10_000
+const (
+	RateMin = 10
+	RateMax = 10_000
+)
 
 // CheckRate returns an error if rate is neither 0, which means unlimited, nor between RateMin and
 // RateMax.

@@ -44,7 +44,8 @@ func (c *checkArgs) writeReport(as string, f *formats.File, h *checker.History, 
 	}
 	d := report.Data{Workload: as, Source: strings.Join(c.files, ", "), Verdict: r.Verdict, Reasons: append(remarks(f), r.Reasons...),
 		Violations: r.Violations, History: h, Replay: formats.Command(c.read.Flags, c.files)}
-	if r.Verdict == checker.OK && h != nil && as == "register" && c.opts.Reads == "" {
+	d.Linearizable = as == "register" && c.opts.Reads == ""
+	if r.Verdict == checker.OK && h != nil && d.Linearizable {
 		d.Order = f.Linearization()
 		d.OrderLost = max(0, len(d.Order)-orderShown)
 		d.Order = d.Order[:len(d.Order)-d.OrderLost]

@@ -132,7 +132,7 @@ func TestImage(t *testing.T) {
 		d.wait(shard(1, "-runs=1"), harness.ExitOK)
 		require.Regexp(t, `night 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitOK))
 		page := d.read(victim, "nightly/index.html")
-		require.Contains(t, page, `<span class="badge ok">OK</span> Night 1`)
+		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly session 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))
 		require.Contains(t, d.read(victim, "nightly/junit.xml"), `tests="3" failures="0" errors="0" skipped="0"`)
 	})

@@ -7,7 +7,7 @@ type step struct{ file, function, about string }
 
 var steps = map[string]step{
 	journal.SplitRequested: {
-		"system/store/split.go", "askSplit",
+		"system/store/split.go", "requestSplit",
 		"The region's leader starts a split. The new region and its peers need unique IDs, so the leader " +
 			"requests them from the placement driver.",
 	},
@@ -68,7 +68,7 @@ var steps = map[string]step{
 		"The peer is destroyed. A tombstone on disk prevents delayed messages from recreating it.",
 	},
 	journal.OperatorStarted: {
-		"pd/member.go", "take",
+		"pd/member.go", "addOperator",
 		"The placement driver starts an operator: a short sequence of steps that repairs or rebalances one region.",
 	},
 	journal.ChangeProposed: {

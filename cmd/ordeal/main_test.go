@@ -366,7 +366,7 @@ func TestNightly(t *testing.T) {
 	}
 	page, err := os.ReadFile(filepath.Join(dir, "night", "index.html"))
 	require.NoError(t, err)
-	require.Contains(t, string(page), "</span> Night 2: 3 runs")
+	require.Contains(t, string(page), "</span> Nightly session 2: 3 runs")
 }
 
 // TestCommandsShareFlags verifies that the help of each command that performs runs begins with the

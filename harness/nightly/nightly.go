@@ -209,7 +209,7 @@ func (c *command) mergeShards() error {
 	if err := c.publish(p); err != nil {
 		return err
 	}
-	note := fmt.Sprintf("%s; %d of %d shards finished", describe(r.Tonight()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
+	note := fmt.Sprintf("%s; %d of %d shards finished", describe(r.Latest()), len(r.Shards)-len(r.Incomplete()), len(r.Shards))
 	for _, s := range r.Incomplete() {
 		note += fmt.Sprintf("; shard %d: %s", s.Index, s.Status)
 	}
@@ -217,7 +217,7 @@ func (c *command) mergeShards() error {
 	return harness.Exit(harness.ExitCode(r.Verdict()))
 }
 
-func describe(n results.Night) string {
+func describe(n results.Session) string {
 	return fmt.Sprintf("session %d: %s", n.Number, nemesis.Plural(uint64(n.Runs), "run"))
 }
 
@@ -236,7 +236,7 @@ func (c *command) print(r *results.Report, verdict checker.Verdict, notes ...str
 			Reasons: []string{"(" + r.Status(f) + ") " + f.Run.Reason}, RunDir: filepath.Join(c.root, f.Run.Dir), Replay: c.replay(f.Run.Dir),
 		}})
 	}
-	if c.States = r.States; len(r.Nights) > 1 {
+	if c.States = r.States; len(r.Sessions) > 1 {
 		notes = append([]string{"totals include earlier sessions"}, notes...)
 	}
 	c.PrintTally(&r.Tally, r.Elapsed(), verdict, notes...)

@@ -221,7 +221,7 @@ func TestInterruptedShardResumes(t *testing.T) {
 	r := s.report()
 	require.Equal(t, []string{"merging", "split"}, r.Tally.RarestStates())
 	require.Equal(t, 7, r.Tally.Reached["split"])
-	require.Equal(t, 1, r.Tonight().States)
+	require.Equal(t, 1, r.Latest().States)
 }
 
 // TestFailuresBecomeKnownAndFixed checks that a failure stays open as long as its saved run fails,
@@ -266,10 +266,10 @@ func TestStateIsBounded(t *testing.T) {
 	t.Parallel()
 	d, _ := newSite(t, nil).driver()
 	s := &shard{Shard: &results.Shard{}, c: &command{Driver: d}}
-	for i := range results.NightsMax + 5 {
+	for i := range results.SessionsMax + 5 {
 		s.begin(i+1, time.Now())
 	}
-	require.Len(t, s.Nights, results.NightsMax)
+	require.Len(t, s.Sessions, results.SessionsMax)
 	for i := range uint64(kindsMax + 12) {
 		sum := &harness.Summary{Verdict: checker.FAIL, Kind: fmt.Sprint("kind ", i), Config: harness.Config{Wall: true}}
 		s.addFailure(t.Context(), sum)
@@ -330,7 +330,7 @@ func TestMergeMarksIncompleteShards(t *testing.T) {
 
 	// A day later that shard starts first, and the others join its session.
 	for _, dir := range []string{"shard-0", "shard-1"} {
-		s.edit(dir, func(state *results.Shard) { state.Tonight().Begun = time.Now().Add(-24 * time.Hour) })
+		s.edit(dir, func(state *results.Shard) { state.Latest().Begun = time.Now().Add(-24 * time.Hour) })
 	}
 	for _, shard := range []int{2, 0, 1} {
 		s.main(harness.ExitOK, fmt.Sprintf("-shard=%d/3 -runs=1", shard))

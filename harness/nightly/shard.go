@@ -58,10 +58,10 @@ func (c *command) load(now time.Time) (*shard, error) {
 		err = fmt.Errorf("%s holds the state of shard %d", c.name, state.Index)
 	}
 	all, damaged := results.FindShards(root)
-	var latest results.Night
+	var latest results.Session
 	for _, s := range all {
-		if err = cmp.Or(err, s.Compatible(fresh)); s.Tonight().Number > latest.Number {
-			latest = *s.Tonight()
+		if err = cmp.Or(err, s.Compatible(fresh)); s.Latest().Number > latest.Number {
+			latest = *s.Latest()
 		}
 		if s.Index == c.index && s.Dir != c.name {
 			err = cmp.Or(err, fmt.Errorf("%s already holds shard %d", s.Dir, c.index))
@@ -77,18 +77,18 @@ func (c *command) load(now time.Time) (*shard, error) {
 		c.Console.Line("-seed is not used: this shard continues the sequence that it started at %d", state.Base)
 	}
 	s := &shard{Shard: state, c: c}
-	switch behind := len(s.Nights) == 0 || s.Tonight().Number < latest.Number; {
+	switch behind := len(s.Sessions) == 0 || s.Latest().Number < latest.Number; {
 	case behind && now.Sub(latest.Begun) < nightGap:
 		s.begin(latest.Number, now)
 	case behind || s.Status == results.Finished || now.Sub(s.Updated) >= nightGap:
 		s.begin(latest.Number+1, now)
 	}
-	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Tonight().Elapsed)
+	s.States, s.Status, s.resumed = c.States, results.Running, now.Add(-s.Latest().Elapsed)
 	return s, nil
 }
 
 func (s *shard) begin(number int, now time.Time) {
-	s.Nights = append(s.Nights[max(0, len(s.Nights)-results.NightsMax+1):], results.Night{Number: number, Begun: now})
+	s.Sessions = append(s.Sessions[max(0, len(s.Sessions)-results.SessionsMax+1):], results.Session{Number: number, Begun: now})
 	s.Seen = map[string]bool{}
 }
 
@@ -110,7 +110,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		number := pending[i]
 		delete(pending, i)
 		saveErr = cmp.Or(c.PrintRun(sum), s.add(ctx, number, sum))
-		c.Console.Status(fmt.Sprintf("%s, %v of %v", describe(*s.Tonight()), time.Since(s.resumed).Round(time.Second), c.For))
+		c.Console.Status(fmt.Sprintf("%s, %v of %v", describe(*s.Latest()), time.Since(s.resumed).Round(time.Second), c.For))
 		return saveErr == nil && !(c.UntilFail && sum.Verdict == checker.FAIL)
 	})
 	c.Console.Done()
@@ -126,7 +126,7 @@ func (c *command) run(ctx context.Context) (checker.Verdict, error) {
 		verdict = checker.Worst(verdict, checker.INCONCLUSIVE)
 	}
 	if !c.JSON {
-		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describe(*s.Tonight()), s.Index, s.Count, s.Status))
+		c.print(r, verdict, fmt.Sprintf("%s; shard %d of %d: %s", describe(*s.Latest()), s.Index, s.Count, s.Status))
 	}
 	return verdict, nil
 }
@@ -139,7 +139,7 @@ func (s *shard) configs(pending map[int]uint64) func(func(harness.Config) bool) 
 		if harness.IsSet(s.c.FlagSet, "seeds") {
 			left = min(left, s.c.Seeds*len(s.c.Workloads()))
 		}
-		left -= s.Tonight().Runs
+		left -= s.Latest().Runs
 		for i, number := 0, s.Next; i < left && time.Since(s.resumed) < s.c.For; i, number = i+1, number+1 {
 			for number < s.Next || slices.Contains(s.Ahead, number) {
 				number++
@@ -195,7 +195,7 @@ func (s *shard) count(number uint64, sum *harness.Summary) {
 			s.Seen[state] = true
 		}
 	}
-	n := s.Tonight()
+	n := s.Latest()
 	n.Runs, n.States, n.Revision = n.Runs+1, len(s.Seen), sum.Revision
 	for _, f := range s.Failures {
 		if since := s.Tally.Count() - f.Last; f.Fixed == "" && f.Confirmed < n.Number && since >= fixedAfter*f.Gap {
@@ -207,7 +207,7 @@ func (s *shard) count(number uint64, sum *harness.Summary) {
 // addFailure counts a run that is not OK under its kind. It returns the directory of a run that is
 // no longer needed, or "".
 func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete string) {
-	n, runs := s.Tonight(), s.Tally.Count()+1
+	n, runs := s.Latest(), s.Tally.Count()+1
 	n.FirstFailure = cmp.Or(n.FirstFailure, time.Since(s.resumed))
 	f := results.Find(s.Failures, sum.Verdict, sum.Kind)
 	if f == nil && len(s.Failures) >= kindsMax {
@@ -215,7 +215,7 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		return sum.RunDir
 	} else if f == nil {
 		// The bug may have been introduced today, so runs of earlier sessions do not count.
-		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, ByNight: map[int]int{}, Last: runs - 1 - n.Runs}
+		f = &results.Failure{Verdict: sum.Verdict, Kind: sum.Kind, BySession: map[int]int{}, Last: runs - 1 - n.Runs}
 		s.Failures = append(s.Failures, f)
 	}
 	isNew := f.Count == 0 || f.Fixed != ""
@@ -227,12 +227,12 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 		f.Run = s.keep(ctx, sum)
 	}
 	if isNew {
-		f.Found, f.Night, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
+		f.Found, f.Session, f.Revision, f.Fixed = time.Now(), n.Number, sum.Revision, ""
 	}
 	f.Count, f.Gap, f.Last = f.Count+1, max(f.Gap, gapMin, runs-f.Last), runs
 	f.Confirmed = n.Number
-	f.ByNight[n.Number]++
-	maps.DeleteFunc(f.ByNight, func(night, _ int) bool { return night <= n.Number-results.NightsMax })
+	f.BySession[n.Number]++
+	maps.DeleteFunc(f.BySession, func(session, _ int) bool { return session <= n.Number-results.SessionsMax })
 	return obsolete
 }
 
@@ -261,7 +261,7 @@ func (s *shard) retry(ctx context.Context) error {
 	var failures []*results.Failure
 	var configs []harness.Config
 	for _, f := range s.Failures {
-		if f.Fixed != "" || len(failures) == retriesMax || s.Tonight().Runs > 0 || s.c.Wall {
+		if f.Fixed != "" || len(failures) == retriesMax || s.Latest().Runs > 0 || s.c.Wall {
 			continue
 		}
 		sum, err := harness.ReadSummary(s.path(f.Run.Dir))
@@ -276,7 +276,7 @@ func (s *shard) retry(ctx context.Context) error {
 		if sum.Verdict == checker.OK {
 			failures[i].Fixed = "its saved run now passes"
 		} else {
-			failures[i].Confirmed = s.Tonight().Number
+			failures[i].Confirmed = s.Latest().Number
 		}
 		return true
 	})
@@ -285,7 +285,7 @@ func (s *shard) retry(ctx context.Context) error {
 // save replaces the state file, and refreshes the page if that is due or requested.
 func (s *shard) save(publish bool) error {
 	s.saved = time.Now()
-	s.Updated, s.Tonight().Elapsed = s.saved, s.saved.Sub(s.resumed)
+	s.Updated, s.Latest().Elapsed = s.saved, s.saved.Sub(s.resumed)
 	err := harness.ReplaceFile(s.path(results.StateFile), func(w io.Writer) error { return json.NewEncoder(w).Encode(s.Shard) })
 	if err != nil || !publish && time.Since(s.published) < publishEvery {
 		return err

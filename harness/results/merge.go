@@ -28,10 +28,10 @@ type Report struct {
 	Shards []*Shard
 	// Flags is the command line of the runs.
 	Flags string
-	// Nights lists the latest sessions, oldest first, with the runs of all shards.
-	Nights []Night
-	Tally  harness.Tally
-	States map[string]string
+	// Sessions lists the latest sessions, oldest first, with the runs of all shards.
+	Sessions []Session
+	Tally    harness.Tally
+	States   map[string]string
 	// Failures has each kind of failure once: new ones first, then known and fixed ones.
 	Failures []*Failure
 	Others   int
@@ -66,7 +66,7 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		return nil, nil
 	}
 	r = &Report{Shards: make([]*Shard, shards[0].Count), Flags: shards[0].Flags(), States: map[string]string{}}
-	latest := *slices.MaxFunc(shards, func(a, b *Shard) int { return a.Tonight().Number - b.Tonight().Number }).Tonight()
+	latest := *slices.MaxFunc(shards, func(a, b *Shard) int { return a.Latest().Number - b.Latest().Number }).Latest()
 	for _, s := range shards {
 		if err := s.Compatible(shards[0]); err != nil {
 			problems = append(problems, err)
@@ -75,17 +75,17 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 		} else if s.Updated.After(latest.Begun) {
 			// The shard took part in the latest session, but may number it differently if it cannot
 			// see the other shards.
-			r.add(s, latest.Number-s.Tonight().Number)
+			r.add(s, latest.Number-s.Latest().Number)
 		} else {
 			r.add(s, 0)
 		}
 	}
-	slices.SortFunc(r.Nights, func(a, b Night) int { return a.Number - b.Number })
-	r.Nights = r.Nights[max(0, len(r.Nights)-NightsMax):]
+	slices.SortFunc(r.Sessions, func(a, b Session) int { return a.Number - b.Number })
+	r.Sessions = r.Sessions[max(0, len(r.Sessions)-SessionsMax):]
 	for i, s := range r.Shards {
 		if s == nil {
 			r.Shards[i] = &Shard{Index: i, Status: Missing}
-		} else if s.Tonight().Number < r.Tonight().Number {
+		} else if s.Latest().Number < r.Latest().Number {
 			s.Status = Missing
 		}
 	}
@@ -100,26 +100,26 @@ func Merge(shards ...*Shard) (r *Report, problems []error) {
 // add adds a shard, increasing its session numbers by shift.
 func (r *Report) add(s *Shard, shift int) {
 	s = new(*s)
-	r.Shards[s.Index], r.Others, s.Nights = s, r.Others+s.Others, slices.Clone(s.Nights)
+	r.Shards[s.Index], r.Others, s.Sessions = s, r.Others+s.Others, slices.Clone(s.Sessions)
 	r.Tally.Merge(s.Tally)
 	maps.Copy(r.States, s.States)
-	for j := range s.Nights {
-		s.Nights[j].Number += shift
-		n := s.Nights[j]
-		i := slices.IndexFunc(r.Nights, func(o Night) bool { return o.Number == n.Number })
+	for j := range s.Sessions {
+		s.Sessions[j].Number += shift
+		n := s.Sessions[j]
+		i := slices.IndexFunc(r.Sessions, func(o Session) bool { return o.Number == n.Number })
 		if i < 0 {
-			r.Nights = append(r.Nights, n)
+			r.Sessions = append(r.Sessions, n)
 			continue
 		}
-		sum := &r.Nights[i]
+		sum := &r.Sessions[i]
 		sum.Runs, sum.States, sum.Elapsed = sum.Runs+n.Runs, max(sum.States, n.States), max(sum.Elapsed, n.Elapsed)
 		sum.FirstFailure = min(cmp.Or(sum.FirstFailure, n.FirstFailure), cmp.Or(n.FirstFailure, sum.FirstFailure))
 	}
 	for _, own := range s.Failures {
 		f := *own
-		f.ByNight, f.Night, f.Run.Dir = map[int]int{}, f.Night+shift, path.Join(s.Dir, f.Run.Dir)
-		for night, n := range own.ByNight {
-			f.ByNight[night+shift] = n
+		f.BySession, f.Session, f.Run.Dir = map[int]int{}, f.Session+shift, path.Join(s.Dir, f.Run.Dir)
+		for session, n := range own.BySession {
+			f.BySession[session+shift] = n
 		}
 		if sum := Find(r.Failures, f.Verdict, f.Kind); sum != nil {
 			sum.merge(f)
@@ -140,23 +140,23 @@ func Find(all []*Failure, v checker.Verdict, kind string) *Failure {
 // merge adds the same failure from another shard. The result is fixed only if both are.
 func (f *Failure) merge(o Failure) {
 	if o.Fixed == "" && (f.Fixed != "" || o.Found.Before(f.Found)) {
-		f.Found, f.Night, f.Revision = o.Found, o.Night, o.Revision
+		f.Found, f.Session, f.Revision = o.Found, o.Session, o.Revision
 	}
 	if o.Fixed == "" && (f.Fixed != "" || f.Run.Differs == "" && (o.Run.Differs != "" || o.Run.WallS < f.Run.WallS)) {
 		f.Run, f.Fixed = o.Run, ""
 	}
 	f.Count += o.Count
-	for night, n := range o.ByNight {
-		f.ByNight[night] += n
+	for session, n := range o.BySession {
+		f.BySession[session] += n
 	}
 }
 
-// Tonight returns the latest session.
-func (r *Report) Tonight() Night { return r.Nights[len(r.Nights)-1] }
+// Latest returns the latest session.
+func (r *Report) Latest() Session { return r.Sessions[len(r.Sessions)-1] }
 
 // Elapsed returns the total duration of the sessions.
 func (r *Report) Elapsed() (d time.Duration) {
-	for _, n := range r.Nights {
+	for _, n := range r.Sessions {
 		d += n.Elapsed
 	}
 	return d
@@ -167,7 +167,7 @@ func (r *Report) Elapsed() (d time.Duration) {
 func (r *Report) Status(f *Failure) string {
 	if f.Fixed != "" {
 		return "fixed"
-	} else if f.Night == r.Tonight().Number {
+	} else if f.Session == r.Latest().Number {
 		return "new"
 	}
 	return "known"
@@ -184,7 +184,7 @@ func (r *Report) Found() checker.Verdict {
 	v := checker.OK
 	if r.Others > 0 {
 		return checker.FAIL
-	} else if r.Tonight().Runs == 0 {
+	} else if r.Latest().Runs == 0 {
 		v = checker.INCONCLUSIVE
 	}
 	for _, f := range r.Failures {
@@ -211,7 +211,7 @@ func (r *Report) JUnit(replay func(dir string) string) *harness.JUnit {
 	j := &harness.JUnit{Name: "ordeal nightly"}
 	for _, s := range r.Shards {
 		if name := fmt.Sprint("shard ", s.Index); s.Status == Finished {
-			j.Add("shards", name, s.Tonight().Elapsed.Seconds(), checker.OK, "", "")
+			j.Add("shards", name, s.Latest().Elapsed.Seconds(), checker.OK, "", "")
 		} else {
 			j.AddError("shards", name, s.Status)
 		}

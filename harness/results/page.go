@@ -113,9 +113,9 @@ func (t Trend) Last() string { return t.Bars[len(t.Bars)-1].Text }
 
 // Trends returns the charts of the page.
 func (r *Report) Trends() []Trend {
-	trend := func(name string, of func(Night) (float64, any)) Trend {
+	trend := func(name string, of func(Session) (float64, any)) Trend {
 		t, most := Trend{Name: name}, 1.0
-		for _, n := range r.Nights {
+		for _, n := range r.Sessions {
 			value, text := of(n)
 			t.Bars, most = append(t.Bars, Bar{value, n.Begun.UTC().Format(time.DateOnly), fmt.Sprint(text)}), max(most, value)
 		}
@@ -125,9 +125,9 @@ func (r *Report) Trends() []Trend {
 		return t
 	}
 	return []Trend{
-		trend("runs", func(n Night) (float64, any) { return float64(n.Runs), n.Runs }),
-		trend("states reached", func(n Night) (float64, any) { return float64(n.States), n.States }),
-		trend("time to the first failure", func(n Night) (float64, any) {
+		trend("runs", func(n Session) (float64, any) { return float64(n.Runs), n.Runs }),
+		trend("states reached", func(n Session) (float64, any) { return float64(n.States), n.States }),
+		trend("time to the first failure", func(n Session) (float64, any) {
 			if n.FirstFailure == 0 {
 				return 0, "none found"
 			}

@@ -20,9 +20,13 @@ import (
 const (
 	// StateFile, LockFile and RunsDir are in the directory of a shard. The process of the shard
 	// holds an exclusive flock on LockFile.
-	StateFile, LockFile, RunsDir = "nightly.json", "lock", "runs"
+	StateFile = "nightly.json"
+	LockFile  = "lock"
+	RunsDir   = "runs"
+
 	// IndexFile and JUnitFile describe all shards. They are in the shards' parent directory.
-	IndexFile, JUnitFile = "index.html", "junit.xml"
+	IndexFile = "index.html"
+	JUnitFile = "junit.xml"
 )
 
 const (
@@ -30,8 +34,8 @@ const (
 	Format = 2
 	// ShardsMax bounds the number of shards.
 	ShardsMax = 10_000
-	// NightsMax bounds the history of nightly runs in a shard's state and on the page.
-	NightsMax = 30
+	// SessionsMax bounds the history of nightly runs in a shard's state and on the page.
+	SessionsMax = 30
 )
 
 // Statuses of a shard. It saves one of the first three; the others are inferred.
@@ -64,10 +68,10 @@ type Shard struct {
 
 	Status  string    `json:"status"`
 	Updated time.Time `json:"updated"`
-	// Nights lists the latest sessions, oldest first. Seen is the set of states reached in the
+	// Sessions lists the latest sessions, oldest first. Seen is the set of states reached in the
 	// current one.
-	Nights []Night         `json:"nights"`
-	Seen   map[string]bool `json:"seen"`
+	Sessions []Session       `json:"nights"`
+	Seen     map[string]bool `json:"seen"`
 	// Tally and Failures cover all sessions. Others counts the failed runs of new kinds after
 	// Failures became full. States describes the states in the tally.
 	Tally    harness.Tally     `json:"tally"`
@@ -79,8 +83,8 @@ type Shard struct {
 	Dir string `json:"-"`
 }
 
-// Night is one session of a nightly run. It may have been interrupted and resumed.
-type Night struct {
+// Session is one session of a nightly run. It may have been interrupted and resumed.
+type Session struct {
 	// Number counts from 1, and is the same in all shards.
 	Number   int           `json:"number"`
 	Begun    time.Time     `json:"begun"`
@@ -98,11 +102,11 @@ type Failure struct {
 	Verdict checker.Verdict `json:"verdict"`
 	Kind    string          `json:"kind"`
 	Count   int             `json:"count"`
-	// ByNight counts the runs in each of the latest sessions, by session number.
-	ByNight map[int]int `json:"by_night"`
-	// Found, Night and Revision record when the failure first appeared, or reappeared after a fix.
+	// BySession counts the runs in each of the latest sessions, by session number.
+	BySession map[int]int `json:"by_night"`
+	// Found, Session and Revision record when the failure first appeared, or reappeared after a fix.
 	Found    time.Time `json:"found"`
-	Night    int       `json:"night"`
+	Session  int       `json:"night"`
 	Revision string    `json:"revision,omitempty"`
 	// Confirmed is the latest session in which the failure occurred or its saved run still failed.
 	Confirmed int `json:"confirmed"`
@@ -129,8 +133,8 @@ type Kept struct {
 	Differs string `json:"differs,omitempty"`
 }
 
-// Tonight returns the shard's current session.
-func (s *Shard) Tonight() *Night { return &s.Nights[len(s.Nights)-1] }
+// Latest returns the shard's current session.
+func (s *Shard) Latest() *Session { return &s.Sessions[len(s.Sessions)-1] }
 
 // Flags returns the command line that all shards of a directory share.
 func (s *Shard) Flags() string {
@@ -173,7 +177,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 // check returns an error for a state that no shard writes.
 func (s *Shard) check() error {
 	invalid := func(f *Failure) bool {
-		return f == nil || f.ByNight == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
+		return f == nil || f.BySession == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||
 			path.Dir(f.Run.Dir) != RunsDir || !fs.ValidPath(f.Run.Dir)
 	}
 	switch {
@@ -183,7 +187,7 @@ func (s *Shard) check() error {
 		return fmt.Errorf("invalid shard %d/%d", s.Index, s.Count)
 	case !slices.Contains([]string{Running, Interrupted, Finished}, s.Status):
 		return fmt.Errorf("invalid status %q", s.Status)
-	case len(s.Nights) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
+	case len(s.Sessions) == 0 || s.Seen == nil || s.Tally.Runs == nil || s.Tally.Faults == nil || s.Tally.Reached == nil:
 		return errors.New("missing fields")
 	case slices.ContainsFunc(s.Failures, invalid):
 		return errors.New("invalid failure")

@@ -13,9 +13,10 @@ import (
 )
 
 const (
-	// LeaderMax is the timeout for a call to PD, including the search for its leader. MemberMax is
-	// the timeout for one member's response.
-	LeaderMax, MemberMax = 3 * time.Second, time.Second
+	// LeaderMax is the timeout for a call to PD, including the search for its leader.
+	LeaderMax = 3 * time.Second
+	// MemberMax is the timeout for one member's response.
+	MemberMax = time.Second
 	// RetryDelay is the delay after all members have been tried without success.
 	RetryDelay = 20 * time.Millisecond
 )
