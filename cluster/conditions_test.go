@@ -68,7 +68,7 @@ func TestConditionalFaultDuringMerge(t *testing.T) {
 func TestConditionalFaultTimeout(t *testing.T) {
 	t.Parallel()
 	_, records := runSchedule(t, "+0.5s for 2s when quarantined within 3s: kill matched-store\n")
-	require.Equal(t, "waited 3.000s for quarantined, which did not come", records[0].Skipped)
+	require.Equal(t, "waited 3.000s for quarantined, which did not occur", records[0].Skipped)
 }
 
 // TestConditionalFaultHealedOnce checks that a conditional fault is ended by the heal of an unconditional

@@ -37,13 +37,13 @@ func TestDiffWithDisk(t *testing.T) {
 
 	leader := d.members[d.awaitLeader(-1)]
 	leader.ids.bound++
-	require.Contains(t, leader.DiffWithDisk(), "ID limit in memory and on disk disagree")
+	require.Contains(t, leader.DiffWithDisk(), "ID limit differs")
 	m := d.members[down].rep
 	m.members = proto.CloneOf(m.members)
 	m.members.Members[0].Learner = true
-	require.Contains(t, d.members[down].DiffWithDisk(), "membership in memory and on disk disagree")
+	require.Contains(t, d.members[down].DiffWithDisk(), "membership differs")
 	m.members = &ordealpb.PDMembers{}
-	require.Contains(t, d.members[down].DiffWithDisk(), "membership in memory and on disk disagree")
+	require.Contains(t, d.members[down].DiffWithDisk(), "membership differs")
 }
 
 // TestRemovedBeforeItHasJoined checks that a member learns of its removal even if it never received

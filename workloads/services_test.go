@@ -214,7 +214,7 @@ func TestServices(t *testing.T) {
 		{"queue", "", checker.OK, ""},
 		{"queue", "loses messages", checker.FAIL, "Lost message"},
 		{"queue", "forgets acks", checker.FAIL, "Redelivery after ack"},
-		{"queue", "never redelivers", checker.INCONCLUSIVE, "never found empty"},
+		{"queue", "never redelivers", checker.INCONCLUSIVE, "never drained"},
 		{"stream", "", checker.OK, ""},
 		{"stream", "loses the first records", checker.FAIL, "Skipped record"},
 		{"stream", "repeats", checker.FAIL, "Record out of order"},
@@ -223,7 +223,7 @@ func TestServices(t *testing.T) {
 		{"watch", "falls silent", checker.FAIL, "received nothing"},
 		{"lock", "", checker.OK, ""},
 		{"lock", "ignores renewals", checker.FAIL, "Two holders of a lock"},
-		{"lock", "repeats fences", checker.FAIL, "Fence that does not rise"},
+		{"lock", "repeats fences", checker.FAIL, "Non-increasing fencing token"},
 	} {
 		t.Run(c.workload+" "+c.bug, func(t *testing.T) {
 			t.Parallel()

@@ -78,7 +78,7 @@ func TestForeignObjectHistories(t *testing.T) {
 		{"list, appended twice", listOf("1 2 2"), "append", checker.FAIL, `"2" twice`},
 		{"append", appendOf("2 1"), "append", checker.OK, ""},
 		{"append, lost element", appendOf(""), "append", checker.FAIL, `lacks "1"`},
-		{"append, element never written", appendOf("1 3"), "append", checker.FAIL, "nobody ever wrote"},
+		{"append, element never written", appendOf("1 3"), "append", checker.FAIL, "never written"},
 		{"kv", kvOf("ab"), kv, checker.OK, ""},
 		{"set", setOf("1"), "set", checker.OK, ""},
 		{"set, indeterminate add took effect", setOf("2 1"), "set", checker.OK, ""},
@@ -86,7 +86,7 @@ func TestForeignObjectHistories(t *testing.T) {
 		{"set, failed add is visible", setOf("1 3"), "set", checker.FAIL, "failed"},
 		{"counter, one of two", counterOf("1"), "counter", checker.OK, ""},
 		{"counter, both", counterOf("3"), "counter", checker.OK, ""},
-		{"counter, only the indeterminate add", counterOf("2"), "counter", checker.FAIL, "no order"},
+		{"counter, only the indeterminate add", counterOf("2"), "counter", checker.FAIL, "not linearizable"},
 	} {
 		f, r := checkText(t, c.text)
 		require.Nil(t, f.Broken, c.name)
@@ -116,7 +116,7 @@ func TestInvalidCollectionOperations(t *testing.T) {
 		{"set", op("read", "nil", "7"), "invalid result 7: want a list of elements"},
 		{"append", op("txn", "[[:append 1 2] [:r 1 nil]]", "nil"), "multi-operation transaction"},
 		{"append", op("add", "1", "1") + op("append", "[1 2]", "[1 2]"), "the :add of line 1"},
-		{"set", ours, "operation 3 is append: want one of add, remove, get for model set"},
+		{"set", ours, "operation 3: unsupported kind append (valid: add, remove, get) for model set"},
 		{"register", ours, "it appears to need model append"},
 		{kv, ours, "it appears to need model append"},
 	} {

@@ -113,7 +113,7 @@ func TestExplain(t *testing.T) {
 	require.Regexp(t, `\nfaults, one every [0-9.]+m?s on average:\n  (kill|split) +[0-9]+ %  one every [0-9.]+m?s\n`, text)
 	alone := cfg
 	alone.Stores, alone.Replicas, alone.Nemesis = 1, 1, []string{"kill", "transfer-leader"}
-	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, there are 1")
+	require.Contains(t, explain(alone), "transfer-leader needs 2 stores, but the cluster has 1")
 	require.Regexp(t, `\n  buffers.inflight +[0-9]+\n`, text)
 	require.Regexp(t, `\n  tick +[0-9.]+ms\n`, text)
 	require.Regexp(t, `\nphases after healing:\n(  [a-z-]+\n)*  pd-rotation\n`, text)
@@ -133,7 +133,7 @@ func TestWrittenSchedulesNameStates(t *testing.T) {
 		Schedule: "+0.1s when frozen within 1s: split region(0)\n"}
 	_, err := Execute(cfg.Encode())
 	require.True(t, harness.IsUsage(err))
-	require.ErrorContains(t, err, "there is no state frozen, only merging, ")
+	require.ErrorContains(t, err, "unknown state frozen (valid: merging, ")
 }
 
 // TestDefaultsAreDrawn checks that each knob has its production value in at least a quarter of the

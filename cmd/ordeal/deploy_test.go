@@ -54,7 +54,7 @@ func requireValidArgs(t *testing.T, args []string) {
 	if slices.Contains(args, "-merge") {
 		code, _, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-out=night")...)
 		require.Equal(t, harness.ExitUsage, code)
-		require.Contains(t, stderr, "there is no nightly.json below night")
+		require.Contains(t, stderr, "no nightly.json found under night")
 	} else if args[0] == "nightly" {
 		code, stdout, stderr = ordeal(t, t.TempDir(), append(slices.Clone(args), "-for=1ns", "-out=night")...)
 		require.Equal(t, harness.ExitUnknown, code, "%q: %s", args, stderr)

@@ -109,7 +109,7 @@ func TestImage(t *testing.T) {
 		out := d.wait(d.start("run -v -workload=register -seeds=1 -nemesis=crash-at"), harness.ExitOK)
 		require.Regexp(t, `(?m)^crash-at +[1-9]`, out, "a failpoint has fired")
 		require.Contains(t, d.wait(d.start("replay out/register-1"), harness.ExitOK), "the traces agree")
-		require.Contains(t, d.wait(d.start("run -bug=stale-read"), harness.ExitUsage), "needs Go and Ordeal's source tree")
+		require.Contains(t, d.wait(d.start("run -bug=stale-read"), harness.ExitUsage), "requires Go and Ordeal's source tree")
 	})
 	t.Run("three shards give one result", func(t *testing.T) {
 		t.Parallel()
@@ -130,7 +130,7 @@ func TestImage(t *testing.T) {
 		require.Contains(t, d.read(victim, "nightly/index.html"), "Incomplete: shard 1 (died).")
 
 		d.wait(shard(1, "-runs=1"), harness.ExitOK)
-		require.Regexp(t, `night 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitOK))
+		require.Regexp(t, `session 1: \d+ runs; 3 of 3 shards finished`, d.wait(d.start("nightly -merge -out=nightly"), harness.ExitOK))
 		page := d.read(victim, "nightly/index.html")
 		require.Contains(t, page, `<span class="badge ok">OK</span> Nightly session 1`)
 		require.Equal(t, 3, strings.Count(page, "<td>finished</td>"))

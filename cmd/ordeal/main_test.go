@@ -91,21 +91,21 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{"run -fly", []string{"unknown flag -fly", "-workload"}},
 		{"run -nemesis=fly", []string{`unknown nemesis "fly"`, "partition"}},
 		{"run --seeds=many", []string{"-seeds=many", "1 to 1000000"}},
-		{"run -workload=register -seeds=1", []string{"out/register-1", "so it is not replaced"}},
+		{"run -workload=register -seeds=1", []string{"out/register-1", "refusing to replace"}},
 		{"run -trace=x -seeds=2 -out=traces", []string{"-trace=x", "requires a single run"}},
 		{"run -out=cut.jsonl/deep -seeds=1", []string{"cut.jsonl/deep", "not a directory"}},
-		{"nightly -merge -out=empty", []string{"no nightly.json below empty"}},
+		{"nightly -merge -out=empty", []string{"no nightly.json found under empty"}},
 		{"nightly -system=fly", []string{`unknown system "fly"`, "etcd"}},
 		{"nightly -system etcd -stores=3", []string{"unknown flag -stores", "-nodes"}},
 		{"nightly -for=0s", []string{"-for=0s"}},
 		{"nightly -shard=3/3", []string{"-shard=3/3", "i/n"}},
 		{"nightly -shard=3", []string{"-shard=3", "i/n"}},
-		{"nightly -out=out/register-1", []string{"out/register-1", "nightly.json", "so it is not used"}},
+		{"nightly -out=out/register-1", []string{"out/register-1", "nightly.json", "refusing to use"}},
 		{"hashes -stores=0", []string{"-stores=0", "1 to"}},
 		{"replay", []string{"replay takes one argument"}},
 		{"replay a b", []string{"replay takes one argument"}},
 		{"replay gone", []string{"gone is not the directory of a run", "out/register-1"}},
-		{"replay cut", []string{"cut/summary.json is damaged: unexpected end"}},
+		{"replay cut", []string{"cut/summary.json is corrupt: unexpected end"}},
 		{"replay empty", []string{"empty is not the directory of a run", "summary.json"}},
 		{"replay bad", []string{"bad/schedule.txt", "line 2, column 9"}},
 		{"serve gone", []string{"directory gone", "out"}},
@@ -125,7 +125,7 @@ func TestUsageErrorsAreOneLine(t *testing.T) {
 		{"check -model=register txn.edn", []string{"txn.edn", ":txn of line 1", "unsupported by single-object models"}},
 		{"check -out=x.txt cut.jsonl", []string{"-out=x.txt", ".edn or .jsonl"}},
 		{"check -out=cut.jsonl cut.jsonl", []string{"-out=cut.jsonl", "exists", "new file"}},
-		{"check -reads=fresh cut.jsonl", []string{`"fresh"`, "own-writes, monotonic, stale or eventual"}},
+		{"check -reads=fresh cut.jsonl", []string{`"fresh"`, "own-writes, monotonic, stale, eventual"}},
 		{"check -reads=stale txn.edn", []string{"-reads=stale", "-consistency="}},
 		{"check -reads=stale -model=set cut.jsonl", []string{"-reads=stale applies only to registers", "set"}},
 		{"check -report=page.txt cut.jsonl", []string{"-report=page.txt", ".html"}},
@@ -229,7 +229,7 @@ func TestCheckObjects(t *testing.T) {
 	}
 	code, _, stderr := ordeal(t, dir, "check", "-model=counter", "ours.jsonl")
 	require.Equal(t, harness.ExitUsage, code)
-	require.Contains(t, stderr, "want one of increment, get for model counter")
+	require.Contains(t, stderr, "(valid: increment, get) for model counter")
 }
 
 // TestCheckTransactions checks that -consistency determines whether write skew is a

@@ -59,7 +59,7 @@ func TestPDMembershipChange(t *testing.T) {
 	// After removing one member and killing another, PD has a quorum only if the new member votes.
 	require.Equal(t, "OK", ctl("remove-member", "pd1"))
 	require.Equal(t, []member{{ID: 2}, {ID: 3}, {ID: 4}}, members())
-	gone := "pd1 ended: it was removed from the placement driver"
+	gone := "pd1 exited: removed from PD"
 	require.Eventually(t, func() bool { return strings.Contains(c.String(), gone) }, upMax, 20*time.Millisecond)
 	c.kill(t, "pd2")
 	ctl("split", "m") // requires PD to allocate IDs
@@ -67,7 +67,7 @@ func TestPDMembershipChange(t *testing.T) {
 	require.Contains(t, ctl("backup", "mine"), "backed up: keys: 1,", "the new member may be the leader")
 	code, _, errs := ordeal(t, dir, "pd", "-config="+filepath.Join("ordeal-data", "pd1.toml"))
 	require.Equal(t, harness.ExitUnknown, code)
-	require.Contains(t, errs, "was removed from the placement driver and can't come back")
+	require.Contains(t, errs, "was removed from the placement driver: start a replacement")
 	code, _, errs = ordeal(t, dir, "ctl", "remove-member", "pd1")
 	require.Equal(t, harness.ExitFail, code)
 	require.Contains(t, errs, "member pd1 not found")

@@ -91,7 +91,7 @@ func TestUp(t *testing.T) {
 	require.Equal(t, "OK", ctl("put", "a", "1"))
 	code, out, errs := ordeal(t, dir, "up", "-port=0")
 	require.Equal(t, harness.ExitUnknown, code, out)
-	require.Contains(t, errs, "folder ordeal-data is in use by process "+strconv.Itoa(c.cmd.Process.Pid))
+	require.Contains(t, errs, "directory ordeal-data is in use by process "+strconv.Itoa(c.cmd.Process.Pid))
 
 	// The cluster tolerates the loss of one store, even the leader, and one PD member.
 	var regions []struct {
@@ -141,5 +141,5 @@ func TestCtlErrors(t *testing.T) {
 	require.Contains(t, errs, "start one with `ordeal up`")
 	code, _, errs = ordeal(t, t.TempDir(), "ctl", "verify", "nothing")
 	require.Equal(t, harness.ExitUnknown, code)
-	require.Contains(t, errs, "there is no backup in nothing")
+	require.Contains(t, errs, "no backup found in nothing")
 }

@@ -294,7 +294,7 @@ func TestClockJumpThroughShell(t *testing.T) {
 	t.Parallel()
 	const jump = "clock store(1) jump(60.000s)"
 	require.Contains(t, evidence(t, "exec", jump, "1s", harness.ExitOK), "jumped by")
-	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server saw the jump")
+	require.Contains(t, evidence(t, "fork", jump, "1s", harness.ExitUnknown), "no server observed the jump")
 }
 
 // TestUsageErrors checks the messages for invalid flags.

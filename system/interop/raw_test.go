@@ -44,12 +44,12 @@ func TestRawCallsOneByOne(t *testing.T) {
 	require.Empty(t, got)
 
 	t.Log("unsupported features")
-	require.ErrorContains(t, c.PutWithTTL(ctx, key("ttl"), []byte("1"), 60), "pairs do not expire")
+	require.ErrorContains(t, c.PutWithTTL(ctx, key("ttl"), []byte("1"), 60), "TTL is not supported")
 	ttl, err := c.GetKeyTTL(ctx, key("a"))
 	require.NoError(t, err)
 	require.Zero(t, *ttl)
 	_, _, err = c.Scan(ctx, key(""), key("z"), 10, rawkv.SetColumnFamily("write"))
-	require.ErrorContains(t, err, "no column family")
+	require.ErrorContains(t, err, "unknown column family")
 	require.ErrorContains(t, c.Put(ctx, key("big"), make([]byte, 2<<20)), "value")
 
 	t.Log("checksums")

@@ -208,7 +208,7 @@ func TestTxnSplitKeysAreEncoded(t *testing.T) {
 			c.conn, c.reqContext = leader(t, c.cluster)
 		}
 	}
-	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "not encoded")
+	require.Contains(t, split(true, key(1)).GetRegionError().GetMessage(), "must be encoded")
 	parts := split(false, key(1)).GetRegions()
 	require.Len(t, parts, 2)
 	require.Equal(t, mvcc.Encode(key(1)), parts[0].GetEndKey())
@@ -221,8 +221,8 @@ func TestAPIMismatchIsRejected(t *testing.T) {
 	t.Parallel()
 	c := connectToLeader(t, servertest.StartTxn(t))
 	put := call(c, &kvrpcpb.RawPutRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetRawPut)
-	require.Contains(t, put.GetError(), "this cluster was started with -api=txn")
+	require.Contains(t, put.GetError(), "cluster was started with -api=txn")
 	c = connectToLeader(t, servertest.Start(t, nil))
 	get := call(c, &kvrpcpb.GetRequest{Key: key(1)}, (*tikvpb.BatchCommandsResponse_Response).GetGet)
-	require.Contains(t, get.GetRegionError().GetMessage(), "this cluster was started with -api=raw")
+	require.Contains(t, get.GetRegionError().GetMessage(), "cluster was started with -api=raw")
 }
