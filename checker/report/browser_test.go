@@ -324,7 +324,7 @@ func TestBrowserTooltip(t *testing.T) {
 			if (document.querySelector('#tip').textContent.includes('counterexample')) return;
 		}
 	})()`))
-	require.Regexp(t, `^c\d (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`, b.text("#tip"))
+	require.Regexp(t, `^c\d  (get|put) x.* → .*\nat 1\d\.\d+ s, .*\nregion 1003\npart of a counterexample$`, b.text("#tip"))
 	require.True(t, evaluate[bool](b, "!document.querySelector('#tip').hidden"))
 }
 

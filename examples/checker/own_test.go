@@ -29,5 +29,5 @@ func Example_customModel() {
 	}}
 	r := shelf.Check(h, checker.Options{})
 	fmt.Println(r.Verdict, r.Reasons[0])
-	// Output: FAIL c3's borrow Ulysses → ok at [30 ns, 40 ns]: no order of the 3 operations up to then explains that
+	// Output: FAIL c3's borrow Ulysses → ok at [30 ns, 40 ns]: the 3 operations up to this response are not linearizable
 }
