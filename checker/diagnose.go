@@ -14,7 +14,8 @@ import (
 // A diagnosis is the cause of a violation. The zero value means that a rule does not apply.
 type diagnosis struct {
 	anomaly, guarantee string
-	// wrong has the wrong response, and contradicts other. Either may be nil.
+	// wrong is the operation with the wrong response, and other is the operation that it
+	// contradicts. Either may be nil.
 	other, wrong *Op
 }
 
@@ -33,10 +34,11 @@ type diagnoser struct {
 	// ahead holds, for each response, an operation that had returned from a later log position
 	// before the response was requested, or nil.
 	ahead []*Op
-	// object reports that the key is not a register, and placed that responses have log positions.
+	// isObject reports that the key is not a register. hasLogPositions reports that the responses
+	// have log positions.
 	object, positioned bool
-	// shrunk reports that shown comes from the shrinker, and so has every write that could explain
-	// one of the responses.
+	// shrunk reports that the operations come from the shrinker, and therefore include every write
+	// that could explain one of the responses.
 	shrunk bool
 }
 
@@ -193,7 +195,7 @@ func (c *diagnoser) behind(o *Op) diagnosis {
 	}
 }
 
-// behindWrite is like behind, but matches only responses that miss a write to the key.
+// behindWrite is like matchLogRegression, but matches only responses that miss a write to the key.
 func (c *diagnoser) behindWrite(o *Op) diagnosis {
 	if d := c.behind(o); d.other != nil && d.other.wrote() && d.other.Key == c.Key && d.other.written() != c.saw(o) {
 		return d
@@ -260,7 +262,7 @@ func (c *diagnoser) lost(w, o *Op) diagnosis {
 		return diagnosis{anomaly.AbortedRead, atMostOnce, failed, o}
 	}
 	if !present && o.Kind == Scan {
-		// The scan is at fault unless a later read of the key alone misses w too.
+		// The scan is incomplete, unless a later point read of the key also misses w.
 		deletes := c.writers(content{})
 		if !slices.ContainsFunc(c.readers(content{}), func(r *Op) bool { return r.Kind != Scan && r.Invoke > o.Return && !between(deletes, w, r) }) {
 			return diagnosis{anomaly.IncompleteScan, completeScans, w, o}

@@ -132,7 +132,7 @@ func (f *Finding) violation(key string) Violation {
 const disagreement = "checkers disagree (this is a bug in one of them): "
 
 // result combines the findings of all keys. The first violation is the first reason, and keys with
-// the same doubt or note share one reason.
+// the same UndecidedReason or Note share one reason.
 func (s *splitter) result(found []*Finding) Result {
 	r := Result{Verdict: OK, KeysChecked: len(s.keys), OpsChecked: s.checked, Violations: s.scans}
 	if !s.succeeded {

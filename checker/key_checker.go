@@ -148,7 +148,7 @@ func (j *keyChecker) searchRepeats() keyResult {
 	if answer != tooWide || j.brief {
 		return answer
 	}
-	work := slices.Clone(j.work) // a search that timed out may still be reading j.work
+	work := slices.Clone(j.work) // a search that timed out may still be reading the original
 	all := j.timeout
 	j.timeout = min(all, firstTryTimeout)
 	answer = j.segments(j.work, false)

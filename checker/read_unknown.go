@@ -28,7 +28,7 @@ func anyBlindRefusal(steps []step) bool {
 
 // refusalPlacer inserts refusals without a value into a linearization of the other steps.
 type refusalPlacer struct {
-	// others holds the other steps, and at their indexes among all steps.
+	// others holds the other steps, and indexes holds their positions among all steps.
 	others []step
 	at     []int32
 	// order is the resulting order of all steps.

@@ -53,8 +53,8 @@ type Violation struct {
 	// violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
 	Anomaly  string `json:"anomaly,omitempty"`
-	// Guarantee and Follows are the Text and Follows of the violated Property. Promise is "" if the
-	// property is unknown.
+	// Guarantee and Follows are copied from the violated Property. Guarantee is "" if the property
+	// is unknown.
 	Guarantee string `json:"promise,omitempty"`
 	Follows   bool   `json:"-"`
 	// Events lists the few events that constitute the violation, in order.

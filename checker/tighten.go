@@ -55,8 +55,8 @@ func (t *tightener) index(steps []step, values int) (unique bool) {
 // swap.
 func impossible(st step) bool { return st.Kind == register.Read && st.Value == st.Expect }
 
-// refutes settles steps, and reports whether one of them is impossible in any order. It must be
-// called after index.
+// refutes marks the observed writes, and reports whether some step is impossible in any order. It
+// must be called after indexWriters.
 func (t *tightener) refutes(steps []step) bool {
 	t.settle(steps)
 	t.consumer, t.lastSeen = filled(t.consumer, len(t.writer), none), filled(t.lastSeen, len(t.writer), none)
@@ -85,7 +85,7 @@ func (t *tightener) refutes(steps []step) bool {
 }
 
 // settle marks as certain each write whose value a certain step observed, and lowers its return to
-// that of the first such step. It must be called after index.
+// that of the first such step. It must be called after indexWriters.
 func (t *tightener) settle(steps []step) {
 	t.seenRet, t.queue = filled(t.seenRet, len(t.writer), Never), t.queue[:0]
 	see := func(st *step) {

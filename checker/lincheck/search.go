@@ -56,12 +56,12 @@ func byReturn(a, b *checker.Op) int {
 	return cmp.Or(cmp.Compare(a.Return, b.Return), cmp.Compare(a.ID, b.ID))
 }
 
-// shrink removes operations until none can be removed, or the budget is spent.
+// shrink removes operations until none can be removed or the budget is exhausted.
 //
-// It is not enough that the rest fails: a correct read fails too, once its write is removed. So the
-// rest must fail for the same reason. It must be linearizable up to the response of wrong, and
-// offer wrong every state that rejected it before. If an earlier state would have accepted wrong,
-// as for a stale read, the rest must reach such a state too.
+// The remaining operations must fail for the original reason, because a correct read also fails
+// once its write is removed. They must be linearizable up to the response of the wrong operation,
+// and reach every state that rejected that operation before. If an earlier state would have
+// accepted the operation, as for a stale read, they must also reach such a state.
 func (s *search) shrink(ops []*checker.Op, wrong *checker.Op) []*checker.Op {
 	op := &s.ops[wrong.ID-1]
 	var want trace

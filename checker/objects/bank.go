@@ -73,8 +73,8 @@ func money(text string) (int64, bool) {
 	return n, err == nil && n <= balanceMax && n >= -balanceMax
 }
 
-// bankModel has eight bytes of state for each account that ops name. The initial balances are
-// unknown, so the state is empty until the first read.
+// bankModel returns a model with eight bytes of state for each account in ops. The initial balances
+// are unknown, so the state is empty until the first read.
 func bankModel(ops []*checker.Op) Model[string] {
 	accounts, firstRead := map[string]int{}, checker.Never
 	for _, o := range ops {

@@ -15,7 +15,7 @@ const amountMax = 1 << 40
 
 // bounds checks the reads of a counter that only grows. A read must be at least the sum of the
 // increments acknowledged before its invocation, and at most the sum of those invoked before its
-// return. This needs no search and yields a simple message. bounds returns nil if all reads are in
+// return. This needs no search and yields a simple message. The result is nil if all reads are in
 // range, which does not imply that the history is linearizable.
 func (k *keyed) bounds() *finding {
 	var begun []*checker.Op

@@ -26,7 +26,7 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 		case late.Message == "" || !marked && never.Message != "":
 			return never
 		case marked:
-			return late // late precedes never in the history
+			return late // the missing update occurs first in the history
 		}
 		return finding{Inconclusive: true, Doubt: late.Message + "; replicas may not have converged yet: mark the final reads with :final? true"}
 	})
@@ -35,8 +35,9 @@ func Converged(h checker.Operations, marked bool, opts checker.Options) (checker
 // sumsMax bounds the number of distinct sums of the increments of unknown outcome.
 const sumsMax = 1 << 20
 
-// sum checks a counter. late is the first wrong read that could be due to increments that have not
-// propagated yet. never is the first read that could not, and ends the check.
+// sum checks a counter. It returns two findings: late is the first wrong read that could be due to
+// increments that have not propagated yet, and never is the first wrong read that propagation
+// cannot explain, which ends the check.
 func (k *keyed) sum() (never, late finding) {
 	sure, sums := int64(0), map[int64]bool{0: true}
 	low, high := int64(0), int64(0)
@@ -80,8 +81,8 @@ func (k *keyed) sum() (never, late finding) {
 	return never, late
 }
 
-// union checks a set, with the same results as sum. Removed elements are not required to be
-// present, since the order of an add and a remove is unknown.
+// union checks a set, with the same results as checkFinalCounter. Removed elements are not required
+// to be present, since the order of an add and a remove is unknown.
 func (k *keyed) union() (never, late finding) {
 	added, removed := map[string]*checker.Op{}, map[string]bool{}
 	for _, o := range k.ops {

@@ -220,7 +220,7 @@ func readOf(change func(r *rand.Rand, o *checker.Op)) func(*rand.Rand, []checker
 }
 
 func shifted(number string, by int64) string {
-	n, _ := strconv.ParseInt(number, 10, 64) // see always writes a valid number
+	n, _ := strconv.ParseInt(number, 10, 64) // makeRead always writes a valid number
 	return strconv.FormatInt(n+by, 10)
 }
 

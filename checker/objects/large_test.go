@@ -48,7 +48,7 @@ func longHistory(seed uint64, name string, ops, clients, lost int) *checker.Hist
 	return h
 }
 
-// never is a value of lost so large that no outcome is unknown.
+// never is an argument for longHistory so large that no outcome is unknown.
 const never = 1 << 40
 
 // TestLong checks histories of 10,000 operations by eight clients, with and without unknown

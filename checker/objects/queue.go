@@ -12,9 +12,9 @@ import (
 // The history of a queue with unique values is linearizable if and only if:
 //   - every dequeued value was enqueued, and is dequeued once (content.go);
 //   - if one value was enqueued strictly before another, the other is not dequeued first
-//     (overtakes);
+//     (checkFIFO);
 //   - every operation that found the queue empty includes an instant at which no value was
-//     certainly present (missed).
+//     certainly present (checkEmptyReads).
 //
 // A dequeue of unknown outcome can account for one value that must have left the queue but was
 // never returned, provided that the dequeue was invoked before the value had to leave.

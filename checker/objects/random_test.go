@@ -153,7 +153,8 @@ func random(r *rand.Rand, name string, unique bool) *checker.History {
 		h.Ops = append(h.Ops, o)
 	}
 	if i, j := r.IntN(len(h.Ops)+1), r.IntN(len(h.Ops)+1); r.IntN(3) == 0 && max(i, j) < len(h.Ops) && h.Ops[i].Outcome == checker.Ok && h.Ops[j].Outcome == checker.Ok {
-		h.Ops[i].Invoke, h.Ops[i].Return = h.Ops[j].Invoke, h.Ops[j].Return // drained may merge the two
+		// mergeIntoDrain may merge the two
+		h.Ops[i].Invoke, h.Ops[i].Return = h.Ops[j].Invoke, h.Ops[j].Return
 	}
 	for range r.IntN(5) {
 		if len(h.Ops) > 0 {

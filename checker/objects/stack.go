@@ -45,11 +45,12 @@ func notLIFO(elements []*element) []*element {
 	return nil
 }
 
-// hint returns Model.promising for the search of a stack with unique values:
-//   - A pushed value must be able to leave before each value below it has to. It cannot leave
-//     before the values that were certainly pushed onto it.
-//   - A value that no pop returned stays if it can, to save the pops of unknown outcome.
-//   - A pop of unknown outcome does not take a value that another pop returned.
+// hint returns Model.hint for the search of a stack with unique values:
+//   - A pushed value must be poppable before the deadline of each value below it. It cannot be
+//     popped before the values that were certainly pushed onto it.
+//   - A value that no pop returned stays on the stack if possible, to conserve pops of unknown
+//     outcome.
+//   - A pop of unknown outcome does not remove a value that another pop returned.
 func (c *content) hint(codes codes) func(now string, o *checker.Op) bool {
 	popped := slices.DeleteFunc(c.pointers(), func(e *element) bool { return e.take == nil || !e.certain() })
 	slices.SortStableFunc(popped, func(a, b *element) int { return cmp.Compare(a.in.to, b.in.to) })

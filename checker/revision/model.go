@@ -98,8 +98,8 @@ func (k *key) write(s *state, o *Op) bool {
 	if put {
 		next.value, next.version, next.lease = o.Value, s.version+1, o.Lease
 	}
-	// Unless the key is counted, the search omits writes that were overwritten without being
-	// observed.
+	// Unless the key's version is tracked, the search omits writes that were overwritten without
+	// being observed.
 	omitted := !k.counted && (!o.known || !k.writes[len(k.writes)-1].known && k.free(s.modified+1) < o.at)
 	if put && (s.version < 0 || omitted || o.Client == checker.Start) {
 		next.version = -1
@@ -157,9 +157,9 @@ func newKey(c *clock, name string, ops []*Op) *key {
 	return &key{c, name, ops, slices.DeleteFunc(slices.Clone(ops), func(o *Op) bool { return !o.writes() }), counted}
 }
 
-// greedy tries one order: that of the revisions, with a write of unknown outcome wherever the next
-// operation needs one. It spares the search the many choices among writes of equal values. If it
-// returns false, another order may still exist.
+// greedy tries the order given by the revisions, inserting a write of unknown outcome wherever the
+// next operation needs one. This avoids searching the many choices among writes of equal values. If
+// it returns false, another order may still exist.
 func (k *key) greedy() bool {
 	var open, puts []int
 	s, now := state{now: -1}, checker.Beginning

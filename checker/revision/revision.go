@@ -44,8 +44,8 @@ type Op struct {
 	// Count is the number of keys in the range of a read regardless of its limit, or nil. For a
 	// delete that removed its key, Found is set.
 	Count *int64
-	// If is the condition of a write or of a Compare, or nil. A Compare with Several instead
-	// reports that at least one of their conditions was false.
+	// If is the condition of a write or of a Compare, or nil. If Several is set instead, the
+	// Compare reports that at least one of the listed conditions was false.
 	If      *Condition
 	Several []Op
 	// Lease is the lease of a put. A delete with a lease only removes a key that has that lease.
@@ -180,7 +180,7 @@ type clock struct {
 // free returns the first revision, at or after the given one, that no known write created.
 func (c *clock) free(revision int64) int64 { return cmp.Or(c.unused[revision], revision) }
 
-// fail records a violation by wrong, whose description begins the message.
+// fail records a violation. The message starts with a description of the wrong operation.
 func (c *clock) fail(wrong *Op, others []*Op, format string, args ...any) {
 	if c.violation == nil {
 		c.violation = c.newViolation(wrong, others, fmt.Sprintf(format, args...))

@@ -56,8 +56,8 @@ type analysis struct {
 	internal bool
 	// rewrites is Options.Rewrites.
 	rewrites bool
-	// doubts counts the keys that cannot be checked, and doubted is the reason for the first of
-	// them.
+	// ambiguousKeys counts the keys that cannot be checked, and ambiguityReason is the reason for
+	// the first of them.
 	doubts  int
 	doubted string
 	// touches holds the last transaction that accessed each key.
@@ -65,8 +65,8 @@ type analysis struct {
 	// begins and ends cache the results of byTime.
 	begins, ends []int32
 	// newer holds the write orders inferred from visibility, which apply to causal consistency and
-	// all levels with session order. sight is the graph that they were inferred from. Both are used
-	// only for registers.
+	// all levels with session order. visibilityProof is the graph that they were inferred from.
+	// Both are used only for registers.
 	newer []inferred
 	sight *proof
 	// required is the required level, and limit bounds the steps of the search for it.
@@ -101,8 +101,8 @@ func analyze(p *packed, writesOnly bool) *analysis {
 	return j
 }
 
-// work determines the committed transactions. It calls look for each known read of a committed
-// transaction, and look calls see for each writer that the read observed.
+// work determines the committed transactions. It calls visitRead for each known read of a committed
+// transaction, which must call see for each writer that the read observed.
 func (j *analysis) work(look func(t int32, i int, see func(int32))) {
 	queue := make([]int32, 0, len(j.counts))
 	j.seenBy = make([]int32, len(j.counts))
@@ -145,8 +145,8 @@ func (j *analysis) collect(of func(t int32)) {
 // touch tracks the accesses of the current transaction to one key.
 type touch struct {
 	txn int32
-	// use is the 1-based index of its first use, made is the number of its writes, and last is the
-	// latest of them.
+	// use is the 1-based index of the transaction's first use, writeCount is the number of its
+	// writes, and last is the latest of them.
 	use, made, last int32
 }
 

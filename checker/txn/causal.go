@@ -74,8 +74,8 @@ type visibility struct {
 	*graph
 	order []int32
 	// Consecutive transactions of one client form a chain, so that observing one implies observing
-	// all its predecessors. chain is the chain of each transaction, and place is its 1-based
-	// position in it.
+	// all its predecessors. chain holds the chain of each transaction, and position its 1-based
+	// position in that chain.
 	chain, position []int32
 	chains          int
 	// seen holds a vector clock for each node: the last visible position in each chain.
@@ -83,8 +83,9 @@ type visibility struct {
 	newer []inferred
 }
 
-// inferred is an edge between two writers of a key: transaction by read the second write, and the
-// first was visible to it. For lists, by is none, since reads show their order.
+// inferred is an edge between two writers of a key. The field by is a transaction that read the
+// second write while the first was visible to it. For lists it is none, since reads show their
+// order.
 type inferred struct {
 	arc
 	by int32

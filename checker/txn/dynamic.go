@@ -34,8 +34,8 @@ type addedEdge struct {
 	arc
 	// before is the previous added edge from the same node.
 	before int32
-	// guess reports that the edge was chosen over the alternative other. Otherwise it is implied by
-	// the edges in why, which are indexes into added.
+	// guess reports that the edge was chosen over the alternative in the field other. Otherwise it
+	// is implied by the edges in causes, which are indexes into added.
 	guess bool
 	other arc
 	why   []int32

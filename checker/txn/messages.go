@@ -36,7 +36,8 @@ func (j *analysis) describe(d defect) anomaly {
 }
 
 // torn returns the anomaly of a transaction whose appends to one key are not contiguous or complete
-// in the observed order. The write found is at the position where own should be.
+// in the observed order. The argument own is the expected write, and found is the write at its
+// position.
 func (j *analysis) torn(key, writer, found, own int32) anomaly {
 	l := &j.lists[key]
 	a := anomaly{Breaks: ReadCommitted, Txns: []int{int(writer), int(l.reader)}, Keys: []string{j.keys[key]}}

@@ -29,7 +29,7 @@ type faultyStore struct {
 	// its snapshot.
 	past []state
 	lag  int
-	// On average, one in odd reads is corrupted; 0 means none.
+	// On average, one in corruptOneIn reads is corrupted; 0 means none.
 	odd     int
 	written [oracleKeys]int
 	// repeats allows values to be written twice.
@@ -184,7 +184,7 @@ func disagreement(h *History) (text string, has [levels]bool) {
 // repeated reports whether transactions that did not fail wrote a value to a key twice.
 func repeated(h *History) bool { return repeatedAmong(h, false) }
 
-// repeatedAmong is like repeated, and includes failed transactions if failed is set.
+// repeatedAmong is like hasRepeatedValues, but includes failed transactions if failed is set.
 func repeatedAmong(h *History, failed bool) bool {
 	known := map[string]bool{}
 	for i := range h.Txns {

@@ -111,13 +111,14 @@ func (s Search[S]) Run(limits Limits) (answer Result, op int32) {
 
 // schedule lists the operations that can take effect before each response.
 type schedule struct {
-	// open has, for each response, the open operations sorted by return, so that the first is the
-	// one that returns. The list ends early at a response with more than OverlapMax of them.
+	// open holds, for each response, the open operations sorted by return time, so that the
+	// returning operation is first. The list ends early at a response with more than OverlapMax
+	// open operations.
 	open [][]int32
-	// slots has each operation's index in point.acted.
+	// slots holds each operation's bit index in point.applied.
 	slots []uint8
-	// unknown has the operations without a response by class, and once those of mode Once. Each
-	// list is sorted by call.
+	// unknown holds the operations without a response, grouped by class, and once holds those of
+	// mode Once. Each list is sorted by call.
 	unknown [][]int32
 	once    []int32
 }

@@ -28,7 +28,7 @@ type point[S comparable] struct {
 func (p *point[S]) has(slot uint8) bool { return p.acted[slot/8]>>(slot%8)&1 != 0 }
 func (p *point[S]) flip(slot uint8)     { p.acted[slot/8] ^= 1 << (slot % 8) }
 
-// config is a linearization of the first at responses.
+// config is a linearization of a prefix of the responses.
 type config[S comparable] struct {
 	point[S]
 	// used counts the unknown operations of each class that have taken effect, and cost is its sum.
@@ -45,8 +45,8 @@ type walk[S comparable] struct {
 	depthFirst bool
 	// todo yields the configuration with the lowest rank first, and among those the newest.
 	todo heap.Heap[int, config[S]]
-	// seen has, for each response, the values of config.used with which each point was reached.
-	// sizes has the bytes for each response, and memory is their sum.
+	// seen holds, for each response, the values of config.used with which each point was reached.
+	// sizes holds the bytes used for each response, and memoryBytes is their sum.
 	seen                  []map[point[S]][][]int32
 	sizes                 []int
 	memory, work, reached int

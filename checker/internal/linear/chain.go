@@ -14,8 +14,8 @@ type zone struct {
 	head int32
 	// way is the final value of the chain if that value has an exit, and Absent otherwise.
 	way register.Value
-	// needsNil reports that the chain starts with a swap from absent, and leavesNil that it ends
-	// with a conditional delete.
+	// needsAbsent reports that the chain starts with a swap from absent, and leavesAbsent that it
+	// ends with a conditional delete.
 	needsNil, leavesNil bool
 }
 

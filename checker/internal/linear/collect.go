@@ -22,11 +22,11 @@ type cell struct {
 	readRet world.Time
 	// happened reports that the writer certainly took effect.
 	happened bool
-	// taken reports that the writer, whose outcome is unknown, has been added as a maker.
+	// taken reports that the writer, whose outcome is unknown, has been added as a deleter.
 	taken bool
 }
 
-// collect fills in the cells and adds the items that are not chains. sound reports that it found no
+// collect fills in c.values and adds the items that are not chains. sound reports that it found no
 // contradiction. unique reports that no value is written twice; if it is false, sound is
 // meaningless.
 func (c *Checker) collect(values int) (sound, unique bool) {
@@ -67,8 +67,8 @@ func (c *Checker) collect(values int) (sound, unique bool) {
 	return sound, true
 }
 
-// reset preallocates the buffers at their maximum size, since growing them would produce as much
-// garbage again.
+// reset preallocates the buffers at their maximum size, since growing them incrementally would
+// double the allocations.
 func (c *Checker) reset(values int) {
 	c.happened = 0
 	c.cells = slices.Grow(c.cells[:0], values)[:values]

@@ -18,7 +18,7 @@ type exit struct {
 }
 
 // findExits finds the earliest available exit of each value. Writes of unknown outcome whose value
-// has an exit become makers.
+// has an exit become deleters.
 func (c *Checker) findExits() {
 	clear(c.exits)
 	if len(c.loose) > 0 && c.exits == nil {
@@ -55,7 +55,7 @@ func (c *Checker) addExit(v register.Value, way exit) bool {
 }
 
 // addMakers traces a conditional delete of unknown outcome back to an unconditional write. If that
-// write may not have taken effect either, it is added as a maker, at most once.
+// write may not have taken effect either, it is added as a deleter, at most once.
 func (c *Checker) addMakers(loose int32) {
 	v := c.steps[loose].Expect
 	for hops := 0; hops < len(c.exits); hops++ {
@@ -76,7 +76,7 @@ func (c *Checker) addMakers(loose int32) {
 	}
 }
 
-// takeExits turns definers into makers if an exit from their value is available within their
+// takeExits turns overwriters into deleters if an exit from their value is available within their
 // window. Taking the exit leaves the key absent, which is never worse.
 func (c *Checker) takeExits() {
 	if len(c.exits) == 0 {

@@ -97,8 +97,8 @@ type Checker struct {
 	spareItems []item
 	order      []int32
 	verifier   register.Verifier
-	// loose holds the conditional deletes of unknown outcome, and exits the paths to absent that
-	// they enable.
+	// unknownDeletes holds the conditional deletes of unknown outcome, and exits holds the paths to
+	// absent that they enable.
 	loose []int32
 	exits map[register.Value]exit
 	sweep

@@ -109,8 +109,8 @@ func (c *Checker) enter(z zone) bool {
 }
 
 // makeNil makes the key absent, or returns false. It prefers an exit from the current value, which
-// consumes no item. Otherwise it uses a maker, preceded by all pending definers, whose values are
-// then never observed.
+// consumes no item. Otherwise it uses a deleter, preceded by all pending overwriters, whose values
+// are then never observed.
 func (c *Checker) makeNil(now world.Time) bool {
 	switch {
 	case c.exit(now):
@@ -138,8 +138,8 @@ func (c *Checker) becomeNil() {
 // otherwise.
 func (c *Checker) leave(way register.Value) { c.absent, c.way = false, way }
 
-// useNil is called before the current state is overwritten. If the key is absent or can take an
-// exit, a pending creator uses that opportunity.
+// useNil emits pending creators while the key is absent or can take an exit. It is called before
+// the current state is overwritten.
 func (c *Checker) useNil(now world.Time) {
 	c.exit(now)
 	for c.absent && len(c.pending[creator]) > 0 {
@@ -173,7 +173,7 @@ func (c *Checker) emitAll(k class) {
 	c.pending[k] = c.pending[k][:0]
 }
 
-// emit appends an item to the order and returns its way field.
+// emit appends an item to the order and returns its exitValue.
 func (c *Checker) emit(e entry) (way register.Value) {
 	if e.ref >= 0 {
 		c.order = append(c.order, e.ref)

@@ -1,5 +1,5 @@
 // Package register models one key as a register that holds a value or is absent. It provides the
-// sequential specification (Step.Act) and a verifier for the linearizations that checkers find
+// sequential specification (Step.Apply) and a verifier for the linearizations that checkers find
 // (Verifier).
 package register
 

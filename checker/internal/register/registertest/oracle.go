@@ -25,7 +25,8 @@ func Porcupine(steps []register.Step, limit time.Duration) (explained, checked b
 	}
 }
 
-// oracleModel is a register model written independently of Step.Act, so that a bug in either is detected.
+// oracleModel is a register model written independently of Step.Apply, so that a bug in either is
+// detected.
 var oracleModel = porcupine.Model{
 	Init: func() any { return register.Value(0) },
 	Step: func(state, input, _ any) (bool, any) {
