@@ -47,14 +47,14 @@ func TestDiagnosis(t *testing.T) {
 		name, headline, guarantee string
 		ops                       []Op
 	}{
-		{"read from a deposed leader", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
+		{"read from a deposed leader", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a delete in term 6", leaderReads,
 			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, deleted, 2, 7, 6, 12), at(9, 4, got("1"), 4, 7, 5, 11), at(3, 6, got(""), 2, 7, 6, 13)}},
-		{"read from a follower", "Stale read: store 3 answered as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
+		{"read from a follower", "Stale read: store 3 served a read as of index 10 after store 2 had acknowledged a put at index 12", followerReads,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 10)}},
-		{"stale response between fresh ones", "Stale read: store 4 answered from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
+		{"stale response between fresh ones", "Stale read: store 4 served a read from term 5 after store 2 had acknowledged a put in term 6", leaderReads,
 			[]Op{at(1, 0, put("1"), 4, 7, 5, 10), at(2, 2, put("2"), 2, 7, 6, 12), at(3, 4, got("2"), 2, 7, 6, 12), at(9, 6, got("1"), 4, 7, 5, 10),
 				at(4, 8, got("2"), 2, 7, 6, 13)}},
-		{"read from the former region", "Stale read: store 1 answered from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
+		{"read from the former region", "Stale read: store 1 served a read from region 7 after store 2 had acknowledged a put in region 8", regionHandover,
 			[]Op{at(1, 0, put("1"), 1, 7, 5, 10, 1), at(2, 2, put("2"), 2, 8, 6, 6, 2), at(9, 4, got("1"), 1, 7, 5, 11, 1)}},
 		{"lost write", `Lost write: store 3 found x = "1" as of index 14, after store 2 had acknowledged a put at index 12`, durability,
 			[]Op{at(1, 0, put("1"), 2, 7, 5, 10), at(2, 2, put("2"), 2, 7, 5, 12), at(9, 4, got("1"), 3, 7, 5, 14)}},

@@ -145,7 +145,7 @@ func (c *diagnoser) headline(d diagnosis) string {
 	if !slices.Contains([]string{anomaly.StaleRead, anomaly.LostWrite, anomaly.Resurrected, anomaly.IncompleteScan}, d.anomaly) {
 		return c.sentence(d, false)
 	}
-	kind, verb := "a "+earlier.Kind.String(), "answered"
+	kind, verb := "a "+earlier.Kind.String(), "served"
 	if strings.ContainsAny(kind[2:3], "aeiou") {
 		kind = "an" + kind[1:]
 	}
@@ -160,13 +160,13 @@ func (c *diagnoser) headline(d diagnosis) string {
 	who := cmp.Or(server(o), o.ClientName())
 	switch {
 	case d.anomaly == anomaly.StaleRead && server(o) != "":
-		return fmt.Sprintf("%s answered%s %s", who, from, after)
+		return fmt.Sprintf("%s served a read%s %s", who, from, after)
 	case d.anomaly == anomaly.StaleRead:
 		return fmt.Sprintf("%s found %s %s", who, c.state(c.saw(o)), after)
 	case d.anomaly == anomaly.IncompleteScan:
 		return fmt.Sprintf("%s left out %s, %s", cmp.Or(server(o), who+"'s scan"), object(c.Key), after)
 	case len(o.Items) > 0 || o.Kind.OfObject():
-		return fmt.Sprintf("%s answered without %s, %s", who, earlier.subject(), after)
+		return fmt.Sprintf("%s returned a result without %s, %s", who, earlier.subject(), after)
 	}
 	return fmt.Sprintf("%s found %s%s, %s", who, c.state(c.saw(o)), from, after)
 }

@@ -48,8 +48,8 @@ func Worst(a, b Verdict) Verdict {
 type Violation struct {
 	// Check names the property or its violation: "linearizability", "two leaders in one term".
 	Check string `json:"check"`
-	// Headline is a one-line diagnosis: "Stale read: store 4 answered from term 5 after store 2 had
-	// acknowledged a delete in term 6". Anomaly is the name at its start. Both are "" if the
+	// Headline is a one-line diagnosis: "Stale read: store 4 served a read from term 5 after store
+	// 2 had acknowledged a delete in term 6". Anomaly is the name at its start. Both are "" if the
 	// violation was not diagnosed.
 	Headline string `json:"headline,omitempty"`
 	Anomaly  string `json:"anomaly,omitempty"`

@@ -125,11 +125,11 @@ func TestViolationContext(t *testing.T) {
 		return strings.Join(append(around(d, &v), v.Headline), "\n")
 	}
 	put.ID, get.ID = 1, 2
-	require.Contains(t, tell(), "Stale read: region 5 answered as of index 8 after region 5 had acknowledged a put at index 9")
+	require.Contains(t, tell(), "Stale read: region 5 served a read as of index 8 after region 5 had acknowledged a put at index 9")
 	require.Contains(t, tell(), "Fault kill(s1), 2 ns to 3 ns: down.")
 	require.NotContains(t, tell(), "nightfall")
 	get.Term = 6
-	require.Contains(t, tell(), "Stale read: region 5 answered from term 6")
+	require.Contains(t, tell(), "Stale read: region 5 served a read from term 6")
 	get.Term, get.ApplyIndex = 7, 9
 	require.NotContains(t, tell(), "Stale read")
 }

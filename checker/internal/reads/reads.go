@@ -196,5 +196,5 @@ func (s *Step) sees(v register.Value) bool {
 
 // String formats the step for test failures.
 func (s Step) String() string {
-	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] sure %v loose %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
+	return fmt.Sprintf("c%d kind %d value %d expect %d [%d, %d] certain %v weak %v", s.Client, s.Kind, s.Value, s.Expect, s.Call, s.Ret, s.Certain, s.WeakRead)
 }
