@@ -60,7 +60,7 @@ func (r *Recorder) LastOK() world.Time { return r.lastOK }
 // Len returns the number of recorded operations.
 func (r *Recorder) Len() int { return r.n }
 
-// From calls give for each operation from the 0-based index n on, in its current state.
+// From calls visit for each operation from the 0-based index n on, in its current state.
 func (r *Recorder) From(n int, give func(*Op)) {
 	for i := n; i < r.n; i++ {
 		give(&r.chunks[i/recorderChunk][i%recorderChunk])
