@@ -6,8 +6,8 @@ package workloads
 // the group may legitimately appear torn. The number of parts is known only when a deletion ends,
 // so reports of torn reads are deferred until then.
 type atomicity struct {
-	// deleting counts the deletions in progress. cut is set once a deletion had, or may have had,
-	// several parts.
+	// deleting counts the deletions in progress. multiPart is set once a deletion had, or may have
+	// had, several parts.
 	deleting int
 	cut      bool
 	// torn holds the torn reads observed during deletions.

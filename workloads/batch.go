@@ -99,8 +99,8 @@ func (b *batchClient) step() {
 	}
 }
 
-// aloneWrites is the mix of conditional writes to a companion alone. Another aloneRenewPct percent
-// renew it, and the rest are puts.
+// aloneWrites is the mix of conditional writes to a companion key. Another companionRecreatePct
+// percent delete and recreate the key, and the rest are puts.
 var aloneWrites = writeMix{cas: 55, compareAndDelete: 15, wrong: 25}
 
 const aloneRenewPct = 10

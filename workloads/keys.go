@@ -101,8 +101,8 @@ type KeySet struct {
 	stuck bool
 	// batches counts the atomicity checks of groups.
 	batches uint64
-	// partialReads counts the multi-key reads that were served in parts. apart is set once such a read
-	// was reported for observing two states of one region.
+	// partialReads counts the multi-key reads that were served in parts. reportedReadSkew is set
+	// once such a read was reported for observing two states of one region.
 	partialReads uint64
 	apart        bool
 	// denied is set once a deletion was reported for taking effect despite being rejected.

@@ -50,8 +50,8 @@ type Swap struct {
 	Seen    *Value
 }
 
-// A client may implement the following interfaces in addition to KV. abilities.go defines more, and
-// the way in which workloads detect them.
+// A client may implement the following interfaces in addition to KV. capabilities.go defines
+// further interfaces and how workloads detect them.
 
 // CompareAndDeleter deletes a key if it holds old. Without it workloads delete less often, because
 // an indeterminate unconditional delete can explain any later absence.

@@ -36,7 +36,7 @@ const (
 	objectRotateMax = 120
 )
 
-// errContended ends a change that lost every compare-and-swap.
+// errContended is the error of an update whose compare-and-swap attempts all failed.
 var errContended = NoEffect(errors.New("too much contention: others swapped first each time"))
 
 func lists(c *Ctx) {

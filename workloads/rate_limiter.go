@@ -68,9 +68,9 @@ func (c *Ctx) await() {
 	}
 }
 
-// Each hot key is used about hotRate times per second and retired after retireEvery seconds, or
-// earlier once it reaches the operation limit. Clients therefore contend at any rate, and no key's
-// history is expensive to check.
+// Each hot key is used about hotRate times per second and retired after retireSeconds, or earlier
+// once it reaches the operation limit. Clients therefore contend at any rate, and no key's history
+// is expensive to check.
 const (
 	hotRate        = 100
 	hotMin, hotMax = 2, 64

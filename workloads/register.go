@@ -16,7 +16,8 @@ func register(c *Ctx) {
 
 type registerClient struct {
 	hotSet
-	// at is the slot that a reader uses for its next stay operations.
+	// at is the slot that a reader uses, and readsLeft is the number of reads before it chooses
+	// another.
 	at, stay int
 }
 
@@ -32,10 +33,12 @@ const (
 	// A reader stays on one key for fewer than 2^registerStayLog reads.
 	registerStayLog = 10
 	// registerVisitPct is the percentage of operations that go to a random region, if there are too
-	// many regions for the hot keys to reach most of them. A visit wakes a hibernating region.
+	// many regions for the hot keys to reach most of them. These operations wake hibernating
+	// regions.
 	registerVisitPct = 20
-	// In a store with revisions, registerPastPct percent of the operations are followed by one on a
-	// revision at most registerPastMax back. One in registerCompactEvery of those is a compaction.
+	// In a store with revisions, registerPastPct percent of the operations are followed by a read
+	// at a past revision, at most registerPastMax revisions old. One in registerCompactEvery of
+	// those reads is replaced by a compaction.
 	registerPastPct, registerPastMax, registerCompactEvery = 10, 50, 30
 )
 

@@ -5,9 +5,9 @@ import (
 	"time"
 )
 
-// Wrapper is a client whose requests need more than a method call. The client of a real server is
-// one: each request gets a deadline, and other procs run while it waits. Workloads never call the
-// KV methods of a Wrapper. They call those of Unwrap, and only from within Request.
+// Wrapper is a client that wraps each request of another client. For a real server, it sets a
+// deadline and lets other procs run while the request blocks. Workloads never call the KV methods
+// of a Wrapper. They call the client returned by Unwrap, and only from within Request.
 type Wrapper interface {
 	// Unwrap returns the client that performs the requests, or nil if there is none yet.
 	Unwrap() KV

@@ -45,7 +45,8 @@ type streamClient[A any] struct {
 	send    func(to A, ctx context.Context, key, value string) (int64, error)
 	poll    func(to A, ctx context.Context, key string, after int64, limit int) ([]Record, error)
 	compact func(to A, ctx context.Context, revision int64) error
-	// after is the offset of the last record that was consumed, and mark an earlier one.
+	// after is the offset of the last consumed record. rewindOffset is the offset that the next
+	// rewind returns to.
 	after, mark                  int64
 	slow                         bool
 	phaseEnd, nextSend, nextPoll world.Time
@@ -70,7 +71,7 @@ func finalStream(c *Ctx, key string) bool {
 	return s.produce(key) && s.catchUp(key)
 }
 
-// finalWatch watches one more change.
+// finalWatch writes the key once more and waits for the watch to deliver that change.
 func finalWatch(c *Ctx, key string) bool {
 	s := newWatchClient(c)
 	s.after = c.Keys.acked[key]
@@ -95,7 +96,7 @@ func (s *streamClient[A]) run() {
 			key := s.key(s.Rand.IntN(streamCount))
 			if s.produce(key) && s.compact != nil && s.upTo(watchCompactEvery) < time.Second/streamRate {
 				revision := s.Keys.acked[key]
-				// Watchers must cope with either outcome.
+				// The error is ignored: watchers must work whether or not the compaction happened.
 				_ = write(s.Ctx, func(ctx context.Context, to A) error { return s.compact(to, ctx, revision) })
 			}
 		case s.slow:

@@ -7,7 +7,7 @@
 //     parses EDN and JSON.
 //  2. Two tables map names to meanings: fields.go for fields, and verbs.go for operations and
 //     outcomes. The flags -fields and -ops add rows. rows.go applies the tables to a map, which is
-//     an event or a whole operation. own.go, log.go, etcd.go and sessions.go read the formats with
+//     an event or a whole operation. native.go, log.go, etcd.go and sessions.go read the formats with
 //     a fixed layout.
 //  3. order.go pairs the events and orders them by index, else by time, else by line.
 //  4. shape.go splits values into keys and versions, based on the form of the invocations.
@@ -18,7 +18,7 @@
 // may take effect at any later time.
 //
 // Nothing is skipped silently. Each stage reports the input that it drops to File.skip, and whether
-// that input could hide or explain a violation. File.conclude (unchecked.go) then keeps an OK only
+// that input could hide or explain a violation. File.adjustVerdict (unchecked.go) then keeps an OK only
 // if nothing could hide a violation, and a FAIL only if nothing could explain it. An operation that
 // is not in the tables is refused with a NotUnderstoodError, as is an unknown field that could
 // change the verdict.

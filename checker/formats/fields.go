@@ -62,8 +62,8 @@ const (
 
 // fieldRow is a row of fieldTable.
 type fieldRow struct {
-	// name is the meaning in -fields. others are its aliases, in lower case and without _ and -.
-	// The name of a time may end in its unit.
+	// name is the meaning as spelled in -fields. aliases lists alternative names, in lower case and
+	// without _ and -. The name of a time field may end in its unit.
 	name, others string
 	// only lists the operations that can have the field, or is nil for all.
 	only []checker.OpKind

@@ -137,8 +137,8 @@ var shapes = []func(h *checker.History) []line{
 	},
 }
 
-// unknownNames are nonstandard field names. Added fields use only the first addedNames, which have
-// no meaning in fieldTable.
+// unknownNames are nonstandard field names. Added fields use only the first addedNames entries,
+// which have no meaning in fieldTable.
 var unknownNames = []string{"account", "object_id", "what", "x", "extra", "who", "tx", "mode", "shard", "flag", "result", "state", "seen", "ts", "got", "v"}
 
 const addedNames = 10
@@ -147,7 +147,7 @@ const addedNames = 10
 // is undetectable: Ordeal's format omits empty fields, and without keys all registers appear to be
 // one.
 //
-// truths are the entries of -fields that describe the changes correctly.
+// It also returns the entries of -fields that describe the changes correctly.
 func mutateFields(r *rand.Rand, all []line, ours bool) (what string, truths []string) {
 	l := all[r.IntN(len(all))]
 	name, other := l[r.IntN(len(l))].name, unknownNames[r.IntN(len(unknownNames))]
@@ -184,8 +184,8 @@ func mutateFields(r *rand.Rand, all []line, ours bool) (what string, truths []st
 
 var printedFields = regexp.MustCompile(`ordeal check -fields=(\S+) '`)
 
-// checkFollowing checks a history like a user who knows its fields: it runs each suggested command
-// whose flags are among the truths. It returns "" if the history is still refused.
+// checkFollowing checks a history and reruns the check with each suggested command whose flags are
+// correct. It returns "" if the history is still rejected.
 func checkFollowing(t *testing.T, text, fields string, truths []string) (_ checker.Verdict, output string) {
 	t.Helper()
 	c := userCase{files: []string{"the file"}, texts: map[string]string{"the file": text}}

@@ -95,11 +95,12 @@ type File struct {
 	versioned bool
 	// untimed is set if only the order of each client's transactions is known.
 	untimed bool
-	// rows counts the maps that were read, and whole is set if they are whole operations.
+	// rows counts the maps that were read. wholeOps is set if each map is a complete operation
+	// rather than an event.
 	rows  int
 	whole bool
-	// model is the result of findObjects. shaped and converted cache the results of shape and
-	// history.
+	// model is the result of inferModelName. cachedShape and converted cache the results of shape
+	// and history.
 	model     string
 	shaped    Values
 	converted map[*Model]checker.Operations
@@ -109,8 +110,7 @@ type File struct {
 	// lines has the line of each operation in ops.
 	lines []int32
 	calls []call
-	// taken counts the calls that were converted to the transactions in made and removed from
-	// calls.
+	// taken counts the calls that were converted to transactions and removed from calls.
 	taken    int
 	made     *txn.History
 	unsorted bool
@@ -154,11 +154,11 @@ type reader struct {
 	file    int32
 	clients clients
 	pairs   pairing
-	// known caches the fields seen so far. endsInOutput is set if the output field holds the
+	// known caches the fields seen so far. outcomeInOutput is set if the output field holds the
 	// outcome.
 	known        map[string]*fieldName
 	endsInOutput bool
-	// words caches the results of word.
+	// words caches the results of canonicalName.
 	words map[string]string
 	// row is the current map.
 	row row

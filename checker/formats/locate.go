@@ -54,7 +54,7 @@ func (f *File) positions(o *checker.Op) (both, end string) {
 		return fmt.Sprintf("%s %d and %d", name, began, ended)
 	}
 	end = fmt.Sprintf("line %d", c.ended.line)
-	// then the operation already shows its lines or indexes
+	// The operation's timestamps may already be line numbers or indexes; do not repeat them.
 	_, timeless := checker.FilePosition(c.invoke())
 	byLine := c.invoke() == checker.AtLine(int(c.began.line))
 	if !byLine {

@@ -178,11 +178,12 @@ func (m *mutant) verdict(t *testing.T) (verdict checker.Verdict, details string)
 	return checker.Verdict(got), "\n" + text + output
 }
 
-// mutant is a history as lines for each operation. The operations from planted on are a violation.
+// mutant is a history, stored as the lines of each operation. The operations from index
+// violationStart onward form a violation.
 type mutant struct {
 	ops     [][]line
 	planted int
-	// ours is set for Ordeal's own format, in which an absent field means nothing was there.
+	// ours is set for Ordeal's native format, which omits empty fields.
 	ours bool
 	// removed is set once a mutation has removed part of the violation.
 	removed bool
@@ -194,8 +195,8 @@ var (
 	opFields      = []string{"f", "op", "kind"}
 )
 
-// each calls change for the lines of one operation, or of all, that have a field of one of the
-// names.
+// each calls change for every line that has one of the named fields, in one random operation or in
+// all of them.
 func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op int)) {
 	only := rapid.IntRange(-len(m.ops), len(m.ops)-1).Draw(t, "only")
 	for i := range m.ops {
@@ -211,8 +212,8 @@ func (m *mutant) each(t *rapid.T, names []string, change func(l *line, at, op in
 	}
 }
 
-// takes reports whether an operation removes an element or frees a lock. While one is open, it
-// explains a lost element or a second holder.
+// takes reports whether an operation removes an element or releases a lock. If such an operation is
+// incomplete, it can explain a lost element or a second lock holder.
 func takes(l line) bool { return takers.MatchString(l.String()) }
 
 var takers = regexp.MustCompile(`"(pop|dequeue|release)"`)
@@ -263,13 +264,14 @@ func (m *mutant) mutate(t *rapid.T) {
 			for at := range l {
 				if slices.Contains(opFields, l[at].name) {
 					l[at].v = to
-				} else if _, isSteps := l[at].v.([][]any); isSteps { // steps make a transaction under any name
+				} else if _, isSteps := l[at].v.([][]any); isSteps { // micro-operations identify a transaction regardless of its name
 					l[at].v = 1
 				}
 			}
 			twin = append(twin, l)
 		}
-		if twin[0].String() != sample.String() { // a mere copy would be a second effect
+		if twin[0].String() != sample.String() {
+			// an exact duplicate would apply the operation twice
 			m.ops = append(m.ops, twin)
 		}
 	}
@@ -289,7 +291,8 @@ func TestMutationsNeverFlipTheVerdict(t *testing.T) {
 			rapid.Check(t, func(rt *rapid.T) {
 				valid := rapid.Bool().Draw(rt, "valid")
 				m := draw(rt, valid)
-				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid { // it may have no read
+				if verdict, details := m.verdict(t); verdict != checker.INCONCLUSIVE || !valid {
+					// the history may contain no reads
 					require.Equal(rt, map[bool]checker.Verdict{true: checker.OK, false: checker.FAIL}[valid], verdict, details)
 				}
 				for range rapid.IntRange(1, 2).Draw(rt, "mutations") {

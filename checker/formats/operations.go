@@ -22,8 +22,8 @@ type converter struct {
 	// offsets is set if the sends to a stream return offsets, and unnumbered if a poll returned a
 	// record without one.
 	offsets, unnumbered bool
-	// stored records the kinds of values written to registers, and found the first read of each
-	// kind.
+	// stored records the kinds of values written to registers. firstRead holds the first read of
+	// each kind.
 	stored [kindMap + 1]bool
 	found  [kindMap + 1]*call
 }
@@ -259,7 +259,7 @@ func (r *converter) scan(c *call, op *checker.Op) error {
 	return nil
 }
 
-// single converts a transaction of one step.
+// single converts a transaction with a single micro-operation.
 func (r *converter) single(c *call, op *checker.Op) error {
 	step := &c.ops[0]
 	if op.Kind, op.Key, op.Value = stepKinds[step.Kind], step.Key, step.Value; !slices.Contains(r.of.kinds, op.Kind) {

@@ -66,7 +66,7 @@ func decode(v *value, to any) (ok bool) {
 	case *int:
 		n, isNumber := v.number()
 		*to, ok = int(n), isNumber
-	case *uint64: // positions only appear in explanations
+	case *uint64: // log positions are only used in messages, so errors are ignored
 		*to, _ = strconv.ParseUint(v.text, 10, 64)
 		return true
 	case *[]string:

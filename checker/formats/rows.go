@@ -12,19 +12,19 @@ import (
 )
 
 // row is one map of a file, indexed by the meanings of its fields. Its values are valid until the
-// next map is read; see reader.keep.
+// next map is read; see scalarCache.intern.
 type row struct {
-	// of holds the value for each meaning, or nil, and as holds the field's name in the file.
+	// of holds the value for each meaning, or nil. fieldNames holds the field's name in the file.
 	of [fieldCount]*value
 	as [fieldCount]*fieldName
 	// extra are the fields that no model checks.
 	extra []extraField
-	// f is the name of the operation, after -ops, and kind its meaning.
+	// f is the name of the operation after applying -ops, and kind is its meaning.
 	f    string
 	kind checker.OpKind
 	// request is set while the fields of the input are read.
 	request bool
-	// all is the map, which begins at mark.
+	// all is the map that the row was parsed from.
 	all *value
 	mark
 }
@@ -309,7 +309,8 @@ func (r *reader) operation(w *row) error {
 	if err := c.times(w); err != nil {
 		return err
 	}
-	if at := w.of[fieldTime]; at != nil && (!isTime(at) || w.of[fieldReturn] == nil) { // it may be the return
+	if at := w.of[fieldTime]; at != nil && (!isTime(at) || w.of[fieldReturn] == nil) {
+		// the field may be the return time under another name
 		w.markUnknown(fieldTime)
 	}
 	revisions := w.revisions()

@@ -140,8 +140,8 @@ type record struct {
 	// invoked and returned are the times of its send; returned is checker.Never unless that
 	// succeeded.
 	invoked, returned world.Time
-	// next is the record that consumers received after it, and follows is set if it is such a
-	// record.
+	// next is the record that consumers received after this one. hasPredecessor is set if this
+	// record is the next of another.
 	next    *record
 	follows bool
 	offset  int
@@ -194,8 +194,8 @@ func (r *converter) number(h *checker.History) error {
 	return nil
 }
 
-// adjacent reports whether the times of the sends, which are sorted by invocation, let b directly
-// follow a.
+// adjacent reports whether b can directly follow a, given the times of all sends, which are sorted
+// by invocation.
 func adjacent(all []*record, a, b *record) bool {
 	for i := sort.Search(len(all), func(i int) bool { return all[i].invoked > a.returned }); i < len(all) && all[i].invoked < b.invoked; i++ {
 		if all[i].returned < b.invoked {

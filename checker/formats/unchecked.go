@@ -17,16 +17,17 @@ type Unchecked struct {
 	Count  int    `json:"count"`
 	// Line is the line of the first occurrence, or 0 if it is unknown.
 	Line int `json:"line,omitempty"`
-	// Hides is set if the items could hide a violation, and Explains if they could explain one.
+	// Hides is set if the items could hide a violation, and CouldExplain if they could explain one.
 	Hides    bool `json:"could_hide,omitempty"`
 	Explains bool `json:"could_explain,omitempty"`
 	// Flag is the flag of `ordeal check` that resolves the items, if there is one.
 	Flag string `json:"flag,omitempty"`
 
-	// local is set if they could only explain violations on the keys of the calls marked doubtful.
+	// local is set if the items could only explain violations on the keys of calls with unchecked
+	// fields.
 	local bool
-	// unknown is the name of a field that is not in the table; sample is its first value, and text
-	// the first line.
+	// unknown is the name of a field that is not in fieldTable. sample is its first value, and text
+	// is the first line that contains it.
 	unknown, sample, text string
 	varies                bool
 }
@@ -119,7 +120,8 @@ func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 	return nil
 }
 
-// independent reports whether there is a violation on a key that no doubtful call touches.
+// independent reports whether there is a violation on a key that no call with unchecked fields
+// accesses.
 func (f *File) independent(r *checker.Result, h checker.Operations) bool {
 	if h == nil || f.ops != nil || r.Verdict != checker.FAIL || f.inferred {
 		return false

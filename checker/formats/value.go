@@ -156,7 +156,8 @@ type names struct {
 	known map[string]text
 	// mixed is the first text that occurred with two different types.
 	mixed string
-	// words is set once there was a keyword, whose text differs from that of the string it equals.
+	// words is set once a keyword was seen. A keyword is displayed differently from the string that
+	// it equals.
 	words bool
 }
 

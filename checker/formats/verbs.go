@@ -42,8 +42,8 @@ var outcomeWords = map[string]string{
 	"refused": typeInfo, "rejected": typeInfo, "lost": typeInfo, "err": typeInfo,
 }
 
-// eventWords are the endings that are the type of an event even in a field for the operation's
-// name.
+// eventWords lists the words that denote an event type even if they appear in the operation name
+// field.
 var eventWords = []string{typeInvoke, "invocation", "call", typeOK, "response", "return", typeFail, typeInfo}
 
 // ending returns the event type for the outcome of a whole operation, which may be an HTTP status.

@@ -43,7 +43,7 @@ type logColumns struct {
 	Text string `json:"text"`
 }
 
-// timeRange is a time range.
+// timeRange is a closed interval of time.
 type timeRange struct{ from, to world.Time }
 
 // distance returns the distance of t from the range, or 0 if t is inside it.

@@ -18,8 +18,8 @@ import (
 // explanation and a source location for each step.
 type lesson struct {
 	Name, About string
-	// regions and schedule configure the run. The excerpt starts at the first from event after the
-	// schedule has begun, and ends at the last to event within takes of that.
+	// regions and schedule configure the run. from and to name the events that delimit the excerpt.
+	// It starts at the first such event after the schedule has begun, and spans at most duration.
 	regions  int
 	schedule string
 	from, to string

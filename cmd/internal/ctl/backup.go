@@ -21,8 +21,8 @@ const (
 )
 
 const (
-	// barrierMax is the TTL of a backup's GC barrier, and barrierEvery is the interval at which the
-	// backup renews it.
+	// barrierMax is the TTL of a backup's GC barrier, and barrierRenewInterval is the interval at
+	// which the backup renews it.
 	barrierMax, barrierEvery = 10 * time.Minute, time.Minute
 )
 

@@ -64,7 +64,7 @@ func IsUsage(err error) bool {
 // verb is a subcommand of ctl.
 type verb struct {
 	name, args, about string
-	// least and most bound the number of arguments.
+	// least and maxArgs bound the number of arguments.
 	least, most int
 	run         func(*session, []string) error
 }
