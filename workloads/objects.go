@@ -37,7 +37,7 @@ const (
 )
 
 // errContended is the error of an update whose compare-and-swap attempts all failed.
-var errContended = NoEffect(errors.New("too much contention: others swapped first each time"))
+var errContended = NoEffect(errors.New("too much contention: every compare-and-swap attempt failed"))
 
 func lists(c *Ctx) {
 	c.objects("/a", checker.Append, appended)

@@ -67,7 +67,7 @@ func finalQueue(c *Ctx, queue string) bool {
 		})
 		answered := err == nil
 		if answered && left > 0 {
-			err = fmt.Errorf("%d messages are left", left)
+			err = fmt.Errorf("%d messages remain in the queue", left)
 		}
 		if c.end(op, NoEffect(err)) || polls == drainPollsMax {
 			return answered

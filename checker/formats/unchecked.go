@@ -115,7 +115,7 @@ func (f *File) conclude(r *checker.Result, h checker.Operations) error {
 		r.Lower(checker.UNKNOWN, "no violation was found, but unchecked input could hide one: %s", strings.Join(causes, ", "))
 	}
 	if flags != nil {
-		r.Reasons = append(r.Reasons, "if that is as intended: "+f.command(flags...))
+		r.Reasons = append(r.Reasons, "to accept this interpretation: "+f.command(flags...))
 	}
 	return nil
 }

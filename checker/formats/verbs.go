@@ -207,7 +207,7 @@ func (f *File) refuseOps() error {
 	}
 	slices.Sort(mapped)
 	return f.at(first, &NotUnderstoodError{fmt.Sprintf("unknown operation, with the argument %.60s and the result %.60s\n"+
-		"if these meanings are right: %s\nif the operations do not matter: %s\nvalid meanings for -ops: %s",
+		"if the suggested mapping is correct: %s\nif the operations do not matter: %s\nvalid meanings for -ops: %s",
 		first.in, first.out, f.command(mapped...), f.command(dropped...), opNames())})
 }
 

@@ -47,7 +47,7 @@ func (f *File) readRevisions() {
 		if c.asked == nil && c.got == nil && c.f != string(checker.Compact) {
 			continue
 		} else if !varies && !store && c.got[fieldVersion] > 0 {
-			f.skip(int(c.line()), Unchecked{What: "versions", Reason: "it is the same on all lines, so it is not the version of a key"})
+			f.skip(int(c.line()), Unchecked{What: "versions", Reason: "the value is identical on all lines, so it is not a per-key version"})
 			continue
 		}
 		if f.versioned = !store; c.got[fieldRevision] > 0 {
