@@ -52,8 +52,7 @@ type HeldMessages interface {
 	ReleaseMessages()
 }
 
-// Held selects the messages to hold: those of one kind, for one region, on their way to one of its
-// stores.
+// Held selects the messages to hold by kind, region and destination store.
 type Held struct {
 	Kind   HeldKind
 	Region uint64

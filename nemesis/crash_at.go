@@ -143,15 +143,15 @@ func leadsTo(point string) string {
 	return ""
 }
 
-// stallMin and stallMax bound generated stalls, from a hiccup on a busy machine to longer than many
-// election timeouts.
+// stallMin and stallMax bound generated stalls, from a brief scheduling delay to many election
+// timeouts.
 const (
 	stallMin = 5 * time.Millisecond
 	stallMax = 500 * time.Millisecond
 )
 
-// chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the most
-// bugs.
+// chooseAct chooses a failpoint's action. Power loss is the most frequent, because it finds the
+// most bugs.
 func (d *generator) chooseAct(f *CrashAt) {
 	switch d.weighted([]float64{4, 1, 1}) {
 	case 1:

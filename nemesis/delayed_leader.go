@@ -23,7 +23,7 @@ var delayedLeaders = Family{
 //
 // To expose this, the old leader's clients must stay idle until the new leader has accepted a
 // write, and then read that key. A harness that can control its clients in this way implements
-// [Holds].
+// [ClientControl].
 type DelayedLeader struct {
 	// First is the delay from one follower to the leader, and Others is the delay from the
 	// remaining followers.

@@ -169,8 +169,7 @@ func (f DeposedLeader) mergeWithout(p world.Proc, t Target, source, target Regio
 	return Evidence{Text: text}, nil
 }
 
-// lengthenBy is the maximum number of entries that lengthen adds, and lengthenWithin is its
-// timeout.
+// lengthenBy is the maximum number of entries that growLog adds, and lengthenWithin is its timeout.
 const lengthenBy, lengthenWithin = 64, 500 * time.Millisecond
 
 // lengthen appends entries without side effects to a region's log.

@@ -19,9 +19,9 @@ type Tail struct {
 	Clients uint64
 	// After is the time between the truncation and the power loss.
 	After time.Duration
-	// Asks instead reconnects the old leader to all but the new one. It then campaigns with the
-	// longest log but the oldest last term. Once it has done so, the new leader is cut off, and the
-	// others must hold an election.
+	// Asks instead reconnects the old leader to all stores but the new leader. The old leader then
+	// campaigns with the longest log but the oldest last term, after which the new leader is cut
+	// off and the others must hold an election.
 	Asks bool
 }
 

@@ -237,7 +237,7 @@ func (s *scanner) read(f reflect.Value, parts []part) bool {
 	return true
 }
 
-// field parses a field whose valid values are may.
+// field parses a field, given its valid values.
 func (s *scanner) field(v reflect.Value, may string) bool {
 	switch to := v.Addr().Interface().(type) {
 	case *uint64:
@@ -264,8 +264,8 @@ func (s *scanner) field(v reflect.Value, may string) bool {
 	return true
 }
 
-// nestedFault parses a fault within another. It must not be a When and, if may is set, must be
-// instantaneous.
+// nestedFault parses a fault within another. The nested fault must not be a When and, if the form
+// restricts the field, must be instantaneous.
 func (s *scanner) nestedFault(to *Fault, may string) (ok bool) {
 	start, was := s.pos, s.nested
 	s.nested = true

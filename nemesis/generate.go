@@ -247,7 +247,7 @@ func (d *generator) entry(
 	return e, true
 }
 
-// randomLength returns a log-uniform duration in [low, high], capped at room.
+// randomLength returns a log-uniform duration in [low, high], capped at the remaining time.
 func (d *generator) randomLength(low, high, room time.Duration) time.Duration {
 	return d.logUniform(min(low, room), min(high, room))
 }
@@ -369,8 +369,8 @@ func (d *generator) mask(n int) uint64 {
 }
 
 // withCause generates a second fault right after e that causes the state or failpoint e waits for,
-// or makes stale messages dangerous. Without it that would rarely happen in time, especially in
-// schedules with few faults.
+// or makes stale messages dangerous. Otherwise the condition would rarely occur in time, especially
+// in schedules with few faults.
 func (d *generator) withCause(e Entry) []Entry {
 	cause := formOf(e.Fault).family.cause
 	if cause == nil {

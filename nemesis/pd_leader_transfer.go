@@ -160,8 +160,8 @@ const (
 	missingMin, missingMax = time.Second, 3 * time.Second
 )
 
-// pdRemovals generates removals of PD members, mostly while another member is unavailable. They are
-// added on top of the other faults, of which there are others.
+// pdRemovals generates removals of PD members, mostly while another member is unavailable. others
+// is the number of faults already in the schedule.
 func (d *generator) pdRemovals(enabled []Family, others int) (s Schedule) {
 	for _, name := range []string{pdKills.Name, pdTransfers.Name} {
 		if !slices.ContainsFunc(enabled, func(f Family) bool { return f.Name == name }) {

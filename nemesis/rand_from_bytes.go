@@ -3,8 +3,7 @@ package nemesis
 import "math/rand/v2"
 
 // spread repeats a byte across a uint64, because some of rand's methods use the high bits and
-// others the low bits. Most of them reject an all-zero value, so an otherwise insignificant bit is
-// always set.
+// others the low bits. Most of them reject an all-zero value, so nonzeroBit is always set.
 const (
 	spread = 0x0101010101010101
 	bit    = 1 << 40

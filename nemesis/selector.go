@@ -272,7 +272,7 @@ func (v NodeSelector) names(t Target, nodes []world.NodeID) string {
 	return names(t, nodes)
 }
 
-// victims returns a selector for a region's leader, a store or, one time in pd, a PD member.
+// victims returns a selector for a region's leader, a store or, with probability 1/pd, a PD member.
 func (d *generator) victims(pd int) NodeSelector {
 	switch {
 	case d.rng.IntN(pd) == 0:

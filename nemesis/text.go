@@ -14,8 +14,8 @@ type scanner struct {
 	pos  int
 	// nested is true while parsing a fault within another, where selectors may refer to the match.
 	nested bool
-	// far is the furthest position that any attempt reached, and wants lists the tokens expected
-	// there.
+	// far is the furthest position that any attempt reached, and expected lists the tokens that are
+	// valid there.
 	far   int
 	wants []string
 	// refused is the reason why a nested fault is invalid.

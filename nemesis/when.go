@@ -21,7 +21,8 @@ var awaitingFaults = Family{
 // Condition is the trigger of a conditional fault: a state that a store reaches in one of its
 // regions, or a failpoint.
 type Condition struct {
-	// State is one of StateWatch.States or, if At is set, of FailpointControl.Failpoints.
+	// State is one of StateWatch.States or, if AtFailpoint is set, one of
+	// FailpointControl.Failpoints.
 	State string
 	At    bool
 	// One restricts the condition to a single region: the one with ordinal Region, by start key,

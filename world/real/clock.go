@@ -3,6 +3,6 @@
 package real
 
 // detectSuspension is a no-op on systems without a clock that counts suspended time.
-func (*World) noticeSuspension() {}
+func (*World) detectSuspension() {}
 
 func sinceBoot() int64 { return 0 }

@@ -23,7 +23,7 @@ func (w *World) Start(to world.Addr, request any, timeout time.Duration, then fu
 }
 
 // postLocal registers c and delivers e as its request to an actor of l, which is nil if the node is
-// down. Unless postLocal returns an error, c.end will be called.
+// down. Unless postLocal returns an error, the call will be completed.
 func (w *World) postLocal(l *incarnation, to world.Addr, c *call, e world.Event) error {
 	if l == nil || !l.local.begin(c) {
 		w.refused.Add(1)

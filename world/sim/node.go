@@ -18,7 +18,7 @@ import (
 // network endpoint.
 type node struct {
 	id    world.NodeID
-	index int // in World.nodes
+	index int // index in World.nodes
 	// degraded and tampered are the active faults of DegradeLinks and Tamper, or nil. The node's
 	// successive faults of DegradeLinks all use linkRand.
 	degraded, tampered *linkFault

@@ -26,7 +26,7 @@ type proc struct {
 
 	call   call
 	calls  uint64
-	alarm  world.Time // time of the earliest valid alarm, or never
+	alarm  world.Time // time of the earliest valid timeout event, or never
 	result []byte     // reply to the last call
 	err    error
 }

@@ -10,11 +10,12 @@ import (
 // event is a scheduled event. Its kind determines which fields are used.
 type event struct {
 	kind  Kind
-	actor uint16 // actor number on node to
+	actor uint16 // number of the destination actor
 	// src is the sending node if the event crosses a link, and nil otherwise.
 	src *node
 	to  *node
-	// incarnation is the incarnation of to that the event is for, or 0 if the event survives crashes.
+	// incarnation is the destination's incarnation that the event is for, or 0 if the event
+	// survives crashes.
 	incarnation uint64
 	from        world.Addr
 	ref         uint64 // a call, a token or a proc
@@ -65,7 +66,7 @@ func (q *queue) next() world.Time {
 	return q.heap[0].at
 }
 
-// laneFirst reports whether the earliest event is in the lane.
+// laneFirst reports whether the earliest event is in the FIFO ring rather than the heap.
 func (q *queue) laneFirst() bool {
 	return q.lane.len() > 0 && (len(q.heap) == 0 || q.lane.first().before(&q.heap[0]))
 }
@@ -155,10 +156,10 @@ func (q *queue) down(i int, p entry) {
 // lane is a ring buffer of entries that are pushed in time order.
 type lane struct {
 	ring        []entry // its length is a power of two
-	begin, past int     // count pops and pushes
+	begin, past int     // the number of pops and pushes so far
 }
 
-// laneSize is the length of a lane's first ring.
+// laneSize is the initial capacity of an entryRing.
 const laneSize = 64
 
 func (l *lane) len() int { return l.past - l.begin }

@@ -72,8 +72,8 @@ func newNodeClock(seed uint64, id world.NodeID, drift float64) nodeClock {
 
 const million = 1_000_000
 
-// read returns the clock's reading at world time t. Only read and lasts convert between the two.
-// The gain is computed in two parts to avoid overflow.
+// read returns the clock's reading at world time t. Only read and worldDuration convert between the
+// two clocks. The gain is computed in two parts to avoid overflow.
 func (c nodeClock) read(t world.Time) world.Time {
 	gain := int64(t)/million*c.fast + int64(t)%million*c.fast/million
 	return t.Add(c.offset) + world.Time(gain)

@@ -24,7 +24,7 @@ type replayKind struct {
 	kept []event
 }
 
-// keep offers a message to the sample: each message of a kind is equally likely to be in it.
+// keep offers a message to the sample. All messages of a kind are equally likely to be retained.
 func (b *replayBuffer) keep(kind uint64, ev *event) {
 	if len(ev.payload) > replayBytesMax {
 		return
@@ -48,7 +48,7 @@ func (b *replayBuffer) keep(kind uint64, ev *event) {
 	}
 }
 
-// pick returns a random message of the sample, nil if it is empty.
+// pick returns a random message of the sample, or nil if the sample is empty.
 func (b *replayBuffer) pick(rng *rand.Rand) *event {
 	if len(b.kinds) == 0 {
 		return nil
