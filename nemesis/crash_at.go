@@ -62,7 +62,7 @@ type CrashAt struct {
 	Act   Act
 }
 
-func (f CrashAt) holdUp() (still, slow time.Duration) { return f.Act.By, 0 }
+func (f CrashAt) maxDelays() (stall, network time.Duration) { return f.Act.By, 0 }
 
 // Apply arms the failpoint. Whether it was hit is only known when it is disarmed.
 func (f CrashAt) Apply(_ world.Proc, t Target) (Evidence, error) {

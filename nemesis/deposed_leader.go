@@ -75,7 +75,7 @@ type DeposedLeader struct {
 // deposedQuiet is the time allowed for the clients' last writes to reach every replica.
 const deposedQuiet = 50 * time.Millisecond
 
-func (f DeposedLeader) holdUp() (still, slow time.Duration) { return 0, f.Late }
+func (f DeposedLeader) maxDelays() (stall, network time.Duration) { return 0, f.Late }
 
 // Apply deposes the leader and returns with it still cut off. PD stays connected to all stores.
 func (f DeposedLeader) Apply(p world.Proc, t Target) (Evidence, error) {

@@ -115,14 +115,14 @@ func (s *scanner) entry() (e Entry, err error) {
 // HoldUpMax returns the longest delay that the schedule's faults can add to a message between
 // stores: the largest network delay plus the longest stall of the receiver.
 func (s Schedule) HoldUpMax() time.Duration {
-	still, slow := time.Duration(0), time.Duration(0)
+	stall, network := time.Duration(0), time.Duration(0)
 	for _, e := range s {
 		if f, ok := inner(e.Fault).(interface {
-			holdUp() (still, slow time.Duration)
+			maxDelays() (stall, network time.Duration)
 		}); ok {
-			a, b := f.holdUp()
-			still, slow = max(still, a), max(slow, b)
+			a, b := f.maxDelays()
+			stall, network = max(stall, a), max(network, b)
 		}
 	}
-	return still + slow
+	return stall + network
 }

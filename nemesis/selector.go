@@ -39,9 +39,9 @@ const (
 // selectorWords maps each kind to its keyword and the valid range of its argument, which is "" if
 // it takes none.
 var selectorWords = []struct {
-	kind SelectorKind
-	word string
-	may  string
+	kind  SelectorKind
+	word  string
+	valid string
 }{
 	{SelectStore, "store", ordinal},
 	{SelectAny, "any", ordinal},
@@ -84,11 +84,11 @@ func Stores(mask uint64) Selector { return Selector{Kind: SelectStores, N: mask}
 // String returns the selector in schedule syntax.
 func (w Selector) String() string {
 	for _, k := range selectorWords {
-		if k.kind == w.Kind && k.may == "" {
+		if k.kind == w.Kind && k.valid == "" {
 			return k.word
 		}
 		if k.kind == w.Kind {
-			return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(w.N), k.may))
+			return fmt.Sprintf("%s(%s)", k.word, fieldText(reflect.ValueOf(w.N), k.valid))
 		}
 	}
 	return fmt.Sprintf("selector(%d)", w.Kind)
@@ -101,7 +101,7 @@ func (w *Selector) read(s *scanner) bool {
 	for _, k := range selectorWords {
 		if k.word == word && k.kind != SelectRest && (s.nested || k.kind < SelectRest) {
 			*w = Selector{Kind: k.kind}
-			return k.may == "" || s.literal("(") && s.number(&w.N, k.may) && s.literal(")")
+			return k.valid == "" || s.literal("(") && s.number(&w.N, k.valid) && s.literal(")")
 		}
 	}
 	s.pos = start
