@@ -3,7 +3,7 @@ package raft
 import "go.etcd.io/raft/v3/raftpb"
 
 // entryCache holds the tail of a log in memory: all entries that are not yet durable or applied,
-// and about max bytes of preceding entries, which followers and the apply path are likely to need
+// and about maxBytes of preceding entries, which followers and the apply path are likely to need
 // next. Older entries are read from disk.
 type entryCache struct {
 	entries []*raftpb.Entry
@@ -57,7 +57,7 @@ func (t *entryCache) drop(l *log, index uint64) {
 	t.entries = append([]*raftpb.Entry(nil), t.entries[index-first+1:]...)
 }
 
-// trim shrinks the cache to max bytes once it exceeds twice that size, which amortizes the cost.
+// trim shrinks the cache to maxBytes once it exceeds twice that size, which amortizes the cost.
 // applied is the applied index.
 func (t *entryCache) trim(l *log, applied uint64) {
 	if t.bytes > 2*t.max {

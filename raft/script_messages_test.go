@@ -67,7 +67,8 @@ func positionArg(args []datadriven.CmdArg, name string) ID {
 	return ID{Index: number(i), Term: number(t)}
 }
 
-// entries builds the entries that follow after, from the terms in the named argument.
+// entries builds consecutive entries starting at after.Index+1, with the terms in the named
+// argument.
 func entries(after ID, args []datadriven.CmdArg, name string) []*Entry {
 	var out []*Entry
 	for i, v := range values(args, name) {

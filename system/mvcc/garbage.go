@@ -59,8 +59,8 @@ const recordCost = 64
 type sweep struct {
 	Garbage
 	safePoint, locksUntil uint64
-	// encoded is the current key. found is set once its newest version at or before the safe point
-	// has been seen. deletion is that version's record key if it is a deletion.
+	// encoded is the current key. foundVisible is set once its newest version at or before the safe
+	// point has been seen. deletion is that version's record key if it is a deletion.
 	encoded, deletion []byte
 	found             bool
 }

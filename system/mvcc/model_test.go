@@ -81,7 +81,7 @@ type transaction struct {
 	since       map[string]uint64
 	pessimistic bool
 	forUpdate   uint64
-	// locked and done are the numbers of prewritten and committed keys.
+	// numPrewritten and numCommitted count the keys that are prewritten and committed.
 	locked, done int
 }
 

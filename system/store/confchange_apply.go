@@ -67,8 +67,8 @@ func (s *membership) applyConfChange(p *peer, e *raft.Entry, pr *proposal) {
 	}
 }
 
-// recordChange records the coverage states of a membership change that is about to be applied. gone
-// is set if the change removes this peer.
+// recordChange records the coverage states of a membership change that is about to be applied.
+// removed is set if the change removes this peer.
 func (s *membership) recordChange(p *peer, c *ordealpb.ChangePeerV2Request, cc raft.ConfChange, e *raft.Entry, gone bool) {
 	if s.snapshots.isSending(p) {
 		s.recordPeerState(p, stateSnapshotWhileChanging)

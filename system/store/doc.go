@@ -23,9 +23,9 @@
 // a leader or candidate. In the last case it is uninitialized until a snapshot arrives. A removed
 // peer leaves a tombstone so that a delayed message cannot recreate it. Peer IDs only increase, so
 // a higher ID on the same store proves that the lower one was removed. If a removal leaves a single
-// voter, the removed peer lingers because its vote may still be needed; see leave. A peer is also
-// destroyed when its region is merged into another, whose local peer absorbs its data; see
-// merge.go.
+// voter, the removed peer lingers because its vote may still be needed; see lingerAfterRemoval. A
+// peer is also destroyed when its region is merged into another, whose local peer absorbs its data;
+// see merge.go.
 //
 // Multi-step operations are explicit state machines: merge (merge_state.go), hibernation
 // (hibernate_state.go), quarantine (quarantine_state.go) and snapshots (snapshot_state.go).

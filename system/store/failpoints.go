@@ -36,9 +36,9 @@ type failpoint struct {
 
 func newFailpoint(name string) failpoint { return failpoint{name, gofail.NewFailpoint(name)} }
 
-// at passes a failpoint while working on a region (0 for none), and reports whether the operation
-// must fail. It panics if the hook crashes the store, so the caller must hold no lock and must not
-// be inside a call from a library.
+// at evaluates a failpoint for a region (0 for none), and reports whether the operation must fail.
+// It panics if the hook crashes the store, so the caller must hold no lock and must not be inside a
+// call from a library.
 //
 // A store without Config.Failpoint never evaluates gofail's terms. Neither GOFAIL_FAILPOINTS nor
 // GOFAIL_HTTP can therefore make a production store panic or sleep.

@@ -22,9 +22,9 @@ const garbageBytesMax = 1 << 20
 type garbageState struct {
 	// safePoint is the timestamp before which versions may be missing.
 	safePoint uint64
-	// written is the last turn that wrote to the region. began is the turn in which the current
-	// full scan started. found is set if that scan has seen current or future garbage, and none if
-	// it completed without seeing any.
+	// lastWriteTurn is the last turn that wrote to the region. scanStartTurn is the turn in which
+	// the current full scan started. foundGarbage is set if that scan has seen current or future
+	// garbage, and scannedClean if it completed without seeing any.
 	written, began uint64
 	found, none    bool
 	// next is the resume key of the scan.

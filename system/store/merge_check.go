@@ -67,7 +67,7 @@ func (s *merges) mergeIntoNeighbor(p *peer) {
 		}
 	}
 	if best != nil && s.prepareMerge(p, best.region, nil) != nil {
-		p.size.mergeChecked = false // stay awake to retry a few checks later
+		p.size.mergeChecked = false // stay active to retry a few checks later
 	}
 }
 

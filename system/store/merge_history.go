@@ -25,9 +25,9 @@ func findMerged(m *ordealpb.Merged, id uint64) *ordealpb.MergedRegion {
 	return m.GetRegions()[i]
 }
 
-// appendMergeHistory returns the history of a region that has just absorbed a source with history
-// theirs. Beyond MaxMerged records, it evicts those with the lowest versions, which are the least
-// likely to be queried.
+// appendMergeHistory returns the union of the target's and the source's histories, plus the record
+// of their merge. Beyond MaxMerged records, it evicts those with the lowest versions, which are the
+// least likely to be queried.
 func appendMergeHistory(ours, theirs *ordealpb.Merged, last *ordealpb.MergedRegion) *ordealpb.Merged {
 	all := append(slices.Clone(ours.GetRegions()), theirs.GetRegions()...)
 	all = append(all, last)

@@ -34,9 +34,9 @@ type randomScript struct {
 	// stores is the number of stores ever created. minVoters is the minimum number of voters per
 	// region.
 	stores, minVoters int
-	// corrupts is set if this script corrupts replicas. Corruption is confined to one store,
-	// corruptStore, until that store has found and removed it. A corrupt block may go undetected
-	// until the end.
+	// injectCorruption is set if this script corrupts replicas. Corruption is confined to one
+	// store, corruptStore, until that store has found and removed it. A corrupt block may go
+	// undetected until the end.
 	corrupts              bool
 	corruptStore          *machine
 	found, blockCorrupted bool
@@ -191,7 +191,7 @@ func (z *randomScript) led() (rs []*metapb.Region) {
 
 func (z *randomScript) store() *machine { return z.machines[z.rng.IntN(len(z.machines))] }
 
-// keys returns the client keys in r. Regions also start at these keys, but never before the second.
+// keys returns the single-letter client keys in r. All but the first are valid split keys.
 func (z *randomScript) keys(r *metapb.Region) (keys []string) {
 	for k := 'a'; k <= 'z'; k++ {
 		if region.Contains(r, []byte(string(k))) {

@@ -62,7 +62,7 @@ func (l inflightMessage) String() string {
 	return fmt.Sprintf("%s of region %d, s%d to s%d", what, l.region, l.from, l.to)
 }
 
-// trap is a filter that intercepts messages of one type.
+// trap intercepts messages of one type.
 type trap struct {
 	what     string // hold, copy or drop
 	kind     string
@@ -126,7 +126,7 @@ func (s *script) filterCommand(d *datadriven.TestData) {
 	s.traps = append(s.traps, t)
 }
 
-// applyTraps applies the first matching trap and reports whether the message is delivered.
+// applyTraps applies the first matching filter and reports whether the message is delivered.
 func (s *script) applyTraps(l inflightMessage) bool {
 	for i, t := range s.traps {
 		if !t.matches(l) {

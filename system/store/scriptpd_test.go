@@ -27,7 +27,7 @@ type fakePD struct {
 	verbose bool
 	// forced holds the IDs to allocate next.
 	forced []uint64
-	// mute is the type of response to drop: once, or always if all is set.
+	// dropKind is the type of response to drop: once, or always if dropAll is set.
 	mute string
 	all  bool
 }

@@ -11,7 +11,7 @@ import (
 
 // sizeState is a peer's estimate of its region's size. Every write adds to the estimate, even an
 // overwrite, and a scan makes it exact again. Scans are expensive, so one runs only if the writes
-// since the last scan could change a decision; see due.
+// since the last scan could change a decision; see isScanDue.
 type sizeState struct {
 	// bytes (of keys and values) and keys are the results of the last scan plus all later writes.
 	bytes, keys uint64
@@ -76,7 +76,8 @@ func (z *sizeState) reportedBytes(c *Config) (bytes, keys uint64) {
 // rescanBytes is the minimum number of bytes written before a region's size is rescanned.
 const rescanBytes = 4096
 
-// A region over a limit is rescanned after another 1/rescanPart of that limit has been written.
+// rescanPart sets the rescan interval: a region over a limit is rescanned after another
+// 1/rescanDivisor of that limit has been written.
 const rescanPart = 8
 
 // due reports whether a scan is needed to decide on a split or a merge.
@@ -131,7 +132,7 @@ type sizeScan struct {
 	bytes, keys uint64
 	// splitCandidates holds possible split keys, each with the size of the data before it.
 	splitCandidates []mark
-	// grainBytes and grainKeys are the minimum distance between two marks.
+	// spacingBytes and spacingKeys are the minimum distance between two split candidates.
 	grainBytes, grainKeys uint64
 	last                  mark
 }
@@ -142,9 +143,10 @@ type mark struct {
 }
 
 const (
-	// marksPerPart is the approximate number of marks in a region at the split limit.
+	// marksPerPart is the approximate number of split candidates in a region at the split limit.
 	marksPerPart = 32
-	// marksMax limits the marks of one scan. At the limit, every other mark is dropped.
+	// marksMax limits the split candidates of one scan. At the limit, every other candidate is
+	// dropped.
 	marksMax = 1024
 	// scanOverhead is the per-pair overhead, in bytes, charged to the scan budget.
 	scanOverhead = 64
@@ -208,7 +210,7 @@ func grain(bound uint64) uint64 {
 	return bound/marksPerPart + 1
 }
 
-// add adds a pair to the scan. Records of the same key are never separated by a mark.
+// add adds a pair to the scan. Records of the same key are never separated by a split candidate.
 func (l *sizeScan) add(key []byte, size int) {
 	if l.keys > 0 && bytes.Equal(key, l.last.key) {
 		l.bytes += uint64(size)
