@@ -15,8 +15,8 @@ type Batch struct {
 	entries []byte
 	// count is the total number of operations.
 	count int
-	// payload is the total size of keys and values in bytes. data is the part written to Pebble,
-	// which the pacer needs.
+	// payload is the total size of keys and values. pebbleBytes is the part written to Pebble,
+	// which the flush scheduler needs.
 	payload, data int
 }
 

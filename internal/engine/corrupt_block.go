@@ -33,9 +33,9 @@ func (b *Block) Overlaps(start, end []byte) bool {
 }
 
 // CorruptBlock simulates bit rot on a closed disk. It flips a bit in a block of user data that
-// satisfies fits and contains at least one live key, so that a full scan detects the corruption. It
-// chooses the nth candidate, modulo their number, and returns it, or nil if there is none. It first
-// flushes the log to tables, and skips tables that were partly excised.
+// satisfies the predicate and contains at least one live key, so that a full scan detects the
+// corruption. It chooses the nth candidate, modulo their number, and returns it, or nil if there is
+// none. It first flushes the log to tables, and skips tables that were partly excised.
 func (d *SimDisk) CorruptBlock(n uint64, fits func(*Block) bool) (*Block, error) {
 	found, err := d.blocks(func(e *Engine, b *Block) bool { return b.First[0] == spaceData && fits(b) && e.hasAny(b.keys) })
 	if err != nil || len(found) == 0 {
@@ -86,7 +86,8 @@ func (e *Engine) hasAny(keys [][]byte) bool {
 	})
 }
 
-// blocks returns the blocks that satisfy fits, ordered by level and key. The disk must be closed.
+// blocks returns the blocks that satisfy the predicate, ordered by level and key. The disk must be
+// closed.
 func (d *SimDisk) blocks(fits func(*Engine, *Block) bool) (found []*Block, err error) {
 	if d.db != nil {
 		return nil, errors.New("corrupt disk: simulated disk is open")

@@ -12,7 +12,7 @@ import (
 	"ordeal/internal/engine/wal"
 )
 
-// numbered writes the keys from to n-1, one per commit, with values of the given size.
+// numbered writes the keys in [from, n), one per commit, with values of the given size.
 func numbered(e *Engine, from, n, valueSize int) {
 	b := e.NewBatch()
 	for i := from; i < n; i++ {
@@ -101,7 +101,7 @@ func TestCrashAnywhereInARecord(t *testing.T) {
 					delete(d.fs.names, later.File)
 				}
 			}
-			delete(d.fs.names, "turns-synced") // it would record a later synced position
+			delete(d.fs.names, "turns-synced") // the sync mark would record a later position
 			d.fs.syncDir()
 			d.fs.thaw()
 			require.NotPanics(t, func() { requireNumbered(t, open(t, d), whole) }, "log truncated at byte %d", at)
@@ -188,8 +188,8 @@ func TestLargeBatchIsDurableImmediately(t *testing.T) {
 
 func TestManyTinyEntriesFitIntoMemory(t *testing.T) {
 	t.Parallel()
-	// Skiplist node overhead matters most for the smallest entries. The pacer panics if Pebble's
-	// memtable fills up first.
+	// Skiplist node overhead matters most for the smallest entries. The flush scheduler panics if
+	// Pebble's memtable fills up first.
 	d := NewSimDisk()
 	e := open(t, d)
 	b := e.NewBatch()

@@ -83,7 +83,7 @@ func (ds *damages) forget() {
 	ds.known = nil
 }
 
-// RememberDamage records corruption found by a read for DamageIn, without queuing it for
+// RememberDamage records corruption found by a read for CheckDamage, without queuing it for
 // TakeDamages.
 func (e *Engine) RememberDamage(d Damage) { e.damages.remember(d) }
 

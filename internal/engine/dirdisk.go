@@ -66,7 +66,7 @@ func (d *DirDisk) Open() (*Engine, error) {
 	}, nil
 }
 
-// acquire locks and opens the directory. If it fails, the caller must call leave.
+// acquire locks and opens the directory. If it fails, the caller must call release.
 func (d *DirDisk) acquire(found *damages) (err error) {
 	if err := vfs.Default.MkdirAll(d.path, 0o755); err != nil {
 		return err
@@ -102,12 +102,12 @@ func (d *DirDisk) acquire(found *damages) (err error) {
 	return err
 }
 
-// release closes everything that take opened.
+// release closes everything that acquire opened.
 func (d *DirDisk) release() (err error) {
 	db, turns, lock := d.db, d.log, d.lock
 	d.db, d.log, d.lock = nil, nil, nil
 	if db != nil {
-		err = db.Close() // it may still be flushing, which needs the log
+		err = db.Close() // Pebble may still be flushing, which needs the log
 	}
 	if turns != nil {
 		err = errors.Join(err, turns.log.Close())

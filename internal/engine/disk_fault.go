@@ -54,7 +54,7 @@ func (e *FailedError) DiskFailure() string {
 // diskFault is the current fault of a simulated disk. It is guarded by the file system's mutex.
 type diskFault struct {
 	world.DiskFault
-	// dead makes everything fail permanently.
+	// dead makes all reads and writes fail until the disk is wiped.
 	dead bool
 	// refused counts failed operations and reports of no free space.
 	refused uint64
@@ -129,7 +129,7 @@ func (fs *crashFS) writable() error {
 // readable returns EIO if the file is unreadable. The caller must hold the mutex.
 func (fs *crashFS) readable(name string) error {
 	if !strings.HasSuffix(name, ".sst") {
-		return nil // the log is readable at startup; see entriesReadable
+		return nil // the log stays readable during recovery; later reads are checked separately
 	}
 	return fs.refuse(name)
 }

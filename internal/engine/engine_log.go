@@ -21,8 +21,8 @@ import (
 type engineLog struct {
 	log   *wal.Log
 	sizes logSizes
-	// readable is set on simulated disks. It may fail reads from segments up to old, which were
-	// written by earlier incarnations.
+	// readable is set on simulated disks. It may fail reads from segments up to
+	// lastRecoveredSegment, which were written by earlier incarnations.
 	readable func() error
 	old      uint32
 
@@ -32,9 +32,9 @@ type engineLog struct {
 	// being applied to Pebble.
 	applying []uint64
 
-	// flushed is set after a Pebble flush, when parts of the log may have become obsolete. grown is
-	// the number of unflushed bytes in the log, and flushRequested is set once a flush of them has
-	// been requested.
+	// flushed is set after a Pebble flush, when parts of the log may have become obsolete.
+	// unflushedBytes is the size of the unflushed part of the log, and flushRequested is set once a
+	// flush of that part has been requested.
 	flushed, flushRequested atomic.Bool
 	grown                   atomic.Int64
 }
@@ -47,7 +47,7 @@ type logSizes struct {
 	Spare int64
 	// Move bounds the amount of live data copied forward in one step, to limit latency.
 	Move int64
-	// Grow is the log size that triggers a Pebble flush, and Wait is the amount that may be
+	// Grow is the unflushed log size that triggers a Pebble flush, and BufferBytes limits the data
 	// buffered in memory. Zero means no limit; simulated disks schedule their own flushes.
 	Grow int64
 	Wait int

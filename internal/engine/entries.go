@@ -20,13 +20,13 @@ func (e entry) bytes() int64 { return opPutBytes + int64(e.size) }
 // entries is the in-memory index of all Raft entries. The values stay in the log, and callers do
 // their own caching.
 type entries struct {
-	// of holds each region's entries, sorted by index. regions holds its keys, sorted.
+	// of holds each region's entries, sorted by index. regions holds the keys of that map, sorted.
 	of      map[uint64][]entry
 	regions []uint64
 	// live maps each log segment to the total size of its live entries.
 	live map[uint32]int64
-	// readers is the number of iterators that hold slices from of. While it is nonzero, those
-	// slices must not be modified in place.
+	// readers is the number of iterators that hold a region's slice of entries. While it is
+	// nonzero, those slices must not be modified in place.
 	readers int
 }
 

@@ -9,7 +9,7 @@ import (
 
 // A failed sync can lose data silently. Linux marks the pages that it could not write as clean:
 // reads still return them, and the next sync succeeds without writing them. The loss becomes
-// visible only after a power failure. PostgreSQL knows this as "fsyncgate".
+// visible only after a power failure. The PostgreSQL community calls this "fsyncgate".
 
 // pageBytes is the size of a page in the page cache, the unit of writeback.
 const pageBytes = 4096

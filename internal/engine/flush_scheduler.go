@@ -44,12 +44,13 @@ type flushScheduler struct {
 	// flushed is the number of commits that are durable in tables. next is the log sequence number
 	// of the following commit.
 	flushed, next uint64
-	// began counts all flushes that Pebble has started, and known counts those that the scheduler
-	// requested.
+	// began counts all flushes that Pebble has started, and flushesRequested counts those that the
+	// scheduler requested.
 	began *atomic.Uint64
 	known uint64
 	// held is the number of bytes committed since the last flush, including entryBytes per entry.
-	// memory is the memtable's share: everything except Raft entries, plus one marker per commit.
+	// memTableBytes is the memtable's share: everything except Raft entries, plus one marker per
+	// commit.
 	held, memory int
 	// flushes counts flushes since the last compaction. The disk owns it, because recovery also
 	// flushes and a disk that crashes often must not accumulate small tables.

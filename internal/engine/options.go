@@ -39,7 +39,7 @@ var simLogSizes = logSizes{
 }
 
 // simOptions returns Pebble options that disable automatic flushes, compactions and statistics.
-// Flushes are counted in began.
+// Each flush increments the given counter.
 func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options {
 	o := &pebble.Options{
 		FS:                          fs,
@@ -68,7 +68,7 @@ func simOptions(fs vfs.FS, found *damages, began *atomic.Uint64) *pebble.Options
 
 // addCommon sets the options shared by both kinds of disk: Bloom filters and a corruption listener.
 // With the listener, reading a corrupt block returns an error and failed compactions are recorded
-// in found; by default Pebble would exit the process.
+// in the tracker; by default Pebble would exit the process.
 func addCommon(o *pebble.Options, found *damages) {
 	o.DisableWAL = true // see engine_log.go
 	o.EventListener = &pebble.EventListener{DataCorruption: func(pebble.DataCorruptionInfo) {}, CompactionEnd: found.compacted}

@@ -212,8 +212,8 @@ func (e *CorruptError) Error() string {
 // Unwrap returns the underlying error.
 func (e *CorruptError) Unwrap() error { return e.Cause }
 
-// failed classifies a Pebble error. It returns corruption, which affects only a known range, and
-// panics on any other error.
+// failed converts a Pebble corruption error, which affects only a known range, to a *CorruptError.
+// It panics with a *FailedError on any other error.
 func failed(err error, what string, args ...any) *CorruptError {
 	if pebble.IsCorruptionError(err) {
 		return &CorruptError{Op: fmt.Sprintf(what, args...), Cause: err, In: damageOf(err)}

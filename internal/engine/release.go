@@ -11,16 +11,16 @@ import (
 // when old segments are mostly garbage. Each copied byte frees at least one other byte. The log
 // files therefore hold at most
 //
-//	2 × live entries + logSizes.Spare  bytes that are flushed,
-//	growMax × logSizes.Grow            bytes that are not,
+//	2 × live entries + logSizes.GarbageBytes  bytes that are flushed,
+//	unflushedFactorMax × logSizes.FlushBytes  bytes that are not,
 //
 // plus a few segments that are free or being written (wal.Options.FreeMax).
 
-// growMax bounds the unflushed part of the log, as a multiple of logSizes.Grow. Beyond it, commits
+// growMax bounds the unflushed part of the log, as a multiple of FlushBytes. Beyond it, commits
 // block.
 const growMax = 3
 
-// release frees obsolete segments and, if necessary, copies about logSizes.Move bytes of live
+// release frees obsolete segments and, if necessary, copies about MoveBytes bytes of live
 // entries forward. It reports whether more work remains.
 func (t *engineLog) release(db database) (more bool, err error) {
 	marker, err := markerOf(db)

@@ -134,8 +134,9 @@ func (d *SimDisk) Crash(keep uint64, torn bool) (lost uint64) {
 	return position - keep
 }
 
-// end closes the database of a dead process, discarding any further writes, and sets the position
-// to left. then determines the fate of the files.
+// end closes the database after a simulated process exit, discarding any further writes, and sets
+// the position to the number of surviving commits. The callback runs after the close and restores
+// the file system.
 func (d *SimDisk) end(left uint64, then func()) {
 	d.fs.freeze()
 	d.views.closeAll()

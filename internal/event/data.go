@@ -65,8 +65,8 @@ type Deleted struct {
 	Start, End    []byte
 }
 
-// WriteAnswered reports that the region's peer responded to a client's write. Refused is nil if the
-// write was executed.
+// WriteAnswered reports that the region's peer responded to a client's write. The region error is
+// nil if the write was executed.
 type WriteAnswered struct {
 	Store   world.NodeID
 	Region  uint64

@@ -63,7 +63,8 @@ const (
 
 // Machine is the state of a store's machine.
 type Machine struct {
-	// Up is the machine's uptime. Responsive is the time since it was last paused or blocked.
+	// Up is the time since the machine started. ResponsiveFor is the time since it was last paused
+	// or blocked.
 	Up, Responsive time.Duration
 	// Healthy is true if the machine has no current or recent fault.
 	Healthy bool
@@ -87,7 +88,7 @@ type Peer struct {
 	Truncated uint64
 	// Initialized is true if the peer has its region's metadata.
 	Initialized bool
-	// Merging is true if the region is frozen to be merged into region Into. Merged lists the
+	// Merging is true if the region is frozen to be merged into the target region. Merged lists the
 	// regions in its merge history.
 	Merging bool
 	Into    uint64
@@ -95,8 +96,8 @@ type Peer struct {
 	// QuorumSilence is the number of ticks since a non-hibernating leader was last in contact with
 	// a majority of voters.
 	QuorumSilence uint64
-	// Hibernating is true if the peer hibernates and receives no ticks. Leads is the store that the
-	// peer believes to be the leader.
+	// Hibernating is true if the peer hibernates and receives no ticks. LeaderStore is the store
+	// that the peer considers to be the leader.
 	Hibernating bool
 	Leads       world.NodeID
 	// Waiting is the number of client writes pending at the peer.

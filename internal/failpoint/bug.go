@@ -38,16 +38,15 @@ func bugPoint(bug string, nth int) string {
 // change is one section of a bug file: an edit at a single location.
 type change struct {
 	point string
-	// bug is the path of the bug file, and source is the path of the file to edit, both relative to
-	// the module root.
+	// bug is the path of the bug file, and sourcePath is the path of the file to edit. Both are
+	// relative to the module root.
 	bug, source string
-	// line is the line number of the section in the bug file, and first is that of its first
-	// changed line.
+	// line and firstChangedLine are line numbers in the bug file. line is the start of the section.
 	line, first int
-	// before, out and after are consecutive source lines, ignoring indentation, comments and blank
-	// lines. The bug removes out.
+	// before and after are the context around the lines that the bug removes. All three must be
+	// consecutive in the source, ignoring indentation, comments and blank lines.
 	before, out, after []string
-	// in holds the lines that the bug inserts directly after out.
+	// in holds the lines that the bug inserts directly after the removed lines.
 	in []string
 }
 

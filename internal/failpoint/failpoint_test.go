@@ -67,7 +67,7 @@ func tree(t *testing.T, root string) map[string]string {
 			}
 			return err
 		}
-		// go build -mod=mod may update these two.
+		// go build -mod=mod may update go.mod and go.sum.
 		if e.Name() != "go.sum" && e.Name() != "go.mod" {
 			text, err := os.ReadFile(file)
 			files[file] = string(text)

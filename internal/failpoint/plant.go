@@ -13,7 +13,7 @@ import (
 // attribute the original lines to the file and the added lines to the bug file.
 func plant(root, file string, text []byte, changes []*change) ([]byte, error) {
 	lines := strings.SplitAfter(string(text), "\n")
-	// Both are indexed by the line that the insertion precedes.
+	// Both slices are indexed by the source line that the inserted text precedes.
 	front, ends := make([]string, len(lines)+1), make([]string, len(lines)+1)
 	clause := slices.IndexFunc(lines, func(line string) bool { return strings.HasPrefix(line, "package ") })
 	front[clause+1] = "import bug_gofail \"go.etcd.io/gofail/runtime\"\n"

@@ -10,12 +10,12 @@ import (
 )
 
 // layers lists the top-level directories from the lowest layer to the highest. A package may import
-// its own directory and those in may, which must appear earlier in the list, so there are no
-// cycles. Tests are exempt, except from the rules in foreign.
+// its own directory and the listed ones, which must appear earlier in the table, so there are no
+// cycles. Tests are exempt, except from the restrictions on third-party libraries.
 var layers = []struct {
-	dir string
-	may []string
-	why string
+	dir     string
+	imports []string
+	why     string
 }{
 	{"world", nil, "clocks, networks and disks must not depend on the code that uses them"},
 	{"internal", []string{"world"}, "storage, messages and events depend on neither the store nor the harness"},
@@ -70,12 +70,12 @@ func TestImportsPointDown(t *testing.T) {
 	t.Parallel()
 	may := make(map[string]string) // directory to space-delimited list of allowed imports
 	for _, layer := range layers {
-		for _, lower := range layer.may {
+		for _, lower := range layer.imports {
 			if may[lower] == "" {
 				t.Errorf("%s may import %s, which does not precede it in layers", layer.dir, lower)
 			}
 		}
-		may[layer.dir] = " " + strings.Join(append(layer.may, layer.dir), " ") + " "
+		may[layer.dir] = " " + strings.Join(append(layer.imports, layer.dir), " ") + " "
 	}
 	for _, file := range load(t).sources {
 		if file.nested || file.test {

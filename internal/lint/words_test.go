@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// standardTerms maps words that this project used to use to the standard terms of TiKV, PD, etcd raft,
-// Pebble or Jepsen. Identifiers must not contain the former.
+// standardTerms maps this project's former terms to the standard terms of TiKV, PD, etcd raft,
+// Pebble or Jepsen. Identifiers must not contain the former terms.
 var standardTerms = map[string]string{
 	"believer": "stale view",
 	"chore":    "admin command",

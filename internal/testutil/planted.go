@@ -12,18 +12,18 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// PlantedBug is a mutation that checks whether tests detect a plausible bug. In File, the text
-// Is is replaced by Planted, which has planted(N, right, wrong) in place of the correct expression.
-// All mutations in a list are compiled into one test binary and selected by an environment
-// variable, so production code is unaffected. The type is an alias so that literals can omit field
-// names.
+// PlantedBug is a mutation that checks whether tests detect a plausible bug. In File, the original
+// text is replaced by Planted, which has planted(N, right, wrong) in place of the correct
+// expression. All mutations in a list are compiled into one test binary and selected by an
+// environment variable, so production code is unaffected. The type is an alias so that literals can
+// omit field names.
 type PlantedBug = struct{ File, Is, Planted string }
 
 // chosen is the environment variable that selects the active mutation.
 const chosen = "ORDEAL_PLANTED_MISTAKE"
 
-// InsidePlanted reports whether this process is a test binary with planted bugs, which must not
-// plant any itself.
+// InsidePlanted reports whether this process is a test binary with planted bugs. Such a process
+// must not build another one.
 func InsidePlanted() bool { return os.Getenv(chosen) != "" }
 
 // PlantedProgram is the path of a test binary with planted bugs.

@@ -33,7 +33,7 @@ func newCaller(c *grpc.ClientConn, batched bool) (caller, error) {
 	return b, nil
 }
 
-// single sends each request in a gRPC call of its own.
+// single sends each request as a separate unary gRPC call.
 type single struct{ c *grpc.ClientConn }
 
 func (s single) put(ctx context.Context, req *kvrpcpb.RawPutRequest) (*kvrpcpb.RawPutResponse, error) {

@@ -30,14 +30,14 @@ const (
 	balanceStep = 100 * time.Millisecond
 )
 
-// dragonboat is three NodeHosts of Dragonboat v4 in this process.
+// dragonboat runs three NodeHosts of Dragonboat v4 in this process.
 type dragonboat struct {
 	dir   string
 	sc    scenario
 	addrs map[uint64]string
-	// hosts is indexed by replica id, 1 to 3. A stopped host is nil.
+	// hosts is indexed by replica ID, 1 to 3. A stopped host is nil.
 	hosts [stores + 1]atomic.Pointer[dragonHost]
-	// leaders has the replica id of each region's last known leader.
+	// leaders holds the replica ID of each region's last known leader.
 	leaders []atomic.Uint64
 }
 
@@ -124,7 +124,7 @@ func (d *dragonboat) boot(id uint64) error {
 	return nil
 }
 
-// shardOf returns the id of the shard that holds a region. Ids start at 1.
+// shardOf returns the ID of the shard that holds a region. IDs start at 1.
 func shardOf(region int) uint64 { return uint64(region) + 1 }
 
 // wantedLeader returns the store that should lead a region, so that leaders are spread evenly.
@@ -154,8 +154,8 @@ func (d *dragonboat) balance() error {
 	}
 }
 
-// leader queries the hosts for the leader of a region and caches it. It returns 0 if no host knows
-// one.
+// leader queries the hosts for the leader of a region and caches it. It returns 0 if no host
+// reports a leader.
 func (d *dragonboat) leader(region int) uint64 {
 	best, bestTerm := uint64(0), uint64(0)
 	for id := range d.hosts {

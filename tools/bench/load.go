@@ -167,8 +167,8 @@ func drive(o options, sc scenario, s side, r *result) error {
 	return nil
 }
 
-// fillers is the number of clients that preload the keys, and fillTxnsMax bounds their concurrent
-// transactions.
+// fillers is the number of clients that preload the keys, and preloadTxnsMax bounds their
+// concurrent transactions.
 const fillers, fillTxnsMax = 1024, 8
 
 // fill writes every key once.

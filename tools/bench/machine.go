@@ -16,8 +16,8 @@ const userHz = 100
 // cpuMark is a sample of the CPU time of this process and of the machine.
 type cpuMark struct {
 	at time.Time
-	// own is the CPU time of this process and its servers, served that of the servers alone, and
-	// all that of the machine.
+	// own is the CPU time of this process and its servers, serverCPU is that of the servers alone,
+	// and machineTotal is that of the whole machine.
 	own, served, all time.Duration
 	servers          []int
 }

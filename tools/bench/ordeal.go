@@ -21,7 +21,7 @@ import (
 	"ordeal/world"
 )
 
-// ordeal is our own cluster: three stores and PD in this process.
+// ordeal runs an Ordeal cluster of three stores and PD in this process.
 type ordeal struct {
 	sc scenario
 	c  *cluster.Real
@@ -33,7 +33,8 @@ type ordeal struct {
 	routes []atomic.Pointer[route]
 }
 
-// route is a region with the peer that receives its requests and their context. It is immutable.
+// route holds a region, the peer that receives its requests, and the request context. It is
+// immutable.
 type route struct {
 	region *metapb.Region
 	leader *metapb.Peer
@@ -161,7 +162,7 @@ func (o *ordeal) balance() error {
 }
 
 // transferLeaders updates the routes from PD and starts a transfer for each misplaced leader. It
-// returns the number of those.
+// returns the number of misplaced leaders.
 func (o *ordeal) transferLeaders(cl *kvclient.Client) (missing int, err error) {
 	regions, err := cl.Regions()
 	if err != nil || len(regions) != o.sc.Regions {

@@ -37,10 +37,11 @@ func (p *processes) start(name string, cmd *exec.Cmd) error {
 	return nil
 }
 
-// Close kills all servers. In a graceful shutdown the last ones would wait for a leader.
+// Close kills all servers. In a graceful shutdown, the last servers to stop would wait for a
+// leader.
 func (p *processes) Close() error {
 	for _, cmd := range p.all {
-		_ = cmd.Process.Kill() // it may have exited already
+		_ = cmd.Process.Kill() // the process may have exited already
 		_ = cmd.Wait()
 	}
 	p.all = nil

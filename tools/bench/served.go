@@ -19,14 +19,15 @@ import (
 	"ordeal/world"
 )
 
-// gcLifeTime is the default of ordeal up.
+// gcLifeTime matches the default GC lifetime of the "ordeal up" command.
 const gcLifeTime = 10 * time.Minute
 
-// served is three stores and three members of the placement driver as processes, driven over gRPC.
+// served runs three stores and three PD members as separate processes, and sends requests over
+// gRPC.
 type served struct {
 	ordeal
 	cluster *daemon.LocalCluster
-	// conns has the connections to each store, which the clients share.
+	// conns holds the connections to each store, which the clients share.
 	conns [stores + 1][]caller
 	open  []*grpc.ClientConn
 	// client is used instead of conns unless the scenario sets Calls.

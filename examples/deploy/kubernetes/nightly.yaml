@@ -1,16 +1,16 @@
-# Every night, ten pods run their own seeds for eight hours. Shard i keeps its state and its failures
-# in nightly/shard-i on a shared volume. A pod that is evicted or killed is replaced, and its
-# successor resumes from that state. A shard that finds a failure fails only its own index.
+# Every night, ten pods run disjoint sets of seeds for eight hours. Shard i stores its state and
+# failures in nightly/shard-i on a shared volume. If a pod is evicted or killed, its replacement
+# resumes from that state. A shard that finds a failure fails only its own Job index.
 #
 # A Job has no final step, so a second CronJob merges the shards once the first one's deadline has
 # passed. Its exit code is the overall result, and it writes nightly/index.html and
 # nightly/junit.xml.
 #
-# Push the image of examples/deploy/Containerfile first. This needs Kubernetes 1.29 or later, and a
-# volume on which flock works across nodes, such as NFS 4.
+# First push the image from examples/deploy/Containerfile. Requires Kubernetes 1.29 or later, and
+# a volume on which flock works across nodes, such as NFS 4.
 #
 #   kubectl apply -f examples/deploy/kubernetes/nightly.yaml
-#   kubectl create job --from=cronjob/ordeal-nightly ordeal-now     # to start at once
+#   kubectl create job --from=cronjob/ordeal-nightly ordeal-now     # start a run now
 apiVersion: v1
 kind: PersistentVolumeClaim
 metadata:
@@ -62,7 +62,7 @@ spec:
                   valueFrom:
                     fieldRef:
                       fieldPath: metadata.annotations['batch.kubernetes.io/job-completion-index']
-              # There is one worker for each CPU of the limit, and a worker uses about 1 GiB at most.
+              # Ordeal starts one worker per CPU in the limit. Each uses up to about 1 GiB.
               resources:
                 requests: {cpu: "4", memory: 5Gi}
                 limits: {cpu: "4", memory: 5Gi}

@@ -4,7 +4,7 @@
 #   docker compose -f examples/deploy/store/compose.yaml up -d
 #   docker compose -f examples/deploy/store/compose.yaml exec pd1 /ordeal ctl -at=pd1:7401 put a 1
 #
-# http://127.0.0.1:7401 shows the cluster.
+# The cluster dashboard is at http://127.0.0.1:7401.
 x-node: &node
   image: ordeal
   restart: unless-stopped

@@ -27,7 +27,7 @@ type memDir struct {
 
 type memFile struct {
 	in *memDir
-	// data is the content visible to reads, and safe is the synced content.
+	// data is the content visible to reads, and synced is the content that survives a power loss.
 	data, safe []byte
 	// dirty is the set of sectors that the next sync writes.
 	dirty map[int]bool

@@ -40,7 +40,7 @@ type chunk struct {
 }
 
 // Log is an open write-ahead log. Its methods are safe for concurrent use, except for Close and
-// Cut.
+// SimulateCrash.
 type Log struct {
 	dir  Dir
 	opts Options
@@ -209,7 +209,8 @@ func (l *Log) Release(before uint32) {
 	l.freeReleased()
 }
 
-// release frees the segments below before once record after is durable.
+// release is a pending request to free the segments numbered below release.before, once record
+// number release.after is durable.
 type release struct{ before, after uint64 }
 
 // freeReleased frees the files of released segments whose superseding records are durable. The caller must

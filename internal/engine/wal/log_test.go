@@ -236,7 +236,7 @@ func TestFailedSync(t *testing.T) {
 	require.NoError(t, l.Close())
 }
 
-// TestCut checks that Cut keeps exactly the requested records.
+// TestCut checks that SimulateCrash keeps exactly the requested records.
 func TestCut(t *testing.T) {
 	t.Parallel()
 	for _, torn := range []bool{false, true} {

@@ -116,7 +116,8 @@ func (l *Log) rewrite(s *slot) error {
 	return errors.Join(s.Sync(), l.dir.Sync())
 }
 
-// needed finds the segments that the newest header refers to.
+// needed loads the segments that the newest header refers to. It returns a *DamagedError if one is
+// missing.
 func (l *Log) needed(newest *slot) error {
 	in := map[uint64]*slot{}
 	for _, s := range l.free {

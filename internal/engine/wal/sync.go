@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// sparesMax is the number of chunk buffers kept for reuse, and spareMax is the maximum size of each
-// in bytes.
+// sparesMax is the number of chunk buffers kept for reuse, and spareBufferBytesMax is the maximum
+// size of each.
 const (
 	sparesMax = 4
 	spareMax  = 8 << 20
