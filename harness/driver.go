@@ -22,8 +22,9 @@ import (
 // An Executor performs runs outside of the calling goroutine: in worker processes, or as
 // simulated processes.
 type Executor interface {
-	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx
-	// ends. If c.Out is not "", the directory exists, and Run writes all files but summary.json.
+	// Run performs one run. It may be called concurrently, and returns ctx.Err() soon after ctx is
+	// canceled. If c.Out is not "", the directory exists, and Run writes all files except
+	// summary.json.
 	Run(ctx context.Context, c Config) (*Summary, error)
 }
 
@@ -192,10 +193,10 @@ func (d *Driver) replayCommand(c Config) string {
 // errEnough cancels the remaining runs of Each.
 var errEnough = errors.New("no more runs are needed")
 
-// Each performs runs and passes each summary to take, with the position of its configuration in
-// configs, in the order in which the runs end. When take returns false, the other runs are
-// canceled. configs and take are never called concurrently. Each returns the first error of a
-// run; the end of ctx is not an error.
+// Each performs runs and passes each summary to take, with the index of its configuration in
+// configs, in completion order. When take returns false, the other runs are canceled. configs and
+// take are never called concurrently. Each returns the first error of a run. Cancellation of ctx is
+// not an error.
 func (d *Driver) Each(ctx context.Context, configs iter.Seq[Config], take func(int, *Summary) bool) error {
 	within, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)

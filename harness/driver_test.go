@@ -62,7 +62,8 @@ func (f fake) main(t *testing.T, args ...string) (code int, text, dir string) {
 
 var passing fake = func(context.Context, harness.Config, *harness.Summary) error { return nil }
 
-// failing fails seed 2 in one way and the seeds from 4 in another. Seed 3 is UNKNOWN.
+// failing fails seed 2 with one kind of failure and seeds 4 and above with another. Seed 3 is
+// UNKNOWN.
 var failing fake = func(_ context.Context, c harness.Config, s *harness.Summary) error {
 	switch {
 	case c.Seed == 2:

@@ -37,7 +37,7 @@ const ListValue = "list"
 
 // Flags holds the common flags that concern a series of runs. Config holds the others.
 type Flags struct {
-	// Seeds is the number of consecutive seeds, and Again the number of runs of each.
+	// Seeds is the number of consecutive seeds, and Repetitions is the number of runs per seed.
 	Seeds, Again int
 	// UntilFail stops at the first failure. For, if not 0, is the time after which no run starts.
 	UntilFail bool
@@ -46,7 +46,7 @@ type Flags struct {
 	ShrinkFor time.Duration
 	// ReplayOf is the directory of the run to repeat, "" for a search.
 	ReplayOf string
-	// Keep is the number of seeds, the first ones, whose passing runs keep their directories.
+	// Keep is the number of initial seeds whose passing runs keep their directories.
 	Keep int
 	// JUnit names the file for a JUnit report; "" writes none.
 	JUnit         string

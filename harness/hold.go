@@ -7,7 +7,7 @@ import (
 	"ordeal/world"
 )
 
-// clientHolds is the nemesis capability to hold back the clients of a run.
+// clientHolds implements nemesis.Holds, which suspends the clients of a run.
 type clientHolds struct {
 	session *Session
 	turn    func(func())

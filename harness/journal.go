@@ -18,8 +18,8 @@ import (
 type journal struct {
 	file *os.File
 	out  *checker.Writer
-	// written counts each client's operations in the file, and given is the total. at is the time
-	// of the last write.
+	// written counts each client's operations in the file, and total is their sum. lastFlush is the
+	// time of the last write.
 	written []int
 	given   int
 	at      world.Time

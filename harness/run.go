@@ -24,7 +24,7 @@ const (
 )
 
 // Run performs one run in this process and writes its directory. An error means that the run could
-// not be performed; a fault of the system under test is reported in the summary.
+// not be performed. Failures of the system under test are reported in the summary.
 func Run(c Config) (*Summary, error) {
 	return new(Driver).Run(context.Background(), c.withDefaults())
 }

@@ -18,8 +18,8 @@ type Runtime interface {
 	// its Proc, so procs may share memory with each other and with the cond of RunWhile.
 	Go(node world.NodeID, name string, f func(world.Proc))
 	// GoBlocking starts a proc that runs concurrently with the others, for work that may block,
-	// such as starting a process. It must access shared state only in functions that it passes to
-	// turn.
+	// such as starting a process. The proc must access shared state only inside functions that it
+	// passes to the locked callback.
 	GoBlocking(node world.NodeID, name string, f func(p world.Proc, turn func(func())))
 }
 

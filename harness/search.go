@@ -20,7 +20,7 @@ const barWidth = 16
 func (d *Driver) search(ctx context.Context) (checker.Verdict, error) {
 	var tally Tally
 	var failures Failures
-	var unavailable []string // in every run
+	var unavailable []string // fault families that were unavailable in every run
 	junit := JUnit{Name: d.Name}
 	began, planned, kept := time.Now(), d.Seeds*len(d.Workloads())*d.Again, 0
 	if d.Executor == nil || planned == 1 {

@@ -19,9 +19,10 @@ import (
 const wallTries = 3
 
 // Shrink searches for the smallest run that fails in the same way as s, which Run must have
-// returned: fewer faults and clients, a shorter time, and simpler options. It takes at most the
-// budget plus a few runs. It returns the summary of the smaller run, whose files are in SmallDir
-// below those of s, or s itself if it has found none.
+// returned. A smaller run has fewer faults and clients, a shorter duration, and simpler options.
+// The search takes at most the budget plus a few runs. Shrink returns the summary of the smaller
+// run, whose files are in the subdirectory ShrunkDir of the original run, or s if it finds no
+// smaller run.
 func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (*Summary, error) {
 	if s.Verdict != checker.FAIL {
 		return nil, Usagef("the run ended %s, and only a failed run can be shrunk", s.Verdict)
@@ -60,7 +61,7 @@ func (d *Driver) Shrink(ctx context.Context, s *Summary, budget time.Duration) (
 	return small, err
 }
 
-// runUntil performs runs until one fits, and returns its index and summary.
+// runUntil performs runs until fits returns true, and returns the index and summary of that run.
 func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summary) bool) (at int, found *Summary, err error) {
 	err = d.Each(ctx, slices.Values(configs), func(i int, s *Summary) bool {
 		if fits(s) {
@@ -71,9 +72,9 @@ func (d *Driver) runUntil(ctx context.Context, configs []Config, fits func(*Summ
 	return at, found, err
 }
 
-// runInTime returns runUntil for real time, where a run cannot be canceled. It skips the runs that
-// cannot be performed and confirmed before the deadline, if each takes overhead beyond its
-// duration.
+// runInTime returns a variant of runUntil for real-time runs, which cannot be canceled. It skips
+// runs that cannot be performed and confirmed before the deadline, assuming that each takes
+// overhead in addition to its duration.
 func (d *Driver) runInTime(overhead time.Duration) func(context.Context, []Config, func(*Summary) bool) (int, *Summary, error) {
 	return func(ctx context.Context, configs []Config, fits func(*Summary) bool) (int, *Summary, error) {
 		for i, c := range configs {
@@ -129,7 +130,7 @@ func (d *Driver) ShrinkAndPrint(ctx context.Context, s *Summary) {
 	}
 }
 
-// with returns c with the given values of the settings that all systems have.
+// with returns a copy of c with the given common settings.
 func (c Config) with(common shrink.Common) Config {
 	c.Duration, c.Clients, c.SecondSeed, c.Unhealed = common.Duration, common.Clients, common.SecondSeed, common.Unhealed
 	return c.WithSchedule(common.Schedule.String())

@@ -179,7 +179,8 @@ func (d *Driver) PrintTally(t *Tally, elapsed time.Duration, verdict checker.Ver
 	fmt.Fprintf(w, "verdict: %s\n", Colored(w, verdict))
 }
 
-// Failure is a group of runs with the same verdict and kind. The summary is that of one of them.
+// Failure is a group of runs with the same verdict and kind. Summary describes one representative
+// run.
 type Failure struct {
 	*Summary
 	Count int

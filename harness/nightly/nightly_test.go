@@ -107,7 +107,7 @@ func (s *site) edit(dir string, change func(*results.Shard)) {
 	require.NoError(s.t, os.WriteFile(filepath.Join(s.dir, dir, results.StateFile), text, 0o644))
 }
 
-// files returns the contents of all files.
+// files returns the contents of all files, by path.
 func (s *site) files() map[string]string {
 	all := map[string]string{}
 	require.NoError(s.t, fs.WalkDir(os.DirFS(s.dir), ".", func(name string, e fs.DirEntry, err error) error {

@@ -177,7 +177,8 @@ func (s *shard) add(ctx context.Context, number uint64, sum *harness.Summary) (e
 	if sum.Verdict != checker.OK || time.Since(s.saved) >= saveEvery {
 		err = s.save(false)
 	}
-	if err == nil && obsolete != "" { // only now that the saved state no longer refers to it
+	if err == nil && obsolete != "" {
+		// Remove the run only after the saved state no longer refers to it.
 		return harness.RemoveRun(obsolete)
 	}
 	return err
@@ -236,8 +237,9 @@ func (s *shard) addFailure(ctx context.Context, sum *harness.Summary) (obsolete 
 	return obsolete
 }
 
-// keep describes a run whose directory is kept. It repeats a simulated run, because one that
-// differs shows a bug in the simulation, and shrinks the run if -shrink is set.
+// keep returns the description of a run whose directory is kept. It repeats a simulated run,
+// because a different result indicates a bug in the simulation, and shrinks the run if -shrink is
+// set.
 func (s *shard) keep(ctx context.Context, sum *harness.Summary) results.Kept {
 	k := results.Kept{
 		Workload: sum.Workload, Seed: sum.Seed, WallS: sum.WallS, Reason: cmp.Or(sum.Headline, sum.Reason()),

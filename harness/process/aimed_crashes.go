@@ -83,7 +83,7 @@ func (a *aimedCrashes) crashLoop(ctx context.Context, m *machine, on nemesis.Cra
 func provoke(ctx context.Context, admin Maintenance, n *Node) {
 	for names := admin.AdminCommands(); len(names) > 0 && sleep(ctx, provokeEvery); names = append(names[1:], names[0]) {
 		call, cancel := context.WithTimeout(ctx, adminCommandMax)
-		_ = admin.Do(call, n, names[0]) // the crash makes it fail
+		_ = admin.Do(call, n, names[0]) // the crash makes the command fail
 		cancel()
 	}
 }
@@ -190,7 +190,7 @@ func (m *machine) bounce(powerLoss bool) error {
 	if _, err := m.computer.settle(); err != nil {
 		return fmt.Errorf("%s: %w", m.Name, err)
 	}
-	if !ran { // another fault has taken it down
+	if !ran { // another fault has stopped the node
 		return nil
 	}
 	return m.launch()

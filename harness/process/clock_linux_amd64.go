@@ -176,7 +176,7 @@ func (c *wallClock) set(ahead time.Duration, relatives ...int) error {
 	err := c.write(c.memory)
 	for _, pid := range relatives {
 		if memory, err := os.OpenFile(sandbox.ProcPath(pid, "mem"), os.O_RDWR, 0); err == nil {
-			_ = c.write(memory) // it may have executed another program or exited
+			_ = c.write(memory) // the process may have executed another program or exited
 			memory.Close()
 		}
 	}

@@ -167,10 +167,11 @@ func (l *localComputer) launch(p *localProgram) error {
 	})
 }
 
-// Before a power cut, each sync of the node's disk is delayed by lastSync. The power is cut as soon
-// as a client receives an acknowledgment while a sync is pending, or after lastSyncs. This loses
-// writes that were acknowledged before being synced, which a fast disk would almost always hide.
-// The disk is not stalled completely, because the node would soon stop acknowledging writes.
+// Before a power cut, each sync of the node's disk is delayed by powerCutSyncDelay. The power is
+// cut as soon as a client receives an acknowledgment while a sync is pending, or after
+// powerCutTimeout. This loses writes that were acknowledged before being synced, which a fast disk
+// would almost always hide. The disk is not stalled completely, because the node would soon stop
+// acknowledging writes.
 const (
 	lastSync     = 20 * time.Millisecond
 	lastSyncs    = 200 * time.Millisecond
@@ -235,7 +236,7 @@ func (l *localComputer) setClock(p program, ahead time.Duration) error {
 	if p, ok := p.(*localProgram); ok && p.clock != nil {
 		return p.clock.set(ahead, p.family.Members()...)
 	}
-	// no process sees the jump now, and a later one might not either
+	// No process observes the jump now, and a later process might not observe it either.
 	return nemesis.ErrClockUnreachable
 }
 
@@ -245,7 +246,7 @@ func (l *localComputer) close() {
 	}
 }
 
-// localComputer returns a local computer for a node.
+// localComputer returns the host that runs a node's process on this machine.
 func (s *System) localComputer(n *Node, log *journal) (computer, error) {
 	l := &localComputer{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
 	if !s.cfg.Disks {

@@ -51,7 +51,7 @@ func (s *System) Diagnose() string {
 type exits struct {
 	// inRow counts the exits since the node last served.
 	inRow int
-	// at, how and line are the time, status and most relevant log line of the last exit.
+	// at, status and line are the time, exit status and most relevant log line of the last exit.
 	at        time.Time
 	how, line string
 }

@@ -75,10 +75,10 @@ type test struct {
 	status io.Writer
 }
 
-// NewDriver returns the driver for a system in the given version, or for the installed one if
-// version is "". name is the command without flags. When started with the arguments typed, this
-// program must call NewDriver for the same system. In the process of a simulated run, that call
-// does not return.
+// NewDriver returns the driver for the given version of a system, or for the installed version if
+// version is "". name is the command without flags. typed holds the arguments that make a new
+// instance of this program call NewDriver for the same system. In the process of a simulated run,
+// NewDriver does not return.
 func NewDriver(a Adapter, version, name string, typed []string) *harness.Driver {
 	if os.Getenv(simulatedVariable) != "" {
 		switch err := runSimulated(a); {

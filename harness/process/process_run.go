@@ -38,7 +38,7 @@ type machine struct {
 // processRun is one incarnation of a node's process.
 type processRun struct {
 	program
-	// ended is closed when the process has exited, after how is set to its status.
+	// ended is closed when the process has exited, after status is set.
 	ended  chan struct{}
 	how    string
 	killed atomic.Bool

@@ -110,8 +110,8 @@ type Failure struct {
 	Revision string    `json:"revision,omitempty"`
 	// Confirmed is the latest session in which the failure occurred or its saved run still failed.
 	Confirmed int `json:"confirmed"`
-	// Last is the number of runs that the shard had performed at the latest occurrence, and Gap the
-	// largest number of runs that it took to find one.
+	// Last is the shard's run count at the latest occurrence of the failure. Gap is the largest
+	// number of runs between two occurrences.
 	Last int `json:"last"`
 	Gap  int `json:"gap"`
 	// Fixed is the reason why the failure counts as fixed; "" if it does not.
@@ -174,7 +174,7 @@ func ReadShard(fsys fs.FS, dir string) (*Shard, error) {
 	return s, nil
 }
 
-// check returns an error for a state that no shard writes.
+// check returns an error if the state is invalid.
 func (s *Shard) check() error {
 	invalid := func(f *Failure) bool {
 		return f == nil || f.BySession == nil || f.Verdict == checker.OK || !slices.Contains(harness.Verdicts, f.Verdict) ||

@@ -8,7 +8,8 @@ import (
 	"ordeal/nemesis"
 )
 
-// The shortest runs that seek tries last sizeMin, and each further size is sizeStep times longer.
+// The shortest candidate runs have the duration sizeMin, and each further size is sizeStep times
+// longer.
 const (
 	sizeMin  = 300 * time.Millisecond
 	sizeStep = 3

@@ -31,8 +31,8 @@ type Node struct {
 	// timer is the time of the process's next timer.
 	timer int64
 	inbox [][]byte
-	// paused is set while the process gets no turns, and off while the machine has no power. calls
-	// holds the connection attempts that wait for power.
+	// paused is set while the process is not scheduled, and poweredOff while the machine has no
+	// power. pendingConnects holds the connection attempts that wait for power to return.
 	paused, off bool
 	disk        world.DiskFault
 	ahead       time.Duration

@@ -41,7 +41,7 @@ func Run(t *testing.T, a process.Adapter, s process.Settings) {
 	})
 	t.Run("killed", func(t *testing.T) {
 		t.Parallel()
-		// Use a single node, because writes lost in replication are not the client's fault.
+		// Use a single node, because the client is not responsible for writes lost in replication.
 		killed(t, newTestCluster(t, a, s, 1, false))
 	})
 	t.Run("addresses", func(t *testing.T) {
@@ -211,8 +211,7 @@ func eventually(t *testing.T, client process.Client, key string) (v workloads.Va
 	return v
 }
 
-// holds waits until key has the given value. It retries because stale reads are not the adapter's
-// fault.
+// holds waits until key has the given value. It retries because the system may serve stale reads.
 func holds(t *testing.T, client process.Client, key, value string) {
 	t.Helper()
 	retry(t, func(ctx context.Context) error {

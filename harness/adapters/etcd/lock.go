@@ -41,7 +41,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 		Key    []byte `json:"key"`
 	}
 	if err := c.call(wait, "lock/lock", map[string]any{"name": []byte(name), "lease": fmt.Sprint(granted.ID)}, &a); err != nil {
-		_ = c.call(ctx, "lease/revoke", c.held.lease, nil) // else the lease expires eventually
+		_ = c.call(ctx, "lease/revoke", c.held.lease, nil) // otherwise the lease expires eventually
 		return 0, fmt.Errorf("acquire lock: %w", err)
 	}
 	c.held.key = a.Key

@@ -123,7 +123,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 	if err != nil {
 		return err
 	}
-	defer func() { _ = conn.Close() }() // the watch is over
+	defer func() { _ = conn.Close() }() // the watch has ended
 	// The server keeps the watch open after the request stream ends.
 	req, err := http.NewRequestWithContext(ctx, http.MethodPost, "http://"+addr+"/etcdserverpb.Watch/Watch", bytes.NewReader(request))
 	if err != nil {
@@ -134,7 +134,7 @@ func receive(ctx context.Context, addr string, request []byte, to chan<- []workl
 	if err != nil {
 		return err
 	}
-	defer func() { _ = resp.Body.Close() }() // as above
+	defer func() { _ = resp.Body.Close() }() // the watch has ended
 	for {
 		changes, err := nextResponse(resp.Body)
 		if err != nil {

@@ -29,7 +29,7 @@ func (f *fake) Rollback() error                                              { r
 func (f *fake) Close() error                                                 { f.closed <- struct{}{}; return nil }
 
 func fakeSession(t *testing.T, commit func() error) (*session, *fake) {
-	// as a connection, and as a connector
+	// The fake is closed twice: as a connection and as a connector.
 	f := &fake{commit: commit, closed: make(chan struct{}, 2)}
 	db := sql.OpenDB(f)
 	conn, err := db.Conn(t.Context())

@@ -20,7 +20,7 @@ func (c *client) Lock(ctx context.Context, name string, ttl time.Duration) (fenc
 	c.lock = &client{addr: c.addr, timeout: sessionPerTTL * ttl}
 	p, err := c.lock.create(ctx, name, absent, ephemeral)
 	if err != nil {
-		_ = c.Unlock(ctx, name) // else the session expires eventually
+		_ = c.Unlock(ctx, name) // otherwise the session expires eventually
 		return 0, err
 	}
 	p.bytes() // the path

@@ -45,7 +45,7 @@ func (w *watch) decide(c *call) verdict {
 		if c.args[1] == unix.F_DUPFD || c.args[1] == unix.F_DUPFD_CLOEXEC {
 			return w.duplicates(c, fd, c.args[1] == unix.F_DUPFD_CLOEXEC)
 		}
-		w.open.drop(fd) // it is about to be locked
+		w.open.drop(fd) // the file is about to be locked
 	case unix.SYS_DUP:
 		return w.duplicates(c, fd, false)
 	case unix.SYS_DUP3:

@@ -22,12 +22,12 @@ type Disk struct {
 	fault   world.DiskFault
 	touched uint64
 	trap    *armed
-	// off is set while the power is cut. changed is closed and replaced when off or the fault
-	// changes.
+	// off is set while the power is cut. changed is closed and replaced when the power state or the
+	// fault changes.
 	off     bool
 	changed chan struct{}
-	// held is the number of syncs that the fault is delaying. heldSince is when it last became
-	// nonzero.
+	// held is the number of syncs that the fault is delaying. delayedSince is when that number last
+	// became nonzero.
 	held      int
 	heldSince time.Time
 	watches   map[*watch]struct{}

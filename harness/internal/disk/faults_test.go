@@ -173,7 +173,7 @@ func TestFullAndBrokenDisks(t *testing.T) {
 		order    string
 		expected unix.Errno
 	}{
-		{world.DiskFault{Full: true}, "write", 0}, // its blocks are allocated
+		{world.DiskFault{Full: true}, "write", 0}, // the blocks are already allocated
 		{world.DiskFault{Full: true}, "append", unix.ENOSPC},
 		{world.DiskFault{Full: true}, "allocate", unix.ENOSPC},
 		{world.DiskFault{Full: true}, "sync", 0},

@@ -122,7 +122,8 @@ func load(offset uint32) unix.SockFilter {
 // loadArg loads the lower 32 bits of an argument, assuming little-endian byte order.
 func loadArg(i uint32) unix.SockFilter { return load(16 + 8*i) }
 
-// jump skips yes instructions if the test holds, and no instructions otherwise.
+// jump returns an instruction that skips the number of instructions given by yes if the test holds,
+// and by no otherwise.
 func jump(test uint16, k uint32, yes, no uint8) unix.SockFilter {
 	return unix.SockFilter{Code: unix.BPF_JMP | unix.BPF_K | test, K: k, Jt: yes, Jf: no}
 }

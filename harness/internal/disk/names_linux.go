@@ -81,7 +81,7 @@ func (d *Disk) rename(from, to string, flags uint) verdict {
 // open is open(2), with the owner and mode of a new file derived from thread tid.
 func (d *Disk) open(path string, flags int, mode, tid uint32) (fd int, err error) {
 	const special = unix.O_CREAT | unix.O_EXCL | unix.O_TRUNC
-	for range 3 { // it may be created and removed concurrently
+	for range 3 { // the file may be created and removed concurrently
 		fd, err = unix.Open(path, flags&^special|unix.O_CLOEXEC, 0)
 		switch {
 		case err == nil && flags&unix.O_CREAT != 0 && flags&unix.O_EXCL != 0:

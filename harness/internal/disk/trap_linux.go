@@ -36,7 +36,8 @@ func (d *Disk) Await(ctx context.Context, t Trap) (call string) {
 	return <-a.call // the trap may have triggered meanwhile
 }
 
-// triggers reports whether a sync of path, or a rename to it, triggers the trap. d.mu must be held.
+// triggers fires the trap if it matches a sync of path or a rename to path, and reports whether it
+// fired. d.mu must be held.
 func (d *Disk) triggers(rename bool, path string) bool {
 	t := d.trap
 	if t == nil || rename && !t.Renames || !rename && !t.Syncs || t.Name != nil && !t.Name.MatchString(filepath.Base(path)) {

@@ -57,11 +57,11 @@ type file struct {
 	old  map[int64][]byte
 	// lost is like old, for pages whose sync failed.
 	lost map[int64][]byte
-	// Size changes reach the journal before the content does: the file shrinks to cut and then
-	// grows to next.
+	// Size changes reach the journal before the content does: the file shrinks to minSize and then
+	// grows to nextSize.
 	cut, next int64
-	// ordered is set if the content is written before the journal. edges lists individual pages for
-	// which that is true.
+	// ordered is set if the content is written before the journal. orderedPages lists individual
+	// pages for which that is true.
 	ordered bool
 	edges   []int64
 }
@@ -69,7 +69,7 @@ type file struct {
 // step undoes one directory change.
 type step struct {
 	back func() error
-	// held is the file that the change removed, and gone is its inode.
+	// held is the file that the change removed, and removedInode is its inode.
 	held *os.File
 	gone inode
 }

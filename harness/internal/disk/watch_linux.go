@@ -15,8 +15,8 @@ type watch struct {
 	d    *Disk
 	l    listener
 	open table
-	// over is closed when all of the processes have exited, and ended when all their handlers have
-	// finished.
+	// over is closed when all of the processes have exited, and done is closed when all their
+	// handlers have finished.
 	over, ended chan struct{}
 	busy        sync.WaitGroup
 }
@@ -64,8 +64,8 @@ const (
 	responded
 	// hangs means that the call never returns because the power is cut.
 	hangs
-	// syncs completes the call after a simulated sync. syncsFirst lets the kernel execute it after
-	// the sync.
+	// syncs completes the call after a simulated sync. actionSyncThenContinue lets the kernel
+	// execute the call after the sync.
 	syncs
 	syncsFirst
 )

@@ -33,8 +33,8 @@ func newDelayQueue(send func([]byte)) *delayQueue {
 	return w
 }
 
-// add sends a packet after the delay, in order with earlier packets. If overtaken is set, some
-// later packets pass it. add returns false if the queue is full.
+// add sends a packet after the delay, in order with earlier packets. If reorder is set, some later
+// packets overtake it. add returns false if the queue is full.
 func (w *delayQueue) add(p path, data []byte, delay time.Duration, overtaken bool) bool {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -19,7 +19,7 @@ const (
 	clientsInterface = "nodes"
 	nodeInterface    = "eth0"
 	mtu              = 1500
-	// upMax is the timeout for an interface to come up, and upPause is the polling interval.
+	// upMax is the timeout for an interface to come up, and upPollInterval is the polling interval.
 	upMax   = 10 * time.Second
 	upPause = 200 * time.Microsecond
 )

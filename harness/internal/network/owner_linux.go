@@ -38,7 +38,7 @@ func (x *proxies) owner(near *net.TCPConn) int {
 func (x *proxies) helpers() map[int]int {
 	parents := make(map[int]int)
 	for _, pid := range numbers("/proc") {
-		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if it exited
+		stat, _ := os.ReadFile(fmt.Sprintf("/proc/%d/stat", pid)) // empty if the process exited
 		if fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:]); len(fields) > 1 {
 			parents[pid], _ = strconv.Atoi(string(fields[1]))
 		}

@@ -32,7 +32,7 @@ type pipes struct {
 	effects *counters
 	// alone is set if there are no packet-level faults, so pipes must emulate every link fault.
 	alone bool
-	// breaks is breaksAfter, except in tests.
+	// breaks is how long a cut link holds data before a reset. Only tests change it.
 	breaks time.Duration
 
 	mu     sync.Mutex
@@ -44,8 +44,8 @@ func newPipes(links *links, did *counters, alone bool) *pipes {
 	return &pipes{links: links, effects: did, alone: alone, breaks: breaksAfter, open: make(map[*pipe]struct{})}
 }
 
-// pipe joins two connections. The stream there runs from the dialer to the server, and back is the
-// reverse.
+// pipe joins two connections. The forward stream runs from the dialer to the server, and the
+// reverse stream runs the other way.
 type pipe struct {
 	there, back *stream
 }

@@ -58,7 +58,7 @@ func descendants(spare []int) []int {
 func parentOf(pid int) (parent int, ok bool) {
 	stat, err := os.ReadFile("/proc/" + strconv.Itoa(pid) + "/stat")
 	if err != nil {
-		return 0, false // it exited
+		return 0, false // the process exited
 	}
 	// The parenthesized program name may contain any character.
 	fields := bytes.Fields(stat[bytes.LastIndexByte(stat, ')')+1:])

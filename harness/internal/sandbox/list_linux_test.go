@@ -8,8 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// TestListKeepsForgottenPaths checks that a forgotten path is not removed, since another sandbox
-// may have reused it.
+// TestListKeepsForgottenPaths checks that a path whose removal was canceled is kept, since another
+// sandbox may have reused it.
 func TestListKeepsForgottenPaths(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

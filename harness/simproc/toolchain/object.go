@@ -61,7 +61,7 @@ type symbolKey struct {
 // object is the compiled part of a package's archive.
 type object struct {
 	archive []byte
-	start   int // of data in archive
+	start   int // offset of data within archive
 	data    []byte
 	offsets [blockEnd + 1]uint32
 	keys    []symbolKey

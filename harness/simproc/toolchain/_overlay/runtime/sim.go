@@ -299,7 +299,7 @@ func simThread() {
 }
 
 // A note records the time, goroutine and callers of an allocation at x, or of a random draw if x is
-// 0. The first differing note of two runs identifies the cause of a divergence.
+// zero. The first differing note of two runs identifies the cause of a divergence.
 const (
 	simNoteWords   = 12
 	simNoteCallers = 3 // index of the first caller
