@@ -32,7 +32,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	}
 	resp, err := c.master.do(ctx, "EXEC")
 	if err == nil && resp == nil {
-		return nil, workloads.NoEffect(errors.New("etcd: transaction conflict"))
+		return nil, workloads.NoEffect(errors.New("redis: transaction conflict"))
 	}
 	results, err := as[[]any](resp, err)
 	for _, result := range results {

@@ -33,7 +33,7 @@ func (c *client) Transact(ctx context.Context, keys []string, change func([]work
 	p, err := c.call(ctx, multi, append(body.int32(none), frame{done}.int32(none)...))
 	// If any operation fails, every result has the error type.
 	if err == badVersion || err == nil && p.int32() == none {
-		return nil, workloads.NoEffect(errors.New("etcd: transaction conflict"))
+		return nil, workloads.NoEffect(errors.New("zookeeper: transaction conflict"))
 	}
 	if err != nil {
 		return nil, err
