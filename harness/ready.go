@@ -7,22 +7,22 @@ import (
 	"ordeal/world"
 )
 
-func (r *Session) awaitReady() error {
-	s, ok := r.System.(Ready)
+func (s *Session) awaitReady() error {
+	system, ok := s.System.(Ready)
 	if !ok {
 		return nil
 	}
 	err, given := errors.New("no response yet"), permanentError{}
-	r.Runtime.GoBlocking(r.NodeIDs.Helper, "ready", func(p world.Proc, turn func(func())) {
+	s.Runtime.GoBlocking(s.NodeIDs.Helper, "ready", func(p world.Proc, turn func(func())) {
 		for again := true; again; {
-			now := s.Ready(p)
-			turn(func() { err, again = now, now != nil && !r.stop && !errors.As(now, &given) })
+			now := system.Ready(p)
+			turn(func() { err, again = now, now != nil && !s.stop && !errors.As(now, &given) })
 			if again {
 				p.Sleep(progressStep)
 			}
 		}
 	})
-	if r.Await(func() bool { return err != nil && given.error == nil }, StartMax) {
+	if s.Await(func() bool { return err != nil && given.error == nil }, StartMax) {
 		return given.error
 	}
 	return fmt.Errorf("not ready after %v: %w", StartMax, err)

@@ -246,7 +246,7 @@ func (l *localComputer) close() {
 	}
 }
 
-// localComputer returns the host that runs a node's process on this machine.
+// localComputer returns the backend that runs a node's process on this machine.
 func (s *System) localComputer(n *Node, log *journal) (computer, error) {
 	l := &localComputer{id: n.ID, dir: n.Dir, net: s.net, log: log, clocks: s.cfg.Clocks}
 	if !s.cfg.Disks {

@@ -192,8 +192,8 @@ func (p *simulatedProgram) signal(s syscall.Signal) {
 	_, _ = p.call(request{Do: doSignal, Node: p.node, Signal: int(s)})
 }
 
-// cutPower first slows down syncs, as localHost does, so that a write that is acknowledged without
-// a sync is lost.
+// cutPower first slows down syncs, as localComputer does, so that a write that is acknowledged
+// without a sync is lost.
 func (c *simulatedComputer) cutPower(p program, acked func() time.Time) {
 	c.lost = 0
 	if p == nil {

@@ -7,8 +7,8 @@
 // down.
 //
 // After a power loss, the files are as ext4 would leave them if it wrote nothing earlier than
-// required; see undo. Syncs do not reach the real disk and are instantaneous unless a fault delays
-// them. Slow syncs expose more bugs.
+// required; see undoLog. Syncs do not reach the real disk and are instantaneous unless a fault
+// delays them. Slow syncs expose more bugs.
 //
 // Two kinds of writes are not intercepted and survive a power loss: writes through shared memory
 // (mmap), and writes through a descriptor that the process duplicated to a chosen number above 2.
