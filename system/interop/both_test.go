@@ -13,7 +13,7 @@ import (
 func TestBothClientsInOneProgram(t *testing.T) {
 	t.Parallel()
 	theirs := connect(t)
-	ours, err := client.New(running.pdMembers, client.Options{Timeout: opMax})
+	ours, err := client.New(running.pdMembers, client.Options{Timeout: opTimeout})
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, ours.Close()) })
 	require.NoError(t, theirs.Put(t.Context(), []byte("both"), []byte("1")))

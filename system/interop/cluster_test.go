@@ -21,9 +21,9 @@ import (
 
 const (
 	stores = 3
-	// readyMax is the timeout for the cluster to start on a loaded machine.
-	readyMax = 30 * time.Second
-	stopMax  = 10 * time.Second
+	// startTimeout is the timeout for the cluster to start on a loaded machine.
+	startTimeout = 30 * time.Second
+	stopTimeout  = 10 * time.Second
 )
 
 // program is the path of the ordeal binary.
@@ -93,8 +93,8 @@ func (c *cluster) find(file string) error {
 	if err != nil {
 		return err
 	}
-	type place struct{ Clients string }
-	var all struct{ PD, Stores []place }
+	type nodeAddrs struct{ Clients string }
+	var all struct{ PD, Stores []nodeAddrs }
 	if err := json.Unmarshal(text, &all); err != nil {
 		return err
 	}
@@ -111,7 +111,7 @@ func (c *cluster) find(file string) error {
 // await waits until the first region has all its replicas. file lists the nodes' addresses once
 // they have started.
 func (c *cluster) await(file string) error {
-	end := time.Now().Add(readyMax)
+	end := time.Now().Add(startTimeout)
 	for {
 		var regions []region
 		err := c.find(file)
@@ -122,7 +122,7 @@ func (c *cluster) await(file string) error {
 			return nil
 		}
 		if time.Now().After(end) {
-			return fmt.Errorf("not ready after %v: %v, regions %+v", readyMax, err, regions)
+			return fmt.Errorf("not ready after %v: %v, regions %+v", startTimeout, err, regions)
 		}
 		time.Sleep(20 * time.Millisecond)
 	}
@@ -132,7 +132,7 @@ func (c *cluster) stop() error {
 	if err := c.up.Process.Signal(syscall.SIGTERM); err != nil {
 		return err
 	}
-	late := time.AfterFunc(stopMax, func() { _ = c.up.Process.Kill() }) // Wait reports the kill
+	late := time.AfterFunc(stopTimeout, func() { _ = c.up.Process.Kill() }) // Wait reports the kill
 	defer late.Stop()
 	return c.up.Wait()
 }
@@ -161,13 +161,13 @@ func (c *cluster) regions() ([]region, error) {
 	return all.Regions, err
 }
 
-// order submits an operator to PD.
-func (c *cluster) order(what map[string]any) error {
+// addOperator submits an operator to PD.
+func (c *cluster) addOperator(what map[string]any) error {
 	return c.http(http.MethodPost, "operators", what, nil)
 }
 
 // http sends an HTTP request to the first PD member that responds.
-func (c *cluster) http(method, path string, body, answer any) error {
+func (c *cluster) http(method, path string, body, result any) error {
 	sent, err := json.Marshal(body)
 	if err != nil {
 		return err
@@ -188,8 +188,8 @@ func (c *cluster) http(method, path string, body, answer any) error {
 			return err
 		case resp.StatusCode != http.StatusOK:
 			return fmt.Errorf("%s %s: %s: %s", method, path, resp.Status, got)
-		case answer != nil:
-			return json.Unmarshal(got, answer)
+		case result != nil:
+			return json.Unmarshal(got, result)
 		}
 		return nil
 	}

@@ -18,7 +18,7 @@ import (
 func TestQueryRegionDiscovery(t *testing.T) {
 	t.Parallel()
 	c := connect(t, rawkv.WithPDOptions(opt.WithEnableRouterClient(true)))
-	allCalls(t, c, "stream/")
+	exerciseRawCalls(t, c, "stream/")
 }
 
 func TestQueryRegion(t *testing.T) {
@@ -51,7 +51,7 @@ func TestQueryRegion(t *testing.T) {
 // query on PD's port.
 func TestEmbeddedEtcdServices(t *testing.T) {
 	t.Parallel()
-	etcd, err := clientv3.New(clientv3.Config{Endpoints: running.pdMembers, DialTimeout: opMax})
+	etcd, err := clientv3.New(clientv3.Config{Endpoints: running.pdMembers, DialTimeout: opTimeout})
 	require.NoError(t, err)
 	defer etcd.Close()
 	require.NoError(t, etcd.Sync(t.Context()), "Sync must return the member addresses")

@@ -15,16 +15,16 @@ import (
 	"github.com/tikv/client-go/v2/rawkv"
 )
 
-// opMax is the timeout for one operation. TiKV's client backs off for seconds after some errors.
-const opMax = 20 * time.Second
+// opTimeout is the timeout for one operation. TiKV's client backs off for seconds after some errors.
+const opTimeout = 20 * time.Second
 
-// changesMax is the timeout for PD to accept several changes of each kind.
-const changesMax = 60 * time.Second
+// changesTimeout is the timeout for PD to accept several changes of each kind.
+const changesTimeout = 60 * time.Second
 
 func TestRawCallsOneByOne(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
-	ctx, cancel := context.WithTimeout(t.Context(), opMax)
+	ctx, cancel := context.WithTimeout(t.Context(), opTimeout)
 	defer cancel()
 	key := func(s string) []byte { return []byte("one/" + s) }
 
@@ -76,7 +76,7 @@ func TestScanExceedingResponseLimit(t *testing.T) {
 	t.Parallel()
 	c := connect(t)
 	within := func(do func(context.Context) error) {
-		ctx, cancel := context.WithTimeout(t.Context(), opMax)
+		ctx, cancel := context.WithTimeout(t.Context(), opTimeout)
 		defer cancel()
 		require.NoError(t, do(ctx))
 	}
@@ -110,7 +110,7 @@ func TestScanExceedingResponseLimit(t *testing.T) {
 func TestRawCallsWhileRegionsChange(t *testing.T) {
 	t.Parallel()
 	const workers, rounds = 8, 6
-	ctx, cancel := context.WithTimeout(t.Context(), changesMax)
+	ctx, cancel := context.WithTimeout(t.Context(), changesTimeout)
 	defer cancel()
 	changed := make(chan struct{})
 	var work sync.WaitGroup
@@ -119,7 +119,7 @@ func TestRawCallsWhileRegionsChange(t *testing.T) {
 		work.Go(func() {
 			for round := 0; round < rounds || !closed(changed); round++ {
 				if !t.Run(fmt.Sprintf("worker %d round %d", w, round), func(t *testing.T) {
-					allCalls(t, c, fmt.Sprintf("churn/%d/%d/", w, round%rounds))
+					exerciseRawCalls(t, c, fmt.Sprintf("churn/%d/%d/", w, round%rounds))
 				}) {
 					return
 				}
@@ -129,7 +129,7 @@ func TestRawCallsWhileRegionsChange(t *testing.T) {
 	missing := changeRegions(ctx, "churn/")
 	close(changed)
 	work.Wait()
-	require.Empty(t, missing, "these changes did not succeed within %v, so they were not tested", changesMax)
+	require.Empty(t, missing, "these changes did not succeed within %v, so they were not tested", changesTimeout)
 }
 
 func closed(c <-chan struct{}) bool {
@@ -168,7 +168,7 @@ func changeRegions(ctx context.Context, prefix string) map[string]int {
 			what["name"], what["source_region_id"] = "merge-region", r.ID
 			what["target_region_id"] = regions[max(at-1, 0)].ID
 		}
-		if running.order(what) != nil {
+		if running.addOperator(what) != nil {
 			continue
 		}
 		name := what["name"].(string)
@@ -179,9 +179,9 @@ func changeRegions(ctx context.Context, prefix string) map[string]int {
 	return missing
 }
 
-// allCalls exercises every raw call on keys with the given prefix, which no other caller may use.
-func allCalls(t *testing.T, c *rawkv.Client, prefix string) {
-	ctx, cancel := context.WithTimeout(t.Context(), opMax)
+// exerciseRawCalls exercises every raw call on keys with the given prefix, which no other caller may use.
+func exerciseRawCalls(t *testing.T, c *rawkv.Client, prefix string) {
+	ctx, cancel := context.WithTimeout(t.Context(), opTimeout)
 	defer cancel()
 	const n = 40
 	var keys, values [][]byte

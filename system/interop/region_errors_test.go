@@ -27,9 +27,9 @@ func TestStoresReturnTiKVRegionErrors(t *testing.T) {
 		name string
 		// change makes a valid request invalid.
 		change func(*kvrpcpb.RawPutRequest)
-		// elsewhere sends the request to a follower.
-		elsewhere bool
-		want      func(*errorpb.Error) bool
+		// toFollower sends the request to a follower.
+		toFollower bool
+		want       func(*errorpb.Error) bool
 	}{
 		{"not leader", func(*kvrpcpb.RawPutRequest) {}, true, func(e *errorpb.Error) bool {
 			return e.GetNotLeader().GetLeader().GetStoreId() > 0
@@ -55,24 +55,24 @@ func TestStoresReturnTiKVRegionErrors(t *testing.T) {
 			// Retry, since concurrent tests split, merge and move regions, which causes other
 			// errors.
 			require.Eventually(t, func() bool {
-				_ = running.order(split) // fails if the split key is already a region boundary
-				resp, err := badPut(t, row.change, row.elsewhere)
+				_ = running.addOperator(split) // fails if the split key is already a region boundary
+				resp, err := badPut(t, row.change, row.toFollower)
 				return err == nil && row.want(resp.GetRegionError())
-			}, opMax, 10*time.Millisecond)
+			}, opTimeout, 10*time.Millisecond)
 		})
 	}
 }
 
 // badPut applies change to a put of refused/a, and sends it to the region's leader or to a
 // follower.
-func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), elsewhere bool) (*kvrpcpb.RawPutResponse, error) {
+func badPut(t *testing.T, change func(*kvrpcpb.RawPutRequest), toFollower bool) (*kvrpcpb.RawPutResponse, error) {
 	var r region
 	key := []byte("refused/a")
 	if err := running.http("GET", "region/key/"+hex.EncodeToString(key)+"?format=hex", nil, &r); err != nil || r.Leader == nil {
 		return nil, err
 	}
 	to := *r.Leader
-	if elsewhere {
+	if toFollower {
 		for _, p := range r.Peers {
 			if p != *r.Leader {
 				to = p
@@ -103,28 +103,28 @@ func TestClientHandlesEveryRegionError(t *testing.T) {
 		within  time.Duration
 		refused string
 	}{
-		{"not leader", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, soon, ""},
-		{"not leader, unknown peer", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}}, soon, ""},
-		{"region not found", &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 1}}, soon, ""},
-		{"key not in region", &errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{RegionId: 1}}, soon, ""},
-		{"epoch not match", &errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{}}, soon, ""},
-		{"server is busy", &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "test"}}, afterPause, ""},
-		{"stale command", &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}, soon, ""},
-		{"store not match", &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1}}, soon, ""},
-		{"entry too large", &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: 1}}, soon, "raft_entry_too_large"},
-		{"read index not ready", &errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{RegionId: 1}}, soon, ""},
-		{"merging", &errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{RegionId: 1}}, soon, ""},
-		{"region not initialized", &errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{RegionId: 1}}, soon, ""},
-		{"disk full", &errorpb.Error{DiskFull: &errorpb.DiskFull{StoreId: []uint64{1}}}, afterPause, ""},
-		{"peer mismatch", &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}}, soon, ""},
-		{"undetermined result", &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{}}, soon, ""},
-		{"message only", &errorpb.Error{Message: "test"}, soon, ""},
+		{"not leader", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1}}, fastRetryLimit, ""},
+		{"not leader, unknown peer", &errorpb.Error{NotLeader: &errorpb.NotLeader{RegionId: 1, Leader: peer}}, fastRetryLimit, ""},
+		{"region not found", &errorpb.Error{RegionNotFound: &errorpb.RegionNotFound{RegionId: 1}}, fastRetryLimit, ""},
+		{"key not in region", &errorpb.Error{KeyNotInRegion: &errorpb.KeyNotInRegion{RegionId: 1}}, fastRetryLimit, ""},
+		{"epoch not match", &errorpb.Error{EpochNotMatch: &errorpb.EpochNotMatch{}}, fastRetryLimit, ""},
+		{"server is busy", &errorpb.Error{ServerIsBusy: &errorpb.ServerIsBusy{Reason: "test"}}, slowRetryLimit, ""},
+		{"stale command", &errorpb.Error{StaleCommand: &errorpb.StaleCommand{}}, fastRetryLimit, ""},
+		{"store not match", &errorpb.Error{StoreNotMatch: &errorpb.StoreNotMatch{RequestStoreId: 1}}, fastRetryLimit, ""},
+		{"entry too large", &errorpb.Error{RaftEntryTooLarge: &errorpb.RaftEntryTooLarge{RegionId: 1}}, fastRetryLimit, "raft_entry_too_large"},
+		{"read index not ready", &errorpb.Error{ReadIndexNotReady: &errorpb.ReadIndexNotReady{RegionId: 1}}, fastRetryLimit, ""},
+		{"merging", &errorpb.Error{ProposalInMergingMode: &errorpb.ProposalInMergingMode{RegionId: 1}}, fastRetryLimit, ""},
+		{"region not initialized", &errorpb.Error{RegionNotInitialized: &errorpb.RegionNotInitialized{RegionId: 1}}, fastRetryLimit, ""},
+		{"disk full", &errorpb.Error{DiskFull: &errorpb.DiskFull{StoreId: []uint64{1}}}, slowRetryLimit, ""},
+		{"peer mismatch", &errorpb.Error{MismatchPeerId: &errorpb.MismatchPeerId{RequestPeerId: 1}}, fastRetryLimit, ""},
+		{"undetermined result", &errorpb.Error{UndeterminedResult: &errorpb.UndeterminedResult{}}, fastRetryLimit, ""},
+		{"message only", &errorpb.Error{Message: "test"}, fastRetryLimit, ""},
 	} {
 		t.Run(row.name, func(t *testing.T) {
 			t.Parallel()
 			var next atomic.Pointer[errorpb.Error]
-			c := connect(t, rawkv.WithGRPCDialOptions(grpc.WithChainStreamInterceptor(answerWith(&next))))
-			ctx, cancel := context.WithTimeout(t.Context(), opMax)
+			c := connect(t, rawkv.WithGRPCDialOptions(grpc.WithChainStreamInterceptor(injectRegionError(&next))))
+			ctx, cancel := context.WithTimeout(t.Context(), opTimeout)
 			defer cancel()
 			key := []byte("refusals/" + row.name)
 			require.NoError(t, c.Put(ctx, key, []byte("1"))) // connect and fill the region cache
@@ -148,22 +148,22 @@ func TestClientHandlesEveryRegionError(t *testing.T) {
 
 // The client retries most calls within milliseconds, and backs off for up to 2 s after some errors.
 // These limits allow for a loaded machine.
-const soon, afterPause = 5 * time.Second, 15 * time.Second
+const fastRetryLimit, slowRetryLimit = 5 * time.Second, 15 * time.Second
 
-// answerWith returns an interceptor that replaces the next put response with the error in next.
-func answerWith(next *atomic.Pointer[errorpb.Error]) grpc.StreamClientInterceptor {
+// injectRegionError returns an interceptor that replaces the next put response with the error in next.
+func injectRegionError(next *atomic.Pointer[errorpb.Error]) grpc.StreamClientInterceptor {
 	return func(ctx context.Context, d *grpc.StreamDesc, cc *grpc.ClientConn, method string, open grpc.Streamer, opts ...grpc.CallOption) (grpc.ClientStream, error) {
 		s, err := open(ctx, d, cc, method, opts...)
-		return &refusing{ClientStream: s, next: next}, err
+		return &errorInjectingStream{ClientStream: s, next: next}, err
 	}
 }
 
-type refusing struct {
+type errorInjectingStream struct {
 	grpc.ClientStream
 	next *atomic.Pointer[errorpb.Error]
 }
 
-func (r *refusing) RecvMsg(m any) error {
+func (r *errorInjectingStream) RecvMsg(m any) error {
 	err := r.ClientStream.RecvMsg(m)
 	batch, ok := m.(*tikvpb.BatchCommandsResponse)
 	if err != nil || !ok {

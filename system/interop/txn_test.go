@@ -27,9 +27,9 @@ import (
 )
 
 const (
-	folders = 4
-	// kills is the number of store kills, and killPause the interval between them.
-	kills, killPause = 3, 2 * time.Second
+	dirs = 4
+	// kills is the number of store kills, and killInterval the interval between them.
+	kills, killInterval = 3, 2 * time.Second
 )
 
 // TestNoFileIsLost stores files keyed by directory and name, as SeaweedFS's filer does. It creates,
@@ -44,12 +44,12 @@ func TestNoFileIsLost(t *testing.T) {
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, client.Close()) })
 
-	var calm atomic.Bool
+	var stopping atomic.Bool
 	work, ctx := errgroup.WithContext(t.Context())
-	for i := range folders {
-		f := &folder{client: client, name: fmt.Sprintf("folder%d/", i), files: map[string]string{}}
+	for i := range dirs {
+		f := &testDir{client: client, name: fmt.Sprintf("dir%d/", i), files: map[string]string{}}
 		work.Go(func() error {
-			for !calm.Load() && ctx.Err() == nil {
+			for !stopping.Load() && ctx.Err() == nil {
 				if err := f.change(ctx); err != nil {
 					return fmt.Errorf("%s: %w", f.name, err)
 				}
@@ -59,11 +59,11 @@ func TestNoFileIsLost(t *testing.T) {
 		})
 	}
 	for i := range kills {
-		time.Sleep(killPause)
+		time.Sleep(killInterval)
 		killAndRestart(t, data, i%stores+1)
 	}
-	time.Sleep(killPause)
-	calm.Store(true)
+	time.Sleep(killInterval)
+	stopping.Store(true)
 	require.NoError(t, work.Wait())
 }
 
@@ -104,7 +104,7 @@ func TestCtlOnTransactionalCluster(t *testing.T) {
 		// The client's cached safe point lags behind that of the stores.
 		_, err := client.GetSnapshot(txn.StartTS()).Get(t.Context(), []byte("a"))
 		return err != nil && strings.Contains(err.Error(), "safe point")
-	}, readyMax, 100*time.Millisecond)
+	}, startTimeout, 100*time.Millisecond)
 	require.Equal(t, "4\n", ctl("get", "a"))
 }
 
@@ -126,8 +126,8 @@ func killAndRestart(t *testing.T, data string, id int) {
 	})
 }
 
-// folder is a client with the expected files of its directory.
-type folder struct {
+// testDir is a client with the expected files of its directory.
+type testDir struct {
 	client *txnkv.Client
 	name   string
 	// files maps file names to contents.
@@ -141,7 +141,7 @@ const lastChange = "last"
 
 // change creates, renames or deletes a file in one transaction, or occasionally lists the
 // directory.
-func (f *folder) change(ctx context.Context) error {
+func (f *testDir) change(ctx context.Context) error {
 	f.changes++
 	after := maps.Clone(f.files)
 	after[lastChange] = strconv.Itoa(f.changes)
@@ -177,8 +177,8 @@ func (f *folder) change(ctx context.Context) error {
 }
 
 // commit updates the directory to match after.
-func (f *folder) commit(ctx context.Context, after map[string]string) error {
-	ctx, cancel := context.WithTimeout(ctx, opMax)
+func (f *testDir) commit(ctx context.Context, after map[string]string) error {
+	ctx, cancel := context.WithTimeout(ctx, opTimeout)
 	defer cancel()
 	txn, err := f.client.Begin()
 	if err != nil {
@@ -200,8 +200,8 @@ func (f *folder) commit(ctx context.Context, after map[string]string) error {
 	return txn.Commit(ctx)
 }
 
-func (f *folder) read(ctx context.Context, name string) (string, error) {
-	ctx, cancel := context.WithTimeout(ctx, opMax)
+func (f *testDir) read(ctx context.Context, name string) (string, error) {
+	ctx, cancel := context.WithTimeout(ctx, opTimeout)
 	defer cancel()
 	txn, err := f.client.Begin()
 	if err != nil {
@@ -212,7 +212,7 @@ func (f *folder) read(ctx context.Context, name string) (string, error) {
 }
 
 // compare lists the directory and checks that it contains exactly the committed files.
-func (f *folder) compare(ctx context.Context) error {
+func (f *testDir) compare(ctx context.Context) error {
 	for ctx.Err() == nil {
 		txn, err := f.client.Begin()
 		if err != nil {
@@ -235,11 +235,11 @@ func (f *folder) compare(ctx context.Context) error {
 	return ctx.Err()
 }
 
-func list(txn *transaction.KVTxn, folder string) (map[string]string, error) {
+func list(txn *transaction.KVTxn, testDir string) (map[string]string, error) {
 	all := map[string]string{}
-	it, err := txn.Iter([]byte(folder), nil)
-	for err == nil && it.Valid() && bytes.HasPrefix(it.Key(), []byte(folder)) {
-		all[strings.TrimPrefix(string(it.Key()), folder)] = string(it.Value())
+	it, err := txn.Iter([]byte(testDir), nil)
+	for err == nil && it.Valid() && bytes.HasPrefix(it.Key(), []byte(testDir)) {
+		all[strings.TrimPrefix(string(it.Key()), testDir)] = string(it.Value())
 		err = it.Next()
 	}
 	return all, err

@@ -43,7 +43,7 @@ func TestYCSB(t *testing.T) {
 			measurement.InitMeasure(p)
 			tikv, err := ycsb.GetDBCreator("tikv").Create(p)
 			require.NoError(t, err)
-			db := &counted{DB: tikv}
+			db := &countingDB{DB: tikv}
 			set("dotransactions", "false")
 			run(t, p, db)
 			require.EqualValues(t, records, db.done.Load(), "number of loaded records")
@@ -68,9 +68,9 @@ func run(t *testing.T, p *properties.Properties, db ycsb.DB) {
 	client.NewClient(p, w, db).Run(t.Context())
 }
 
-// counted counts go-ycsb's operations and records the first failure, since go-ycsb only prints
+// countingDB counts go-ycsb's operations and records the first failure, since go-ycsb only prints
 // errors. It also checks the rows, because go-ycsb's integrity check accepts a missing row.
-type counted struct {
+type countingDB struct {
 	ycsb.DB
 	done    atomic.Int64
 	failure atomic.Value
@@ -78,7 +78,7 @@ type counted struct {
 	inserted sync.Map
 }
 
-func (c *counted) count(err error) {
+func (c *countingDB) count(err error) {
 	c.done.Add(1)
 	if err != nil {
 		c.failure.CompareAndSwap(nil, err.Error())
@@ -99,13 +99,13 @@ func checkRow(key string, row map[string][]byte) error {
 	return nil
 }
 
-func (c *counted) Read(ctx context.Context, table, key string, fields []string) (map[string][]byte, error) {
+func (c *countingDB) Read(ctx context.Context, table, key string, fields []string) (map[string][]byte, error) {
 	row, err := c.DB.Read(ctx, table, key, fields)
 	c.count(cmp.Or(err, checkRow(key, row)))
 	return row, err
 }
 
-func (c *counted) Scan(ctx context.Context, table, start string, n int, fields []string) ([]map[string][]byte, error) {
+func (c *countingDB) Scan(ctx context.Context, table, start string, n int, fields []string) ([]map[string][]byte, error) {
 	rows, err := c.DB.Scan(ctx, table, start, n, fields)
 	var first map[string][]byte // scans start at existing keys
 	if len(rows) > 0 {
@@ -115,13 +115,13 @@ func (c *counted) Scan(ctx context.Context, table, start string, n int, fields [
 	return rows, err
 }
 
-func (c *counted) Update(ctx context.Context, table, key string, values map[string][]byte) error {
+func (c *countingDB) Update(ctx context.Context, table, key string, values map[string][]byte) error {
 	err := c.DB.Update(ctx, table, key, values)
 	c.count(err)
 	return err
 }
 
-func (c *counted) Insert(ctx context.Context, table, key string, values map[string][]byte) error {
+func (c *countingDB) Insert(ctx context.Context, table, key string, values map[string][]byte) error {
 	err := c.DB.Insert(ctx, table, key, values)
 	c.inserted.Store(key, nil)
 	c.count(err)

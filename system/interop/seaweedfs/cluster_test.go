@@ -19,8 +19,8 @@ import (
 
 const (
 	stores = 3
-	// readyMax and stopMax are the timeouts for the cluster to start and to stop.
-	readyMax, stopMax = time.Minute, 20 * time.Second
+	// startTimeout and stopTimeout are the timeouts for the cluster to start and to stop.
+	startTimeout, stopTimeout = time.Minute, 20 * time.Second
 )
 
 func TestMain(m *testing.M) {
@@ -52,7 +52,7 @@ func start(t *testing.T, api string) *cluster {
 	require.NoError(t, up.Start())
 	t.Cleanup(func() {
 		_ = up.Process.Signal(syscall.SIGTERM)
-		late := time.AfterFunc(stopMax, func() { _ = up.Process.Kill() })
+		late := time.AfterFunc(stopTimeout, func() { _ = up.Process.Kill() })
 		defer late.Stop()
 		_ = up.Wait()
 	})
@@ -63,7 +63,7 @@ func start(t *testing.T, api string) *cluster {
 			c.pids[id], _ = strconv.Atoi(string(found[2]))
 		}
 		return err == nil && strings.Contains(string(text), "Ctrl-C")
-	}, readyMax, 20*time.Millisecond)
+	}, startTimeout, 20*time.Millisecond)
 	text, err := os.ReadFile(filepath.Join(c.data, "cluster.json"))
 	require.NoError(t, err)
 	var all struct{ PD []struct{ Clients string } }

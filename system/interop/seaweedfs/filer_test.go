@@ -17,11 +17,11 @@ import (
 )
 
 const (
-	// folders is the number of directories modified concurrently, and filesEach the number of files
+	// dirs is the number of directories modified concurrently, and filesPerDir the number of files
 	// created in each.
-	folders, filesEach = 50, 200
-	// killEvery is the interval between kills.
-	killEvery = 2 * time.Second
+	dirs, filesPerDir = 50, 200
+	// killInterval is the interval between kills.
+	killInterval = 2 * time.Second
 	// page is the number of files listed per call.
 	page = 64
 )
@@ -35,8 +35,8 @@ func TestFilesSurviveKills(t *testing.T) {
 	t.Cleanup(store.Shutdown)
 
 	work, ctx := errgroup.WithContext(t.Context())
-	for i := range folders {
-		f := &folder{store: store, path: util.FullPath(fmt.Sprintf("/folder%d", i)), files: map[string]uint64{}}
+	for i := range dirs {
+		f := &testDir{store: store, path: util.FullPath(fmt.Sprintf("/dir%d", i)), files: map[string]uint64{}}
 		work.Go(func() error { return f.fill(ctx) })
 	}
 	done := make(chan error, 1)
@@ -49,22 +49,22 @@ func TestFilesSurviveKills(t *testing.T) {
 			require.Greater(t, kills, stores, "too few stores were killed during the workload")
 			t.Logf("%d kills", kills)
 			return
-		case <-time.After(killEvery):
+		case <-time.After(killInterval):
 			c.killAndRestart(t, kills%stores+1)
 			kills++
 		}
 	}
 }
 
-// folder is a directory with the expected sizes of its files.
-type folder struct {
+// testDir is a directory with the expected sizes of its files.
+type testDir struct {
 	store *tikv.TikvStore
 	path  util.FullPath
 	files map[string]uint64
 }
 
-func (f *folder) fill(ctx context.Context) error {
-	for i := range filesEach {
+func (f *testDir) fill(ctx context.Context) error {
+	for i := range filesPerDir {
 		name := fmt.Sprintf("file%04d", i)
 		if err := retry(ctx, func() error { return f.store.InsertEntry(ctx, f.entry(name, uint64(i))) }); err != nil {
 			return err
@@ -89,12 +89,12 @@ func (f *folder) fill(ctx context.Context) error {
 	return f.compare(ctx)
 }
 
-func (f *folder) entry(name string, size uint64) *filer.Entry {
+func (f *testDir) entry(name string, size uint64) *filer.Entry {
 	return &filer.Entry{FullPath: f.path.Child(name), Attr: filer.Attr{Mode: 0o644, FileSize: size}}
 }
 
 // rename moves a file in one transaction, as the filer does.
-func (f *folder) rename(ctx context.Context, from, to string) error {
+func (f *testDir) rename(ctx context.Context, from, to string) error {
 	size := f.files[from]
 	err := retry(ctx, func() error {
 		txn, err := f.store.BeginTransaction(ctx)
@@ -116,7 +116,7 @@ func (f *folder) rename(ctx context.Context, from, to string) error {
 }
 
 // compare lists the directory and checks it against the expected files.
-func (f *folder) compare(ctx context.Context) error {
+func (f *testDir) compare(ctx context.Context) error {
 	found := map[string]uint64{}
 	for last, more := "", true; more; {
 		before := len(found)
