@@ -10,8 +10,8 @@ import (
 )
 
 // The PD leader detects deadlocks with a wait-for graph, which stores update when a lock wait
-// begins or ends. The graph is not persisted. No wait lasts longer than waitMax, so transactions
-// that are still blocked soon register again with a new leader.
+// begins or ends. The graph is not persisted. No wait lasts longer than waitEdgeTTL, so
+// transactions that are still blocked soon register again with a new leader.
 
 const (
 	// waitMax is the lifetime of a wait-for edge. Stores never block a single call for longer.

@@ -28,8 +28,8 @@ const queryAfterElections = 2
 
 // quorum tracks the member list versions of the other members.
 type quorum struct {
-	// first is the number that precedes this incarnation's first query, and asked is the number of
-	// the latest query.
+	// queryBase is the number that precedes this incarnation's first query, and lastQuery is the
+	// number of the latest query.
 	first, lastQuery uint64
 	// responses holds each other member's latest response since the list last changed.
 	responses map[uint64]queryResponse
@@ -116,8 +116,8 @@ func (r *replica) recordResponse(from uint64, p *ordealpb.PDPacket) {
 	}
 }
 
-// hasQuorum reports whether a majority of the voters in list has confirmed, in response to query
-// since or a later one, that it has the newest list on disk.
+// hasQuorum reports whether a majority of the voters in list has confirmed that it has the newest
+// list on disk. Only responses to queries numbered since or higher count.
 func (r *replica) hasQuorum(list *ordealpb.PDMembers, since uint64) bool {
 	has, voters := r.confirmations(list, since)
 	return has > voters/2

@@ -36,8 +36,8 @@ type quorumScript struct {
 	// lists are the member lists that may be in effect: that of the last acknowledged change, and
 	// all proposed since.
 	lists []*ordealpb.PDMembers
-	// lost is the set of members that have lost their disks. off is the set of removed members
-	// whose machines were shut down.
+	// lostDisk is the set of members that have lost their disks. shutDown is the set of removed
+	// members whose machines were shut down.
 	lost, off map[uint64]bool
 	// inDoubtUntil is the time until which a leader may still handle an unacknowledged request.
 	inDoubtUntil time.Duration

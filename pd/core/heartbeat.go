@@ -144,7 +144,7 @@ func sameRange(a, b *metapb.Region) bool {
 	return bytes.Equal(a.GetStartKey(), b.GetStartKey()) && bytes.Equal(a.GetEndKey(), b.GetEndKey())
 }
 
-// sameState reports whether two heartbeats are equal in the fields that sameShape ignores.
+// sameState reports whether two heartbeats are equal in the fields that sameMeta ignores.
 func sameState(a, b *RegionInfo) bool {
 	return a.Term == b.Term && a.Leader.GetId() == b.Leader.GetId() && (a.Leader == nil) == (b.Leader == nil) &&
 		a.ApproximateSize == b.ApproximateSize && a.ApproximateKeys == b.ApproximateKeys && a.Load == b.Load &&

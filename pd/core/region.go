@@ -32,7 +32,8 @@ type RegionInfo struct {
 	// Load is the client traffic of the region.
 	Load Load
 	// Reported is the arrival time of the heartbeat, or 0 if there was none since this PD leader
-	// was elected. Later heartbeats that change nothing do not update it; see Cluster.Reported.
+	// was elected. Later heartbeats that change nothing do not update it; see
+	// Cluster.LastHeartbeat.
 	Reported world.Time
 }
 

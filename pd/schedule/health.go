@@ -28,8 +28,8 @@ func allHealthy(s *core.Snapshot, r *core.RegionInfo) bool {
 
 func quorum(voters int) int { return voters/2 + 1 }
 
-// quorumHazard returns the reason why it is unsafe for r to lose the voters with the IDs in without
-// and gain added healthy voters, or "" if it is safe. The healthy voters must form a quorum both
+// quorumHazard returns the reason why it is unsafe for r to lose the listed voters and gain the
+// given number of healthy voters, or "" if it is safe. The healthy voters must form a quorum both
 // before the change, so that it can commit, and after it. All quorum safety checks for membership
 // changes go through this function.
 func quorumHazard(s *core.Snapshot, r *core.RegionInfo, without []uint64, added int) string {

@@ -11,8 +11,9 @@ import (
 // a region.
 const isolationBase = 100
 
-// isolation returns a score for the distance between a store and the stores of r's other peers,
-// ignoring the peer on without (0 for none). A missing label counts as equal to any value.
+// isolation returns a score for the distance between a store and the stores of r's other peers. The
+// last argument is a store whose peer is ignored, or 0. A missing label counts as equal to any
+// value.
 func (in Input) isolation(r *core.RegionInfo, store, without uint64) int {
 	labels := in.Rules.LocationLabels
 	s := in.Snapshot.Store(store)

@@ -6,8 +6,8 @@ import (
 	"ordeal/pd/core"
 )
 
-// EvictLeader returns an operator that transfers one leader off a store, or nil. Rules.NoLeaders
-// prevents other leaders from moving there.
+// EvictLeader returns an operator that transfers one leader off a store, or nil.
+// Rules.EvictLeaderStores prevents other leaders from moving there.
 func EvictLeader(in Input, store uint64) *Operator {
 	for _, r := range in.candidates(store, core.RoleLeader, func(*core.RegionInfo) bool { return true }) {
 		to := in.bestFollower(r)

@@ -49,8 +49,8 @@ type model struct {
 	// catchUp maps a region to the tick at which its new peer will have caught up.
 	catchUp map[uint64]int
 	ticks   int
-	// left is the set of (region, store) pairs for which the region has left the store. A return
-	// counts as a swing.
+	// left is the set of (region, store) pairs for which the region has left the store. A return is
+	// counted in moveBacks.
 	left          map[[2]uint64]bool
 	moves, swings int
 	transfers     int

@@ -7,8 +7,8 @@ import (
 )
 
 const (
-	// restTicks is the number of idle ticks after which a cluster is quiescent. evenPercent is the
-	// largest deviation from the mean that counts as balanced.
+	// restTicks is the number of idle ticks after which a cluster is quiescent. balancedPercent is
+	// the largest deviation from the mean that counts as balanced.
 	restTicks   = 20
 	evenPercent = 5
 )

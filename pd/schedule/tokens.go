@@ -79,7 +79,7 @@ func (t *tokens) lacks(o *Operator) (store uint64, what string) {
 	return store, what
 }
 
-// pay takes the tokens for o. Repairs also pay, and may overdraw a bucket.
+// pay takes the tokens for o. Repairs also consume tokens, and may overdraw a bucket.
 func (t *tokens) pay(o *Operator) {
 	o.costs(func(id uint64, adds, removes int) {
 		if adds > 0 && t.add.Every > 0 {

@@ -131,7 +131,7 @@ type corruptionError struct{ text string }
 
 func (d *corruptionError) Error() string { return d.text }
 
-// readPairs calls f for each pair in r. It returns f's error, or a *damage if the input is
+// readPairs calls f for each pair in r. It returns f's error, or a *corruptionError if the input is
 // malformed.
 func readPairs(r io.Reader, f func(pair) error) (got Total, err error) {
 	lines := bufio.NewScanner(r)

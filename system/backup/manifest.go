@@ -96,8 +96,9 @@ func (m Manifest) write(dir string) error {
 	return commitFile(f, filepath.Join(dir, manifestFile), err)
 }
 
-// commitFile syncs and closes f and renames it to path, so that both name and contents survive a power
-// loss. If err, an earlier write error, is not nil, keep skips the rename and returns it.
+// commitFile syncs and closes f and renames it to path, so that both name and contents survive a
+// power loss. If err, an earlier write error, is not nil, commitFile skips the rename and returns
+// err.
 func commitFile(f *os.File, path string, err error) error {
 	if err := errors.Join(err, f.Sync(), f.Close()); err != nil {
 		return err

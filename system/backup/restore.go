@@ -93,7 +93,7 @@ func (j *Job) Restore(ctx context.Context, replace bool) (Manifest, error) {
 	return m, errors.Join(err, errors.New("restored keys keep disappearing; stop the client that deletes keys in this range"))
 }
 
-// write writes all pairs except the first from.
+// write writes the backup's pairs to the cluster, skipping the given number of leading pairs.
 func (j *Job) write(ctx context.Context, m Manifest, from int64) error {
 	b := &batch{job: j, ctx: ctx}
 	for _, f := range m.Files {

@@ -72,7 +72,7 @@ type Options struct {
 type Client struct {
 	net     *transport.Network
 	timeout time.Duration
-	// idle holds the unused sessions. open is a semaphore with one element per session in use.
+	// idle holds the unused sessions. slots is a semaphore with one element per session in use.
 	idle chan *session
 	open chan struct{}
 }
@@ -134,7 +134,7 @@ func (c *Client) do(ctx context.Context, f func(*kvclient.Client) error) error {
 		s.pdMembers = version
 	}
 	err := s.run(ctx, f)
-	c.idle <- s // never blocks: the capacity equals that of open
+	c.idle <- s // never blocks: idle and slots have the same capacity
 	return err
 }
 

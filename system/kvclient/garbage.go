@@ -12,9 +12,9 @@ import (
 	"ordeal/internal/proto/wire"
 )
 
-// SafePoints advances PD's safe points toward raise, as far as the GC barriers allow, and returns
-// their new values. barrier is set if its ttl_seconds is positive, and deleted otherwise. Both
-// arguments may be nil.
+// SafePoints advances PD's safe points toward the given values, as far as the GC barriers allow,
+// and returns their new values. The barrier is set if its ttl_seconds is positive, and deleted
+// otherwise. Both arguments may be nil.
 func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*pdpb.GCState, error) {
 	resp, err := callPD[*pdpb.GetGCStateResponse](c, "raise safe points", &ordealpb.SafePointsRequest{Raise: raise, Barrier: barrier})
 	return resp.GetGcState(), err
@@ -23,9 +23,9 @@ func (c *Client) SafePoints(raise *pdpb.GCState, barrier *pdpb.GCBarrierInfo) (*
 // CollectGarbage removes, one region at a time, the versions that no transaction at or after PD's
 // GC safe point can read.
 //
-// If keep is positive, it also advances the safe points to keep before now, which takes effect in
-// the next run. This ends all transactions that started earlier, whose remaining locks are resolved
-// first.
+// If the retention period is positive, it also advances the safe points to the current time minus
+// that period, which takes effect in the next run. This ends all transactions that started earlier,
+// whose remaining locks are resolved first.
 func (c *Client) CollectGarbage(keep time.Duration) error {
 	var raise *pdpb.GCState
 	if keep > 0 {

@@ -252,7 +252,7 @@ func TestGiveUpAtTheDeadline(t *testing.T) {
 	}
 }
 
-// TestScanTimesOutBetweenPieces checks the error of a scan whose first piece leaves no time for the
+// TestScanTimesOutBetweenPieces checks the error of a scan whose first page leaves no time for the
 // next.
 func TestScanTimesOutBetweenPieces(t *testing.T) {
 	t.Parallel()

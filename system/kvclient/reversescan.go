@@ -11,7 +11,7 @@ import (
 )
 
 // ReverseScan returns up to limit pairs in [start, end) in descending key order. As with Scan, each
-// piece is read atomically and has one log position, in read order.
+// page is read atomically and has one log position, in read order.
 func (c *Client) ReverseScan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordealpb.ServedAt, error) {
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, fmt.Errorf("reverse scan: %w", err)

@@ -13,9 +13,9 @@ import (
 // Scan returns up to limit pairs in [start, end) in key order; an empty start or end means no
 // bound. limit must be at least 1.
 //
-// The result is a sequence of pieces, each read atomically from one region, with one log position
-// per piece. Between two pieces, writes may occur and regions may split or merge. A piece extends
-// at most to the end of its region at the epoch that the store accepted, and the next piece starts
+// The result is a sequence of pages, each read atomically from one region, with one log position
+// per page. Between two pages, writes may occur and regions may split or merge. A page extends at
+// most to the end of its region at the epoch that the store accepted, and the next page starts
 // exactly there.
 //
 // Scan returns the stores' pairs even if they are out of order or out of range, so that a history
@@ -30,8 +30,8 @@ func (c *Client) Scan(start, end []byte, limit int) ([]*kvrpcpb.KvPair, []*ordea
 	})
 }
 
-// collect reads consecutive pieces, starting at cursor, until it has limit pairs or the last piece.
-// Errors use direction to describe where the failed piece lies relative to its cursor.
+// collect reads consecutive pages, starting at cursor, until it has limit pairs or the last page.
+// Errors use direction to describe where the failed page lies relative to its cursor.
 func collect(direction string, cursor []byte, limit int, read func(cursor []byte, limit int) (piece, error)) (
 	pairs []*kvrpcpb.KvPair, positions []*ordealpb.ServedAt, err error,
 ) {
@@ -49,9 +49,9 @@ func collect(direction string, cursor []byte, limit int, read func(cursor []byte
 	}
 }
 
-// ScanPart returns the first piece of a Scan: up to limit pairs and about region.ScanBytesMax
-// bytes, read atomically from one region. next is the key at which to continue, unless last is
-// true. It is meant for ranges that do not fit in memory.
+// ScanPart returns the first page of a Scan: up to limit pairs and about region.ScanBytesMax bytes,
+// read atomically from one region. next is the key at which to continue, unless last is true. It is
+// meant for ranges that do not fit in memory.
 func (c *Client) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	if err := checkScan(start, end, limit); err != nil {
 		return nil, nil, false, fmt.Errorf("scan: %w", err)
@@ -84,7 +84,7 @@ func checkScan(start, end []byte, limit int) error {
 type piece struct {
 	pairs    []*kvrpcpb.KvPair
 	position *ordealpb.ServedAt
-	// next is the key at which the next piece begins, unless last is set.
+	// next is the key at which the next page begins, unless last is set.
 	next []byte
 	last bool
 }

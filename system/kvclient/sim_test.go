@@ -25,7 +25,8 @@ func anyKey(r *rand.Rand) []byte { return key(r.IntN(1000)) }
 
 // faults describes the faults to inject. Probabilities are per request to a store.
 type faults struct {
-	// disturb changes the cluster after the client has routed the request; see testCluster.disturb.
+	// disturb changes the cluster after the client has routed the request; see
+	// testCluster.changeTopology.
 	disturb float64
 	// busy rejects the request with ServerIsBusy, and notReady rejects a replica read with
 	// ReadIndexNotReady.

@@ -28,15 +28,15 @@ import (
 type Txn struct {
 	o    *op
 	opts TxnOptions
-	// start is the start timestamp, which identifies the transaction. read is the snapshot
+	// startTS is the start timestamp, which identifies the transaction. readTS is the snapshot
 	// timestamp.
 	start, read uint64
 	// primary is the key whose lock determines the transaction's outcome.
 	primary []byte
-	// locked are the keys with pessimistic locks, and forUpdate is their latest for_update_ts.
+	// locked are the keys with pessimistic locks, and forUpdateTS is their latest for_update_ts.
 	locked    [][]byte
 	forUpdate uint64
-	// bypassed are the transactions whose locks reads may ignore, because they commit after read.
+	// bypassed are the transactions whose locks reads may ignore, because they commit after readTS.
 	bypassed []uint64
 }
 
@@ -123,8 +123,8 @@ func (t *Txn) send(keys [][]byte, command bool, build builder) (p part, rest [][
 	return p, rest, err
 }
 
-// command sends a command for keys to each of their regions in sequence, until take returns an
-// error.
+// command sends a command for keys to each of their regions in sequence. It stops if the response
+// callback returns an error.
 func (t *Txn) command(keys [][]byte, build builder, take func(proto.Message) error) error {
 	for len(keys) > 0 {
 		p, rest, err := t.send(keys, true, build)
@@ -213,8 +213,8 @@ func (t *Txn) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, err e
 	return pairs, nil
 }
 
-// scanPart returns the first piece of a Scan, from one region. next is the key at which to
-// continue, unless last is true.
+// scanPart returns the first page of a Scan, from one region. next is the key at which to continue,
+// unless last is true.
 func (t *Txn) scanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	p, _, err := t.send([][]byte{start}, false, func(p part) wire.Call {
 		p.ctx.ResolvedLocks = t.bypassed
@@ -278,9 +278,9 @@ func (t *Txn) resolve(l *kvrpcpb.LockInfo, reader uint64) (gone, later bool, err
 }
 
 // status checks the transaction's status at the lock's primary key, and rolls the transaction back
-// if it has expired at now. An error in the response means that the primary is not locked yet. If
-// now is latest, the transaction is rolled back permanently even if it holds only pessimistic
-// locks; otherwise it may acquire those again.
+// if it has expired at the timestamp now. An error in the response means that the primary is not
+// locked yet. If now is latestTS, the transaction is rolled back permanently even if it holds only
+// pessimistic locks; otherwise it may acquire those again.
 func (t *Txn) status(l *kvrpcpb.LockInfo, reader, now uint64) (is *kvrpcpb.CheckTxnStatusResponse, err error) {
 	err = t.command([][]byte{l.GetPrimaryLock()}, func(p part) wire.Call {
 		return &kvrpcpb.CheckTxnStatusRequest{

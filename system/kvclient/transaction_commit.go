@@ -43,7 +43,7 @@ func mutations(op kvrpcpb.Op, keys [][]byte) []*kvrpcpb.Mutation {
 func (t *Txn) ttl() uint64 { return uint64(t.opts.LockTTL / time.Millisecond) }
 
 // write sends a command that locks keys, waiting for other transactions' locks. On a write
-// conflict, it calls newer and retries, unless newer is nil.
+// conflict, it calls onConflict and retries, unless onConflict is nil.
 func (t *Txn) write(keys [][]byte, build builder, newer func() error) error {
 	holds := t.forUpdate != 0
 	for tries := 0; len(keys) > 0; {

@@ -145,7 +145,7 @@ func (t *TxnClient) Scan(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair,
 	return pairs, nil, err
 }
 
-// ScanPart returns the first piece of a Scan; see Client.ScanPart.
+// ScanPart returns the first page of a Scan; see Client.ScanPart.
 func (t *TxnClient) ScanPart(start, end []byte, limit int) (pairs []*kvrpcpb.KvPair, next []byte, last bool, err error) {
 	x, err := t.beginScan(start)
 	for next = start; err == nil && !last && len(pairs) == 0 && bytes.Equal(next, start); {

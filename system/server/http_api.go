@@ -86,7 +86,7 @@ type badRequest struct {
 
 func (w *badRequest) Error() string { return w.text }
 
-// headerError returns the error in a PD response header as a *badRequest, or nil.
+// headerError returns the error in a PD response header as an *httpError, or nil.
 func headerError(header *pdpb.ResponseHeader) error {
 	e := header.GetError()
 	switch e.GetType() {

@@ -67,7 +67,7 @@ func (d *pdService) cancelOperator(r *http.Request) (any, error) {
 	return d.operator(r.Context(), req)
 }
 
-// command sends a request to the PD leader. If PD rejects it, the error is a *badRequest.
+// command sends a request to the PD leader. If PD rejects it, the error is an *httpError.
 func (d *pdService) command(ctx context.Context, req proto.Message) (*ordealpb.PDResponse, error) {
 	resp, err := d.pd.leader(ctx, wire.Wrap(&ordealpb.PDRequest{}, req))
 	if body, ok := wire.Inner(resp).(interface{ GetHeader() *pdpb.ResponseHeader }); ok && err == nil {

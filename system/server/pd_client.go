@@ -40,7 +40,7 @@ func (a *pdClient) member(ctx context.Context, id world.NodeID, req *ordealpb.PD
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) { return tikvrpc.CallMember(p, id, req) })
 }
 
-// leader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderMax.
+// leader sends a request to the PD leader, searching for it for up to tikvrpc.LeaderTimeout.
 func (a *pdClient) leader(ctx context.Context, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	return a.run(ctx, func(p world.Proc) (*ordealpb.PDResponse, error) {
 		resp, at, err := tikvrpc.CallLeader(ctx, p, world.NodeID(a.last.Load()), a.addresses, req)

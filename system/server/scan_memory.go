@@ -42,7 +42,7 @@ type scans struct {
 func newScans() *scans { return &scans{running: make(chan struct{}, scansMax)} }
 
 // Scan runs scan once it is admitted. It responds with ServerIsBusy if that takes longer than
-// tikvrpc.CallMax.
+// tikvrpc.CallTimeout.
 func (s *scans) Scan(ctx context.Context, req wire.Call, scan func() proto.Message) proto.Message {
 	if batch, ok := req.(interface{ GetKeys() [][]byte }); ok && len(batch.GetKeys()) <= fewKeys {
 		return scan()

@@ -42,13 +42,13 @@ const (
 	headerBytesMax = 16 << 10
 	// firstBytesMax is how long a new connection may take to identify its protocol.
 	firstBytesMax = 5 * time.Second
-	// requestMax and pageMax are the read and write timeouts of HTTP requests.
+	// httpReadTimeout and httpWriteTimeout limit reading an HTTP request and writing its response.
 	requestMax, pageMax = 10 * time.Second, time.Minute
 	// readBuffer is the size of the buffer allocated for every connection, even an idle one. Longer
 	// messages bypass it.
 	readBuffer = 4 << 10
-	// aliveEvery and aliveMax are the keepalive interval and timeout. pingsMin is the minimum
-	// interval between a client's pings.
+	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings. pingIntervalMin is the
+	// minimum interval between a client's pings.
 	aliveEvery, aliveMax, pingsMin = 30 * time.Second, 10 * time.Second, 2 * time.Second
 	// stopMax is how long Stop waits for calls in progress.
 	stopMax = 5 * time.Second
@@ -179,7 +179,7 @@ func (s *Server) Stop() {
 		s.rpc.GracefulStop()
 		close(stopped)
 	}()
-	_ = s.web.Shutdown(ctx) // connections still open after stopMax are closed below
+	_ = s.web.Shutdown(ctx) // connections still open after stopTimeout are closed below
 	select {
 	case <-stopped:
 	case <-ctx.Done():

@@ -40,8 +40,8 @@ type HeldResponse struct {
 	Hold *Hold
 }
 
-// StartBatched is like Start for an element of a BatchCommands message. If forbids is not nil and
-// returns a reason, the call is rejected with that reason.
+// StartBatched is like Start for an element of a BatchCommands message. If denyReason is not nil
+// and returns a reason, the call is rejected with that reason.
 func (s *Store) StartBatched(ctx context.Context, one *tikvpb.BatchCommandsRequest_Request,
 	forbids func(wire.Call) string, then func(proto.Message)) {
 	switch call := wire.Inner(one).(type) {

@@ -22,7 +22,7 @@ const (
 )
 
 // CallLeader sends a request to the PD leader, and returns the response and the leader's node. It
-// starts with first, and searches for the leader for up to LeaderMax.
+// starts with the given member, and searches for the leader for up to LeaderTimeout.
 func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members func() []world.Addr, req *ordealpb.PDRequest) (
 	*ordealpb.PDResponse, world.NodeID, error,
 ) {
@@ -51,7 +51,7 @@ func CallLeader(ctx context.Context, p world.Proc, first world.NodeID, members f
 	}
 }
 
-// CallMember sends a request to one PD member, with a timeout of MemberMax.
+// CallMember sends a request to one PD member, with a timeout of MemberTimeout.
 func CallMember(p world.Proc, id world.NodeID, req *ordealpb.PDRequest) (*ordealpb.PDResponse, error) {
 	payload, err := proto.Marshal(req)
 	if err != nil {

@@ -28,8 +28,8 @@ type Host interface {
 	Now() time.Time
 	ClusterID() uint64
 	IsOtherCluster(id uint64) bool
-	// Start sends an *ordealpb.Request to the store's actor without waiting. then is called once,
-	// with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
+	// Start sends an *ordealpb.Request to the store's actor without waiting. The callback is called
+	// once, with an *ordealpb.Response or an error of world.Proc.Call, and must not block.
 	Start(to world.Addr, request any, timeout time.Duration, then func(reply any, err error))
 	Go(func())
 	Sleep(time.Duration)
@@ -51,8 +51,8 @@ type Store struct {
 	OnResponse func(call string, took time.Duration, reason string)
 }
 
-// Start begins executing a call. then is called once with the response, which may be a *HeldResponse,
-// and must not block.
+// Start begins executing a call. The callback is called once with the response, which may be a
+// *HeldResponse, and must not block.
 func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Message)) {
 	if s.OnResponse != nil {
 		began, answer := s.Host.Now(), then
@@ -93,8 +93,8 @@ func (s *Store) Start(ctx context.Context, req wire.Call, then func(proto.Messag
 }
 
 // send passes one call to the store's actor, by reference. The caller may modify call again only
-// after a response without a region error. then is called once, with a response of the call's kind,
-// and must not block. The response to a put is shared, and must not be modified.
+// after a response without a region error. The callback is called once, with a response of the
+// call's kind, and must not block. The response to a put is shared, and must not be modified.
 func (s *Store) send(ctx context.Context, call wire.Call, then func(*ordealpb.Response)) {
 	req, reqCtx := wire.Wrap(&ordealpb.Request{}, call), call.GetContext()
 	if id := reqCtx.GetClusterId(); s.Host.IsOtherCluster(id) {
@@ -120,8 +120,9 @@ func (s *Store) send(ctx context.Context, call wire.Call, then func(*ordealpb.Re
 	})
 }
 
-// stripContext clears the fields of a request context that the store does not use. It does not write to a
-// context that is already plain: the parts of a call share one, and the store may be reading it.
+// stripContext clears the fields of a request context that the store does not use. It does not
+// write to a context that is already stripped: the parts of a call share one context, and the store
+// may be reading it.
 func stripContext(c *kvrpcpb.Context) {
 	if c.GetMaxExecutionDurationMs()|c.GetTerm()|c.GetClusterId() != 0 || c.GetResourceGroupTag() != nil ||
 		len(c.ProtoReflect().GetUnknown()) > 0 {
@@ -138,7 +139,7 @@ func (s *Store) wait(ctx context.Context, call wire.Call) *ordealpb.Response {
 	return s.waitAll(ctx, call)[0]
 }
 
-// waitAll sends requests concurrently and returns their responses, which arrive within CallMax.
+// waitAll sends requests concurrently and returns their responses, which arrive within CallTimeout.
 func (s *Store) waitAll(ctx context.Context, reqs ...wire.Call) []*ordealpb.Response {
 	answers := make([]*ordealpb.Response, len(reqs))
 	s.Host.Wait(len(reqs), func(done func()) {

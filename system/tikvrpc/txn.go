@@ -63,7 +63,7 @@ func (s *Store) inParts(ctx context.Context, req wire.Call) proto.Message {
 }
 
 // eachPart requests the parts of a call in sequence. It passes each part and the continuation key
-// to take, which updates req for the next part, or returns false to stop.
+// to fn, which updates req for the next part, or returns false to stop.
 func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	take func(part *tikvpb.BatchCommandsResponse_Response, from []byte) bool) *errorpb.Error {
 	for size := 0; ; {
@@ -84,7 +84,7 @@ func (s *Store) eachPart(ctx context.Context, req wire.Call,
 	}
 }
 
-// eachLock passes the locks that req finds to take, in batches.
+// eachLock calls fn with each batch of the locks that req finds.
 func (s *Store) eachLock(ctx context.Context, req *kvrpcpb.ScanLockRequest,
 	take func([]*kvrpcpb.LockInfo) *errorpb.Error) *errorpb.Error {
 	left := cmp.Or(req.GetLimit(), math.MaxUint32)
@@ -158,7 +158,8 @@ func (s *Store) pessimisticRollback(ctx context.Context, req *kvrpcpb.Pessimisti
 	})}
 }
 
-// forTxn passes the keys locked by the transaction start to end, in batches.
+// forTxn calls the callback with each batch of the keys locked by the transaction with the given
+// start timestamp.
 func (s *Store) forTxn(locks []*kvrpcpb.LockInfo, start uint64, end func(keys [][]byte) *errorpb.Error) *errorpb.Error {
 	var keys [][]byte
 	for _, l := range locks {

@@ -38,8 +38,9 @@ func (t *Timestamps[W]) Begin(header *pdpb.RequestHeader) (*TsoRound[W], *pdpb.T
 	return r, &pdpb.TsoRequest{Header: header, Count: r.count}
 }
 
-// Share fills into with one caller's timestamp after the round has completed, and returns r.Err.
-// before is the value returned by Join. PD's response holds the last timestamp of the batch.
+// Share stores one caller's timestamp in the given response after the round has completed, and
+// returns r.Err. The first argument is the position returned by Join. PD's response holds the last
+// timestamp of the batch.
 func (r *TsoRound[W]) Share(before uint32, into *pdpb.TsoResponse) error {
 	last := r.Resp.GetTimestamp()
 	into.Header, into.Count = r.Resp.GetHeader(), 1

@@ -32,7 +32,7 @@ type Caller struct {
 	// expired is set once the operation's context has been observed to be done. Now then returns a
 	// time past the deadline.
 	expired bool
-	// timer and answer are reused by successive stream calls.
+	// timer and response are reused by successive stream calls.
 	timer    *time.Timer
 	response responseChan
 }
@@ -81,7 +81,7 @@ func (p *Caller) Sleep(d time.Duration) {
 	}
 }
 
-// call runs ask on the connection to a node, and maps its error to one of package world.
+// call runs invoke on the connection to a node, and maps its error to an error of package world.
 func (p *Caller) call(to world.Addr, timeout time.Duration, ask func(context.Context, *grpc.ClientConn) error) error {
 	ctx, cancel := context.WithTimeout(p.ctx, timeout)
 	defer cancel()

@@ -16,8 +16,8 @@ import (
 // keeps working after all of its configured members have left.
 
 const (
-	// membersEvery is the refresh interval, and membersMax is the timeout for one member's
-	// response.
+	// membersRefreshInterval is the interval between member list refreshes, and pdRequestTimeout is
+	// the timeout for one member's response.
 	membersEvery = 10 * time.Second
 	membersMax   = 2 * time.Second
 )
@@ -29,7 +29,7 @@ type members struct {
 	// finder holds the members to call. version increases when they change.
 	finder  pdleader.Finder
 	version int
-	// lastRefresh is the time of the last refresh, in nanoseconds since Network.begin.
+	// lastRefresh is the time of the last refresh, in nanoseconds since Network.startTime.
 	lastRefresh atomic.Int64
 }
 

@@ -21,7 +21,7 @@ import (
 )
 
 const (
-	// aliveEvery and aliveMax are the keepalive interval and timeout.
+	// keepaliveInterval and keepaliveTimeout configure gRPC keepalive pings.
 	aliveEvery, aliveMax = 10 * time.Second, 3 * time.Second
 	// messageBytesMax is the maximum size of a response.
 	messageBytesMax = 64 << 20

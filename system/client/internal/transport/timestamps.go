@@ -19,7 +19,7 @@ type timestamps struct {
 	rounds multiplex.Timestamps[chan struct{}]
 }
 
-// take fills into with one timestamp.
+// take obtains one timestamp and stores it in the given response.
 func (t *timestamps) take(ctx context.Context, conn *grpc.ClientConn, header *pdpb.RequestHeader, into *pdpb.TsoResponse) error {
 	t.mu.Lock()
 	r, before := t.rounds.Join()
