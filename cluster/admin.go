@@ -40,7 +40,7 @@ type admin struct {
 	txn bool
 }
 
-// userKey returns the user key of a region boundary. It is the inverse of border.
+// userKey returns the user key of a region boundary. It is the inverse of admin.boundary.
 func (a admin) userKey(border []byte) []byte {
 	if a.txn && len(border) > 0 {
 		return mvcc.Decode(border)
@@ -187,9 +187,9 @@ func (a admin) BatchSplit(p world.Proc, keys [][]byte, right bool) error {
 	return err
 }
 
-// The search for split keys scans up to splitScan pairs, splitScanBatch per request, and sends no
-// further request after splitScanTimeout. The time limit is needed because a store may return a
-// single pair per response.
+// The search for split keys scans up to splitScanPairsMax pairs, splitScanBatch per request, and
+// sends no further request after splitScanTimeout. The time limit is needed because a store may
+// return a single pair per response.
 const (
 	splitScan        = 64
 	splitScanBatch   = 8
@@ -235,7 +235,8 @@ func (a admin) SplitKeys(p world.Proc, id uint64, n int) [][]byte {
 // it.
 const emptySplit = "~cut"
 
-// scanHead returns the first pairs of a region, within the limits splitScan and splitScanTimeout.
+// scanHead returns the first pairs of a region, within the limits splitScanPairsMax and
+// splitScanTimeout.
 func (a admin) scanHead(p world.Proc, r *metapb.Region) (pairs []*kvrpcpb.KvPair) {
 	cl, start := a.client(p), r.GetStartKey()
 	if a.txn {

@@ -133,8 +133,8 @@ func splitAt(p world.Proc, c *cluster.Real, border string) error {
 	return nil
 }
 
-// leaders waits until both regions have a leader on a store other than not, and returns those
-// stores.
+// leaders waits until both regions have a leader that is not on the excluded store, and returns the
+// leaders' stores.
 func leaders(t *testing.T, c *cluster.Real, not world.NodeID) []world.NodeID {
 	t.Helper()
 	var stores []world.NodeID
@@ -179,7 +179,7 @@ func readAll(cl *kvclient.Client, acked map[string]string) error {
 	return nil
 }
 
-// poll calls ask until it returns nil.
+// poll calls the given function until it returns nil.
 func poll(p world.Proc, what string, ask func() error) error {
 	for end := p.Now().Add(waitTimeout); ; p.Sleep(pollPause) {
 		err := ask()

@@ -84,7 +84,7 @@ func (c *Sim) splitAll(lists [][][]byte) error {
 	return failed
 }
 
-// splitRegion splits one region at keys, in batches of the maximum size, within startMax.
+// splitRegion splits one region at keys, in batches of the maximum size, within startTimeout.
 func splitRegion(p world.Proc, pdMembers []world.Addr, keys [][]byte) error {
 	end := p.Now().Add(startMax)
 	cl := newClient(p, pdMembers, kvclient.Options{OpTimeout: startMax})

@@ -35,7 +35,7 @@ var _ interface {
 // NewKV returns a KV that uses c.
 func NewKV(c *kvclient.Client) *KV { return &KV{c: c} }
 
-// NewWatchedKV is like NewKV, and passes the statistics of each operation to tried.
+// NewWatchedKV is like NewKV, but also passes the statistics of each operation to the callback.
 func NewWatchedKV(c *kvclient.Client, tried func(kvclient.OpStats)) *KV {
 	return &KV{c: c, onStats: tried}
 }

@@ -31,8 +31,8 @@ var _ interface {
 	workloads.Transactions
 } = (*TxnKV)(nil)
 
-// NewTxnKV returns a TxnKV that uses c. If dies is true, the client may crash at any point in a
-// transaction. If tried is not nil, it receives the statistics of each transaction.
+// NewTxnKV returns a TxnKV that uses c. If mayCrash is true, the client may crash at any point in a
+// transaction. If onStats is not nil, it receives the statistics of each transaction.
 func NewTxnKV(c *kvclient.Client, rand *rand.Rand, dies bool, tried func(kvclient.OpStats)) *TxnKV {
 	return &TxnKV{c: c, rand: rand, mayCrash: dies, onStats: tried}
 }

@@ -34,7 +34,7 @@ func (a *StatusClient) Diagnose(ctx context.Context, nodes Topology, probe func(
 
 // findings holds the results of Diagnose's own checks.
 type findings struct {
-	// down describes the unreachable nodes, and silent lists the stores among them.
+	// down describes each unreachable node. The next field holds the IDs of the unreachable stores.
 	down   []string
 	silent []uint64
 	// unread holds the read errors by region ID. It is nil if no region was probed.

@@ -19,11 +19,11 @@ const (
 	// defaultGCLifeTime is how long old versions are retained. The value is TiDB's default.
 	defaultGCLifeTime = 10 * time.Minute
 	// The interval between garbage collections is the GC life time, clamped to [gcPauseMin,
-	// gcPauseMax]. The first collection starts after at most gcPauseFirst.
+	// gcIntervalMax]. The first collection starts after at most gcFirstDelayMax.
 	gcPauseMin, gcPauseMax, gcPauseFirst = time.Second, 10 * time.Minute, 10 * time.Second
 	// gcPauseClients is the interval at which PD polls the safe point when only clients advance it.
 	gcPauseClients = time.Minute
-	// gcCallMax bounds one GC request, and gcOpMax bounds a request including its retries.
+	// gcCallMax bounds one GC request, and gcOpTimeout bounds a request including its retries.
 	gcCallMax, gcOpMax = 5 * time.Second, 30 * time.Second
 )
 

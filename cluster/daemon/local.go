@@ -29,7 +29,7 @@ const (
 	nodes = 3
 	// tick gives an election timeout of 0.5 s to 1 s.
 	tick = 50 * time.Millisecond
-	// readyMax bounds the wait for a cluster to become ready. stopMax is how long a process may
+	// readyMax bounds the wait for a cluster to become ready. stopTimeout is how long a process may
 	// take to stop before it is killed.
 	readyMax = time.Minute
 	stopMax  = 10 * time.Second

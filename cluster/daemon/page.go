@@ -16,7 +16,8 @@ var (
 	pageScript string
 )
 
-// page shows the cluster's view, heat map and diagnosis, polls them, and starts operators.
+// page is the HTML status page. It polls and shows the cluster's view, heat map and diagnosis, and
+// lets the user start operators.
 var page = strings.NewReplacer("/* base */", webstyle.CSS, "/* script */", pageScript).Replace(pageText)
 
 func servePage(w http.ResponseWriter, _ *http.Request) {

@@ -24,7 +24,7 @@ const (
 	inspectTimeout = time.Second
 	// headerMax and headerBytesMax bound the read time and size of a monitoring request's header.
 	headerMax, headerBytesMax = 5 * time.Second, 16 << 10
-	// monitorConnsMax bounds the connections to the monitoring listener, and monitorMax the
+	// monitorConnsMax bounds the connections to the monitoring listener, and monitorTimeout the
 	// duration of one request.
 	monitorConnsMax, monitorMax = 256, 10 * time.Second
 	// reservedFiles is the number of file descriptors reserved for storage and peer connections.

@@ -13,8 +13,8 @@ import (
 var checkMajorityDurable = property("committed entry not durable on a majority",
 	"An entry is committed only after it is durable on a majority.")
 
-// logRun is a run of a peer's log entries that ends at index last, and the engine commit that
-// writes it to disk.
+// logRun is a sequence of a peer's log entries, identified by its last index, and the engine commit
+// that writes it to disk.
 type logRun struct {
 	last, commit uint64
 }
@@ -22,7 +22,7 @@ type logRun struct {
 // storedLog tracks the part of a region's log that is on a peer's disk. It outlives the peer,
 // because lagging stores still need the log of a merged region.
 type storedLog struct {
-	// kept is the last durable index, and stretches holds the entries after it.
+	// kept is the last durable index. The entries after it are not synced yet.
 	kept      uint64
 	stretches []logRun
 }
@@ -39,7 +39,7 @@ func (l *storedLog) put(index, commit uint64) {
 	for n > 0 && l.stretches[n-1].last >= index {
 		n--
 	}
-	if n < len(l.stretches) { // a replaced stretch may start before index
+	if n < len(l.stretches) { // a replaced run may start before index
 		part := logRun{index - 1, l.stretches[n].commit}
 		if l.stretches = l.stretches[:n]; index-1 > l.end() {
 			l.stretches = append(l.stretches, part)
@@ -60,7 +60,7 @@ func (l *storedLog) end() uint64 {
 	return l.kept
 }
 
-// sync advances kept, given the number of durable engine commits.
+// sync advances the durable index, given the number of durable engine commits.
 func (l *storedLog) sync(durable uint64) {
 	n := 0
 	for n < len(l.stretches) && l.stretches[n].commit <= durable {
@@ -88,8 +88,8 @@ func watchDurableLogs(v *Observer) {
 	v.committed.On(v.checkMajorityHas)
 }
 
-// record notes that a peer's log extends to index as of an engine commit. An ahead of 0 means the
-// store's latest commit, and 1 means its next.
+// record notes that a peer's log extends to index as of an engine commit. That is the store's
+// latest commit if ahead is 0, and its next commit if ahead is 1.
 func (v *Observer) record(ahead uint64, store world.NodeID, p *peerState, index uint64) {
 	if v.commits == nil {
 		return

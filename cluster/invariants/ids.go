@@ -40,7 +40,7 @@ func watchIDs(v *Observer) {
 }
 
 // IDUsed records that id belongs to a region's peer on a store, or to the region itself if store is
-// 0. A region of 0 means that the ID was allocated but is unused.
+// zero. A zero region means that the ID was allocated but is unused.
 func (v *Observer) IDUsed(id, region uint64, store world.NodeID) {
 	is := idOwner{region, store}
 	v.countCheck(checkIDs)

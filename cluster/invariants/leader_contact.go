@@ -14,7 +14,7 @@ import (
 var checkConfirmed = property("response from an unconfirmed leader",
 	"A leader responds only after a majority has confirmed its leadership since the request arrived.")
 
-// followedMax is the number of followed records that are kept per region.
+// followedMax is the number of leader contacts that are kept per region.
 const followedMax = 64
 
 // followed records when a store last accepted a message from the leader of a term. It stays valid

@@ -45,7 +45,8 @@ func runScenarios(t *testing.T, all []scenario) {
 // view is a fake event.View.
 type view struct {
 	event.View
-	// free lists the peers that would elect another leader, and silent the long-unresponsive peers.
+	// free lists the peers that would elect another leader. The silent field lists the peers that
+	// have long been unresponsive.
 	free, silent []uint64
 	waiting      int
 	damaged      bool

@@ -35,16 +35,17 @@ func (e entry) String() string { return fmt.Sprintf("(term %d, hash %016x)", e.t
 
 // logSlot holds the observations for one index of a region's log.
 type logSlot struct {
-	// committed is the first entry observed as committed, and by is the store that reported it.
+	// committed is the first entry observed as committed. The next two fields record which store
+	// reported it, and when.
 	committed entry
 	by        world.NodeID
 	at        world.Time
-	// seen and more hold the entries appended at this index, one per term. There is rarely more
-	// than one.
+	// These fields hold the entries appended at this index, one per term. There is rarely more than
+	// one.
 	seen  entry
 	more  []entry
 	known bool
-	// sum is the checksum of the region's data as of this index. It is valid if summed is true.
+	// The checksum of the region's data as of this index, and whether it is known.
 	summed bool
 	sum    uint64
 }

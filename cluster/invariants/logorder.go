@@ -37,9 +37,9 @@ type logOrder struct {
 }
 
 // CheckLogOrder checks the log positions of a history that is sorted by invocation time. It also
-// returns the number of responses that it could check. If truth is not nil, a response must also
-// reflect every entry that any store had applied when the operation was invoked, even if no client
-// had seen it yet.
+// returns the number of responses that it could check. If an Observer is given, a response must
+// also reflect every entry that any store had applied when the operation was invoked, even if no
+// client had seen it yet.
 func CheckLogOrder(h *checker.History, truth *Observer) (checker.Result, checker.CheckCount) {
 	w := &logOrder{latest: map[uint64]*checker.Op{}, observer: truth}
 	for i := range h.Ops {
@@ -100,8 +100,8 @@ func (w *logOrder) fail(o *checker.Op, index uint64, earlier string, first check
 			o.ClientName(), o.Kind, o.ApplyIndex, o.Region, index, earlier, checker.Clock(o.Invoke)), shown...)
 }
 
-// add records that o was served from a state that the event first had superseded. The ended
-// argument summarizes that event for the headline.
+// add records that o was served from a superseded state. The first argument is the event that
+// superseded the state, and the ended argument summarizes that event for the headline.
 func (w *logOrder) add(o *checker.Op, first checker.Event, ended, message string, shown ...checker.Op) {
 	if w.total++; len(w.found) < repeatsMax {
 		found := checker.Violation{Key: o.Key, Message: message, Ops: shown, Wrong: o.ID}

@@ -49,7 +49,7 @@ type peerState struct {
 	hard, durable hardState
 	// commit is the highest index that the store has reported as committed since it started.
 	commit uint64
-	// applied is the last applied index. It is valid only if inOrder is true.
+	// applied is the last applied index. It is valid only if the flag below is true.
 	applied uint64
 	inOrder bool
 	// maxApplied is the highest index ever applied, across restarts.
@@ -63,8 +63,7 @@ type peerState struct {
 	gone                        bool
 	// outside is true if the peer was removed from the region but still follows its log.
 	outside bool
-	// campaigns counts the peer's consecutive lost elections, and campaigned is the term of the
-	// latest.
+	// The number of consecutive elections that the peer has lost, and the term of the latest one.
 	campaigns  int
 	campaigned uint64
 	// written holds the latest region changes, oldest first. They may not be durable yet.

@@ -31,7 +31,8 @@ type Limits struct {
 	LogEntries uint64
 }
 
-// pollState is the state of the cluster at one poll. The before field is the time of the previous poll.
+// pollState is the state of the cluster at one poll, with the times of this poll and the previous
+// one.
 type pollState struct {
 	event.View
 	at, before world.Time

@@ -47,8 +47,9 @@ func watchReportedEarly(v *Observer) {
 	v.PeerDestroyed.On(func(e event.PeerDestroyed) { v.checkSecondVoterRemoval(e.Store, e.Region, e.Peer) })
 }
 
-// isDurable reports whether the peer's epoch that matches had would survive a crash of the store now. A
-// destroyed machine has no disk and cannot crash again, but its earlier messages may still arrive.
+// isDurable reports whether the first epoch of the peer that satisfies the predicate would survive
+// a crash of the store now. A destroyed machine has no disk and cannot crash again, but its earlier
+// messages may still arrive.
 func (v *Observer) isDurable(store world.NodeID, p *peerState, had func(checker.Epoch) bool) bool {
 	made, durable := v.commits(store)
 	i := slices.IndexFunc(p.written, func(w onDisk) bool { return had(w.epoch) })

@@ -14,8 +14,8 @@ const (
 	lingerMax = 400 * time.Microsecond
 	// windowMax is the number of unread messages at which the sender of a stream blocks.
 	windowMax = 2
-	// resendEvery is the retransmission interval while a link is cut, and silenceMax is the time
-	// after which the connection fails.
+	// resendEvery is the retransmission interval while a link is cut, and keepaliveTimeout is the
+	// time after which the connection fails.
 	resendEvery, silenceMax = 40 * time.Millisecond, 3 * time.Second
 )
 
@@ -31,8 +31,8 @@ func (a *App) reaches(n world.NodeID) bool {
 type pipe struct {
 	conn   *conn
 	unread []message
-	// fill sends the stream's pending data. wanted is true if there is such data, and planned if a
-	// call of fill is scheduled.
+	// fill sends the stream's pending data. The flags record whether there is such data, and
+	// whether a call of fill is scheduled.
 	fill            func()
 	wanted, planned bool
 }

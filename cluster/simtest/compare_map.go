@@ -78,8 +78,8 @@ func compareWithMap(p world.Proc, cl *kvclient.Client, regions []nemesis.Region)
 	return finding{}
 }
 
-// retry retries an operation until it gets a response. After an error the keys' contents
-// are unknown, so it deletes them before retrying. Operations need not keep d.has accurate when
+// retry retries an operation until it gets a response. After an error the keys' contents are
+// unknown, so it deletes them before retrying. Operations need not keep the model accurate when
 // they fail.
 func (d *mapComparison) retry(p world.Proc, do func() error, deadline world.Time) error {
 	err := do()

@@ -135,7 +135,7 @@ func (c Config) Encode() harness.Config {
 	return h
 }
 
-// numberOrDrawn parses a number from 1 to hi, or drawnValue as 0.
+// numberOrDrawn parses a number from 1 to hi, or randomValue as 0.
 func numberOrDrawn(to *int, hi uint64) func(string) error {
 	return func(text string) error {
 		if *to = 0; text == drawnValue {

@@ -98,8 +98,8 @@ func (c Config) Bounded() bool {
 		c.Stores <= drawnStoresMax && c.Replicas >= usualReplicas && c.Replicas <= usualStores
 }
 
-// measured records a cost and fails the run if it exceeds its bound. The of argument names the
-// subject of the measurement.
+// measured records a cost and fails the run if the cost exceeds its bound. The last argument names
+// the subject of the measurement.
 func (r *run) measured(c *Cost, value float64, of string) {
 	r.costs[c.Name] = math.Round(value*100) / 100
 	bound, known := costBounds[c.Name]

@@ -90,7 +90,7 @@ func (m *trafficMeter) endWindow() {
 	}
 }
 
-// record records the costs that of selects, if at least one window was measured.
+// record records the selected cost of each kind of traffic, if at least one window was measured.
 func (m *trafficMeter) record(of func(traffic) *Cost) {
 	for i, t := range traffics {
 		if !math.IsInf(m.least[i], 1) {

@@ -26,8 +26,8 @@ const (
 const (
 	// Stores join within the first 1/joinShare of the fault period.
 	joinShare = 4
-	// At the end, a store's peer and leader counts may differ from the mean by evenPercent percent,
-	// or by evenLeast if that is more.
+	// At the end, a store's peer and leader counts may differ from the mean by balancePercent
+	// percent, or by balanceSlackMin if that is more.
 	evenPercent, evenLeast = 10, 1
 	// movesPercent bounds the balancing moves as a percentage of the necessary ones. Peers move one
 	// at a time to the emptiest store, so few move twice.

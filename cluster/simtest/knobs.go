@@ -28,8 +28,8 @@ type knobs struct {
 	burst bool
 	// readFrom is the kind of replica that each client reads from.
 	readFrom []kvclient.ReadFrom
-	// frontClients is the number of clients, counted from the last, that use TiKV's protocol.
-	// frontFaults are the faults of their streams.
+	// The number of clients, counted from the last, that use TiKV's protocol, and the faults of
+	// their streams.
 	frontClients int
 	frontFaults  simrpc.Faults
 	// startLoss is the message loss rate while the cluster bootstraps, or 0 for the rate of net.

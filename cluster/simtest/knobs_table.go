@@ -16,8 +16,8 @@ const (
 	ms = time.Millisecond
 	// tickMin and tickMax bound the tick interval of stores. An election takes 10 to 20 ticks.
 	tickMin, tickMax = 15 * ms, 100 * ms
-	// One run in crowdEvery has at most crowdKeysMax hot keys, unless it has more than
-	// crowdClientsMax clients.
+	// One run in contentionOdds has at most contendedKeysMax hot keys, unless it has more than
+	// contendedClientsMax clients.
 	crowdEvery, crowdKeysMax, crowdClientsMax = 5, 4, 16
 )
 

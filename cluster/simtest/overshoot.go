@@ -51,7 +51,7 @@ func overshoots(o *schedule.Operator, s *core.Snapshot, all []*schedule.Operator
 		what, to, there)
 }
 
-// addPlanned adds to will the effects of an operator that region r does not reflect yet.
+// addPlanned adds to the map the effects of an operator that region r does not reflect yet.
 func addPlanned(will map[uint64]planned, o *schedule.Operator, r *core.RegionInfo) {
 	add := func(store uint64, weight, leaders int64) {
 		w := will[store]

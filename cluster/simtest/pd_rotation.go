@@ -213,7 +213,7 @@ func (r *run) checkStoreStays(n, store world.NodeID) {
 }
 
 // retryPD retries f, each time with a new client, until it succeeds. PD must respond within
-// pdLeaderMax.
+// pdLeaderTimeout.
 func (r *run) retryPD(f func(*kvclient.Client) error) {
 	if err := r.retry(pdProc, pdLeaderMax, func(p world.Proc) error { return f(r.cluster.Client(p)) }); err != nil {
 		r.violate(checkPDServes, "PD does not respond"+harness.AfterHealing+": %v", err)

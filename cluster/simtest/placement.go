@@ -40,9 +40,9 @@ type placement struct {
 	// left holds the start time of each balancing operator that moved a region off a store, by
 	// region and store.
 	left map[[2]uint64]world.Time
-	// moves counts the peers moved for balance. unfinished counts the balancing operators that
-	// failed or were lost in a PD leader change. others counts all other membership and range
-	// changes, and disturbed is the time of the latest.
+	// moves counts the peers moved for balance, and unfinished counts the balancing operators that
+	// failed or were lost in a PD leader change. The remaining fields hold the number of all other
+	// membership and range changes, and the time of the latest one.
 	moves, unfinished, others int
 	disturbed                 world.Time
 	// violations lists the violations by PD, and firstViolationAt is the time of the first.
@@ -50,7 +50,7 @@ type placement struct {
 	firstViolationAt world.Time
 	// leaders counts the PD leader changes.
 	leaders int
-	// operators counts the operators that PD has started, and plans counts them by kind.
+	// The number of operators that PD has started, in total and by kind.
 	operators int
 	plans     map[schedule.Kind]int
 }

@@ -53,12 +53,12 @@ type run struct {
 	knobs   knobs
 	// tune, if not nil, modifies the generated knobs. Benchmarks and tests use it.
 	tune func(*knobs)
-	// shortage and bulk, if set, force the corresponding phases regardless of the seed. Tests use
-	// them.
+	// These fields, if set, force the sustained-fault and bulk phases regardless of the seed. Tests
+	// use them.
 	shortage *shortage
 	bulk     bool
 
-	// healed is when healing ended, and recovered measures the recovery after it.
+	// The time at which healing ended, and the measurements of the subsequent recovery.
 	healed             world.Time
 	recovered          *recovery
 	hibernationSamples []HibernationSample

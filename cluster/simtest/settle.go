@@ -35,9 +35,9 @@ func (r *run) snapshotTime() time.Duration {
 	return time.Duration(bytes*uint64(r.cfg.Replicas)/uint64(r.knobs.Store.SnapshotBytesPerTick)) * r.knobs.Store.TickInterval
 }
 
-// awaitResolved evaluates problem once per idleStep until it returns "" or limit has passed, and
-// then reports a violation of c. It returns whether the problem was resolved. Unlike poll, it does
-// not run the watchdog while it waits.
+// awaitResolved evaluates problem once per idlePollInterval until it returns "" or limit has
+// passed, and then reports a violation of c. It returns whether the problem was resolved. Unlike
+// poll, it does not run the watchdog while it waits.
 func (r *run) awaitResolved(c *check, limit func() time.Duration, problem func() string) bool {
 	for began := r.w.Now(); ; r.w.Run(r.w.Now().Add(idleStep)) {
 		if why := problem(); why == "" || r.w.Now().Sub(began) >= limit() {

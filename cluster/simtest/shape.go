@@ -13,7 +13,7 @@ const (
 	// One in fiveReplicasOdds runs with enough stores has five replicas per region. The others have
 	// three.
 	fiveReplicasOdds = 3
-	// usualStores and usualReplicas are the fixed shape of runs that do not benefit from a random
+	// usualStores and defaultReplicas are the fixed shape of runs that do not benefit from a random
 	// one.
 	usualStores, usualReplicas = 5, 3
 )

@@ -18,8 +18,9 @@ import (
 )
 
 // Injected faults end within seconds, but in production a store stays missing, full or slow until
-// an operator intervenes. Some runs therefore end with such a shortage, which outlasts all timeouts
-// of stores and PD, and check what must keep working during it.
+// an operator intervenes. Some runs therefore end with a sustained fault (a "shortage" in phase and
+// cost names), which outlasts all timeouts of stores and PD, and check that the cluster keeps
+// working during the fault.
 
 var (
 	checkShortage = phaseCheck("region unavailable during a long shortage",
@@ -43,8 +44,8 @@ const shortageTicks, shortageRounds = 1200, 6
 type shortage struct {
 	what  string
 	begin func(r *run, g nemesis.Region)
-	// full means that the store rejects writes, silent that it does not respond, and fatal that
-	// regions may be unavailable.
+	// These flags specify whether the store rejects writes, whether it stops responding, and
+	// whether regions may become unavailable.
 	full, silent, fatal bool
 }
 

@@ -18,8 +18,8 @@ const recycleAfter = 500
 type Pool struct {
 	// path is the path of the worker binary.
 	path string
-	// silence is how long a worker may go without reporting, and recycle is the number of runs
-	// before it is replaced.
+	// How long a worker may go without reporting progress, and the number of runs after which it is
+	// replaced.
 	silence time.Duration
 	recycle int
 	// idle holds the idle workers. A nil element is a worker that has not been started.

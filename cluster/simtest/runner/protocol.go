@@ -68,7 +68,7 @@ func child(execute executeFunc) {
 
 // serve is the worker's main loop: it reads jobs from in, runs them sequentially and writes reports
 // to out. It returns on a read or write error. At the end of the input, which means that the driver
-// has exited, serve calls gone, which should exit the process.
+// has exited, serve calls its last argument, which should exit the process.
 func serve(in io.Reader, out io.Writer, run executeFunc, gone func()) error {
 	jobs := make(chan job)
 	broken := make(chan error, 1)

@@ -30,7 +30,8 @@ func failing() *harness.Summary {
 	return &harness.Summary{Verdict: checker.FAIL, Kind: "linearizability", Config: cfg.Encode(), Schedule: schedule}
 }
 
-// fakeExecutor is a fake executor. The function returns a run's failure kind, or "" if the run passes.
+// fakeExecutor is a harness.Executor backed by a function that returns a run's failure kind, or ""
+// if the run passes.
 type fakeExecutor func(simtest.Config, nemesis.Schedule) string
 
 func (w fakeExecutor) Run(_ context.Context, c harness.Config) (*harness.Summary, error) {
